@@ -1,6 +1,6 @@
 """How long clients of a service wait if something happens to the node that serves, with `orchestrate` and with Pacemaker.
 
-    python -m tests.bench.service [--runs 3] [--without-pacemaker]
+    python -m tests.bench.service [--runs 10] [--only orchestrate]
     python -m tests.bench.service --state FILE --minutes 20     (again and again: it goes on where it was)
 
 A client writes all the while. Each event also has to lose no line that the client was promised, and never may both nodes serve.
@@ -8,32 +8,30 @@ A client writes all the while. Each event also has to lose no line that the clie
 
 from __future__ import annotations
 
-import math
-import os
-import statistics
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
-import click
-from attrs import define, field, frozen
+from attrs import frozen
 
 from fixtures.lab import Lab, LabSpec
 from fixtures.lab.config import cluster_toml
 from fixtures.lab.layout import NETWORKS
 from fixtures.lab.notes import writing
+from fixtures.lab.system import wait_until
+from tests.bench.rounds import ORCHESTRATE, PACEMAKER, Rounds, at_any_moment, command
 from tests.lab.cluster import N1, N2
 from tests.lab.pacemaker_service import PacemakerService
 from tests.lab.power_switch import INSTALL, power_switch
-from tests.lab.resumed import keep, load
 from tests.lab.saved import gi
 from tests.lab.service_pair import MEND_DISK, ServicePair
 
 SPEC = LabSpec(memory=400, disk=48, flavour="full")
-ORCHESTRATE, PACEMAKER = PRODUCTS = ("orchestrate", "Pacemaker")
+NOTICED = 45.0
+"""Seconds within which a product has moved the service off a node without a disk, if it does that at all."""
 LONG = 300.0
 """Seconds within which clients are served again, or the bench gives up."""
 
@@ -62,17 +60,6 @@ class Product:
     back: str = ":"
 
 
-@frozen
-class Pause:
-    """What came of one event. `waited`: the longest time between two answers, seconds. `load`: of this machine when it began."""
-
-    product: str
-    event: str
-    number: int
-    waited: float
-    load: float
-
-
 def other(node: str) -> str:
     """The node beside this one."""
     return N2 if node == N1 else N1
@@ -84,13 +71,19 @@ def no_network(product: Product, node: str) -> None:
         product.pair.lab.cut(node, network)
 
 
+def disk_fails(product: Product, node: str) -> None:
+    """DRBD goes on through the other node, so clients wait only if the product moves the service."""
+    product.pair.lose_disk(node)
+    wait_until(lambda: not product.pair.serves_alone(node), NOTICED, interval=2)
+
+
 EVENTS = (
     Event("planned move", lambda product, node: product.move(other(node)), moves=True),
     Event("power cut", lambda product, node: product.pair.lab.power_off(node), lost=True, moves=True),
     Event("hanging kernel", lambda product, node: product.pair.lab.hang(node), lost=True, moves=True),
     Event("no network", no_network, lost=True, moves=True),
     Event("unit killed", lambda product, node: product.pair.sh(node, "systemctl kill -s KILL notes"), alone=True),
-    Event("disk fails", lambda product, node: product.pair.lose_disk(node)),
+    Event("disk fails", disk_fails),
 )
 
 
@@ -119,13 +112,15 @@ def changed(pair: ServicePair, node: str) -> float:
     return float(pair.sh(node, "journalctl -q -u notes -o short-unix _PID=1 | tail -n 1").split()[0])
 
 
-def happen(product: Product, event: Event, number: int) -> Pause:
-    """Let it happen while a client writes, and check what came of it. Raises SystemExit if something is wrong."""
+def happen(product: Product, name: str, number: int) -> float:
+    """Let an event happen while a client writes. Returns its longest pause. Raises SystemExit if something is wrong."""
+    event = next(one for one in EVENTS if one.name == name)
     pair, what = product.pair, f"{product.name}, {event.name}"
-    if not event.alone:
+    if event.alone:
+        at_any_moment(number)
+    else:
         mend(product)
     node = pair.serving()
-    busy = os.getloadavg()[0]
     with power_of(pair.lab, node) as off, writing(pair.lab, LONG) as writer:
         event.happen(product, node)
     there = pair.serving()
@@ -136,7 +131,7 @@ def happen(product: Product, event: Event, number: int) -> Pause:
         raise SystemExit(f"{what}: it did not move")
     if there != node and changed(pair, there) < (off[0] if event.lost else changed(pair, node)):
         raise SystemExit(f"{what}: {there} began to serve before {node} had ended")
-    return Pause(product.name, event.name, number, round(writer.longest, 2), round(busy, 1))
+    return writer.longest
 
 
 def mend(product: Product) -> None:
@@ -147,52 +142,20 @@ def mend(product: Product) -> None:
         if pair.lab.power_on(node):
             pair.sh(node, product.back)
     pair.both(f"if grep -q ds:Diskless/ /proc/drbd; then {MEND_DISK}; drbdadm attach r0; fi")
-    pair.until(lambda: together(pair) and product.ready(), "both nodes have all the data, and are looked after", LONG)
+    if not wait_until(lambda: together(pair) and product.ready(), LONG, interval=1.5):
+        raise SystemExit(f"{product.name}: the pair is not whole after {LONG:.0f} s: {pair.both('cat /proc/drbd')}")
 
 
 def together(pair: ServicePair) -> bool:
     """Both nodes have all the data. A node that was cut off and went on writing has to give up those changes first: people decide that."""
     if pair.whole():
         return True
-    there, seen = other(pair.serving()), pair.both("cat /proc/drbd").values()
+    seen = pair.both("cat /proc/drbd").values()
     if any("cs:StandAlone" in said for said in seen) and all(gi(pair, node).split(":")[1].strip("0") for node in (N1, N2)):
+        there = other(pair.serving())
         pair.sh(there, "drbdadm disconnect r0; drbdadm connect --discard-my-data r0")
         pair.sh(other(there), "drbdadm connect r0")
     return False
-
-
-@define
-class Rounds:
-    """Plays all events `runs` times with each product, until the time is up. `state`: the file with what is done."""
-
-    runs: int
-    state: Path
-    over: float
-    done: list[Pause] = field(init=False)
-    _began: float = field(factory=time.monotonic)
-    _played: int = 0
-
-    def __attrs_post_init__(self) -> None:
-        self.done = load(self.state, Pause)
-
-    def left(self, product: str) -> list[tuple[int, Event]]:
-        """The events that this product has not been through."""
-        known = {(one.event, one.number) for one in self.done if one.product == product}
-        return [(number, event) for number in range(self.runs) for event in EVENTS if (event.name, number) not in known]
-
-    def play(self, product: Product) -> None:
-        """Let what is left happen."""
-        for number, event in self.left(product.name):
-            if time.monotonic() > self.over:
-                return
-            pause = happen(product, event, number)
-            self.done.append(pause)
-            keep(self.state, pause)
-            self._played += 1
-            left = sum(len(self.left(name)) for name in PRODUCTS)
-            minutes = left * (time.monotonic() - self._began) / self._played / 60
-            told = f"{product.name}: {event.name}: {pause.waited:.1f} s (load {pause.load})"
-            click.echo(f"{told}. Left: {left} events, about {minutes:.0f} min", err=True)
 
 
 def of_orchestrate(pair: ServicePair, rounds: Rounds) -> None:
@@ -203,7 +166,9 @@ def of_orchestrate(pair: ServicePair, rounds: Rounds) -> None:
             raise SystemExit(f"move: {said.err}")
 
     with pair.supervised():
-        rounds.play(Product(ORCHESTRATE, pair, move, pair.watched))
+        product = Product(ORCHESTRATE, pair, move, pair.watched)
+        rounds.play(ORCHESTRATE, partial(happen, product))
+        mend(product)
 
 
 def of_pacemaker(pair: PacemakerService, rounds: Rounds) -> None:
@@ -211,53 +176,22 @@ def of_pacemaker(pair: PacemakerService, rounds: Rounds) -> None:
     pair.both(INSTALL)
     with power_switch(pair.lab):
         pair.take_over()
-        rounds.play(Product(PACEMAKER, pair, pair.move, pair.ready, back="systemctl start pacemaker"))
+        rounds.play(PACEMAKER, partial(happen, Product(PACEMAKER, pair, pair.move, pair.ready, back="systemctl start pacemaker")))
 
 
-def words(pauses: list[float]) -> str:
-    """The median, with the shortest and the longest."""
-    return f"{statistics.median(pauses):6.1f} s ({min(pauses):.1f} to {max(pauses):.1f})" if pauses else "-"
-
-
-def table(done: list[Pause]) -> str:
-    """The longest pause of each event, by product; the ratio is that of the medians."""
-    lines = [f"{'the longest time a client waits':32}" + "".join(f"{name:>26}" for name in PRODUCTS)]
-    for event in EVENTS:
-        ours, others = ([one.waited for one in done if (one.product, one.event) == (name, event.name)] for name in PRODUCTS)
-        ratio = f"   1 : {statistics.median(others) / statistics.median(ours):.1f}" if ours and others else ""
-        lines.append(f"{event.name:32}{words(ours):>26}{words(others):>26}{ratio}")
-    loads = [one.load for one in done]
-    lines.append(f"{len(done)} events; load of this machine: {min(loads):.1f} to {max(loads):.1f}")
-    return "\n".join(lines)
-
-
-@click.command()
-@click.option("--runs", type=int, default=3, show_default=True)
-@click.option("--without-pacemaker", is_flag=True, help="Only orchestrate, on smaller nodes.")
-@click.option("--minutes", type=float, default=math.inf, help="Begin nothing new after so many minutes.")
-@click.option("--state", type=click.Path(path_type=Path), default=None, help="Kept after each event; found, it is gone on from.")
-def main(runs: int, without_pacemaker: bool, minutes: float, state: Path | None) -> None:
-    """Play all events with each product, and compare."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as name:
-        folder = Path(name)
-        rounds = Rounds(runs, state or folder / "pauses.jsonl", time.monotonic() + minutes * 60)
-        pacemaker = not without_pacemaker and bool(rounds.left(PACEMAKER))
-        lab = Lab(folder / "lab")
-        try:
-            lab.up(LabSpec(disk=SPEC.disk) if without_pacemaker else SPEC)
-            lab.config_path.write_text(cluster_toml(lab.layout, LabSpec()))  # DRBD alone, whatever else the nodes have
-            pair = PacemakerService(lab, folder)
-            pair.install()
-            pair.up()
-            if rounds.left(ORCHESTRATE):
-                of_orchestrate(pair, rounds)
-            if pacemaker:
-                pair.run("down")
-                of_pacemaker(pair, rounds)
-        finally:
-            lab.down()
-    click.echo(table(rounds.done))
+def measure(lab: Lab, folder: Path, rounds: Rounds) -> None:
+    """Both products on the same nodes, one after the other."""
+    lab.up(SPEC)
+    lab.config_path.write_text(cluster_toml(lab.layout, LabSpec()))  # DRBD alone, whatever else the nodes have
+    pair = PacemakerService(lab, folder)
+    pair.install()
+    pair.up()
+    if rounds.left(ORCHESTRATE):
+        of_orchestrate(pair, rounds)
+    if rounds.left(PACEMAKER):
+        assert pair.run("down").code == 0
+        of_pacemaker(pair, rounds)
 
 
 if __name__ == "__main__":
-    main()
+    command(tuple(event.name for event in EVENTS), measure)()

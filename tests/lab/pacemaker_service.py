@@ -62,12 +62,12 @@ CIB = f"""<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="1" 
     <rsc_order id="drbd-then-notes" first="ms_drbd" first-action="promote" then="notes" then-action="start"/>
   </constraints>
   <rsc_defaults><meta_attributes id="stays">
-    <nvpair id="stays-here" name="resource-stickiness" value="100000"/>
+    <nvpair id="stays-here" name="resource-stickiness" value="100"/>
   </meta_attributes></rsc_defaults>
   <op_defaults><meta_attributes id="ops"><nvpair id="ops-timeout" name="timeout" value="120s"/></meta_attributes></op_defaults>
 </configuration><status/></cib>
 """
-"""Monitors every 10 to 31 s, as in the examples of its documentation."""
+"""Monitors every 10 to 31 s and a stickiness of 100, as in the examples of its documentation."""
 WITH_ITS_OWN_TOKEN = COROSYNC.replace("    token: 20000\n", "")
 MAKE = f"""
 cat >/etc/corosync/corosync.conf <<'END'
@@ -96,9 +96,10 @@ class PacemakerService(ServicePair):
                     "crm_resource --resource ms_drbd --clear", timeout=400)
 
     def ready(self) -> bool:
-        """Both nodes are members, and each has its role."""
+        """Both nodes are members, each has its role, and Pacemaker has nothing left to do."""
         shown = self.sh(N1, "crm_mon --one-shot")
-        return f"Online: [ {N1} {N2} ]" in shown and " Promoted: [" in shown and " Unpromoted: [" in shown
+        whole = f"Online: [ {N1} {N2} ]" in shown and " Promoted: [" in shown and " Unpromoted: [" in shown
+        return whole and "idle" in self.sh(N1, "crm_resource --wait && echo idle")
 
     def give_up(self) -> None:
         """Stop it on both nodes, with all that it runs."""
