@@ -83,7 +83,7 @@ def read_definition(
         missing = Definition(Layer.DOWN, "no definition", old=told.file, new=wanted)
         return Read(missing if hindrance is None else _blocked(Layer.DOWN, missing, hindrance))
     mine = called(mine, ours)
-    written = _is_ours(mine, told)
+    written = _is_ours(mine, told) and not as_found  # `init` has replaced the cluster.toml that it was written from
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
     if ours.options.get(TWO) == "yes":
         named.add(("net", "protocol"))  # two Primaries need C

@@ -29,7 +29,7 @@ def resource_file(config: Config, name: str, generation: Generation) -> str:
     nodes, policy = config.storage, config.on_no_quorum(name) if generation is Generation.V9 else ""
     if generation is Generation.V9 and config.tie_breaker(name):
         nodes = (*nodes, config.tie_breaker(name))
-    watched = fenced or service_on(config, name) is not None or (len(nodes) > 2 and name not in config.found)
+    watched = fenced or (name not in config.found and (service_on(config, name) is not None or len(nodes) > 2))
     return lines(f"# {name}: {ORIGIN}", block(
         f"resource {name}",
         block("options", "quorum majority;", f"on-no-quorum {policy};") if policy else "",
