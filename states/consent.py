@@ -39,6 +39,10 @@ class Consent:
         """Ten characters that name what was shown: another pair of identifiers, another token."""
         return token_of(self.resource, self.shown)
 
+    def joins(self, nodes: tuple[str, ...]) -> bool:
+        """These nodes are its victim and its survivor."""
+        return set(nodes) == {self.victim, self.survivor}
+
     def agrees(self, other: Consent) -> bool:
         """The same victim, on seeing the same identifiers."""
         return (self.victim, self.token) == (other.victim, other.token)

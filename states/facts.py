@@ -15,8 +15,9 @@ from attrs import field, frozen
 from states.consent import Record
 from states.evolve import evolve
 from states.identifiers import Identifiers
+from states.logged import LinkLog, Trouble
 from states.named import Named, Pairs
-from states.vocabulary import ConnectionState, Contents, DiskState, Ending, Layer, Metadata, Node, ReplicationState, Role
+from states.vocabulary import ConnectionState, Contents, DiskState, Layer, Metadata, Node, ReplicationState, Role
 
 Settings = tuple[tuple[str, str], ...]
 """Pairs of option name and value, sorted by name: hashable, comparable, printable."""
@@ -31,34 +32,6 @@ class Generation(Enum):
     V84 = "8.4"
     V9 = "9"
     UNKNOWN = "unknown"
-
-
-@frozen
-class Trouble:
-    """Why DRBD itself gave up on a connection, read from the kernel log. `setting` is "" where none is to blame."""
-
-    text: str
-    setting: str = ""
-    uptime: float = 0.0  # seconds since that node's boot, the kernel log's own clock
-
-
-@frozen
-class LinkLog:
-    """What a node's kernel log last said of a resource's connection. The log forgets: what is not in it may still have been.
-
-    `answer`, `rule`: of the last handshake, as the kernel writes them (`uuid_compare()=100 by rule 90`). `outcome`: what it
-    did about that, in its words. `ended`: how the last connection or attempt ended; `parted_at`: when they were last seen to
-    part while connected. `attempts`: handshakes that led to nothing since. Times: seconds since that node's boot, or None.
-    """
-
-    answer: str = ""
-    rule: str = ""
-    handshake_at: float | None = None
-    outcome: str = ""
-    ended: Ending = Ending.UNKNOWN
-    ended_at: float | None = None
-    parted_at: float | None = None
-    attempts: int = 0
 
 
 @frozen
@@ -116,6 +89,7 @@ class Side:
     itself is then about the worst (`joined`). `metadata_on`: the device that has its metadata, if that is not the disk. `quorum`: False if
     DRBD wants it and this side does not have it. `on_no_quorum`: what then becomes of writes, "" if DRBD does not ask for a quorum. `tie`:
     the connection to a third node that votes, None if it has none. `forgotten`: KiB that may differ although DRBD marks them no more.
+    `bitmaps`: the bitmap identifier for each of several peers, read from a disk that DRBD does not have.
     """
 
     node: str
@@ -157,6 +131,7 @@ class Side:
     on_no_quorum: str = ""
     tie: PeerLink | None = None
     forgotten: int = 0
+    bitmaps: tuple[tuple[str, int], ...] = ()
 
     @property
     def each(self) -> tuple[Side, ...]:
@@ -177,6 +152,9 @@ class Side:
         if self.volumes:
             return joined(tuple([one.towards(nodes) for one in self.volumes]))
         link = next((link for link in self.links if link.peer in nodes), None)
+        if link is None and self.bitmaps and self.identifiers is not None and not self.attached:
+            bitmap = next((number for peer, number in self.bitmaps if peer in nodes), self.identifiers.bitmap)
+            return evolve(self, identifiers=evolve(self.identifiers, bitmap=bitmap))
         if link is None or link.peer == self.peer:
             return self
         return evolve(self, peer=link.peer, connection=link.connection, replication=link.replication, peer_role=link.peer_role,

@@ -6,6 +6,7 @@ So whatever reads a pair reads a link.
 
 from __future__ import annotations
 
+from states.consent import Consent
 from states.evolve import evolve
 from states.facts import ClusterFacts, NodeFacts, PeerLink, Side
 from states.goal import Wanted
@@ -14,17 +15,24 @@ from states.vocabulary import ConnectionState, DiskState
 
 
 def between(facts: ClusterFacts, link: Wanted) -> ClusterFacts:
-    """The view of one link."""
+    """The view of one link. Of a pair: the facts as they are."""
+    if not link.is_link:
+        return facts
     key = " ".join((link.name, *link.nodes))
     if key not in facts.views:
         facts.views[key] = (ClusterFacts(tuple(_with_vote(facts.node(name), link) for name in link.nodes)),)
     return facts.views[key][0]
 
 
+def link_of(wanted: Wanted, consent: Consent) -> Wanted:
+    """The link that a consent is about. Of a pair: the pair itself."""
+    return next((link for link in wanted.links if consent.joins(link.nodes)), wanted)
+
+
 def _with_vote(node: NodeFacts, link: Wanted) -> NodeFacts:
     side = node.side(link.name)
     third = next((one for one in side.links if one.peer not in link.nodes), None)
-    return node if third is None else node.with_side(link.name, evolve(side.towards(link.nodes), tie=third))
+    return node if third is None and not side.bitmaps else node.with_side(link.name, evolve(side.towards(link.nodes), tie=third))
 
 
 def rejoined(facts: ClusterFacts, view: ClusterFacts, link: Wanted) -> ClusterFacts:

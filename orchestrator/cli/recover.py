@@ -30,13 +30,14 @@ from orchestrator.recovery.files import FileReport
 from orchestrator.recovery.power import Power, hanging
 from orchestrator.recovery.request import Sides
 from orchestrator.recovery.run import Saving
+from orchestrator.recovery.seen import as_pairs, every_choice
 from orchestrator.recovery.withdraw import withdraw
 from orchestrator.render.assessment import draw_assessment
 from orchestrator.render.screen import Screen
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, newest
 from states.consent import Consent
-from states.diagnosis import SPLIT_BY_HAND, in_short
+from states.diagnosis import BY_HAND, in_short
 from states.facts import ClusterFacts
 from states.goal import Direction, Goal, Ledger, Reached, Refused
 from states.machines.pair import Pair
@@ -79,20 +80,24 @@ def recover_splitbrain(
     if forget:
         return _withdraw_victims(obj, config, names, as_json=as_json, quiet=quiet)
     look = partial(_looked, config, names, apply_config, every=every, quiet=quiet)
-    goal, facts, found = look()
+    whole, facts = look()
     if only_plan:
-        files = anyio.run(partial(_files, config, goal, facts, found, quiet=quiet))
-        return _show(config, goal, facts, found, files, as_json=as_json)
+        found = every_choice(whole, facts, names, config.agents)
+        files = anyio.run(partial(_files, config, whole, facts, found, quiet=quiet))
+        return _show(config, whole, facts, found, files, as_json=as_json)
+    goal = as_pairs(whole, facts, names, victim, shown)
+    found = every_choice(goal, facts, names, config.agents)
     with opened(obj, config, quiet=quiet) as (journal, screen):
         reports = Reports(journal, (archive or journal_path(config).parent / "archives").absolute(), screen)
         late = reports.late(goal, facts, found)
         found = tuple(one for one in found if one.resource not in late)
-        told = {record["resource"]: record["token"] for record in journal.past if record["kind"] == "assessed"}
-        said = OperatorChoice(f"{getpass.getuser()} at this machine", victim, shown, told)
+        said = OperatorChoice(f"{getpass.getuser()} at this machine", victim, shown, _told(journal, found))
         try:
             consents = consents_for(goal, facts, found, said, one=not every)
         except RefusedError:  # the nodes are not looked at in the same moment: the sides may have connected in between
-            goal, facts, found = look()
+            whole, facts = look()
+            goal = as_pairs(whole, facts, names, victim, shown)
+            found = every_choice(goal, facts, names, config.agents)
             consents = consents_for(goal, facts, found, said, one=not every)
         if not consents:
             screen.note("Nothing to repair: no resource has a split brain." if not late else f"{' and '.join(late)}: repaired already.")
@@ -102,7 +107,7 @@ def recover_splitbrain(
         _write_consents(journal, found, consents)
         goal = evolve(goal, consents=consents)
         saves = partial(Saving, config, folder=reports.folder, consents=consents, watch=screen, waived=no_save, image=not no_image)
-        outcome = anyio.run(_recover, config, goal, journal, screen, saves)
+        outcome = anyio.run(_recover, config, evolve(whole, consents=consents), journal, screen, saves)
         for consent in consents:
             if isinstance(outcome[0], Reached) or recovered(goal, outcome[1], consent.resource):
                 reports.write(consent, goal, outcome[1], found)
@@ -132,23 +137,27 @@ def _withdraw_victims(
     return 0
 
 
-Seen = tuple[Goal, ClusterFacts, tuple[Assessment, ...]]
+def _told(journal: Journal, found: tuple[Assessment, ...]) -> dict[str, str]:
+    """The token that --plan showed last on this machine, for each resource and its two nodes."""
+    thirds = {one.resource: one.third for one in found}
+    return {record["resource"]: record["token"] for record in journal.past
+            if record["kind"] == "assessed" and record.get("third", "") == thirds.get(record["resource"], "")}
 
 
-def _looked(config: Config, names: tuple[str, ...], apply_config: bool, *, every: bool, quiet: bool) -> Seen:
-    """Look at the nodes. Returns the goal of this command, what was seen, and an assessment of each resource."""
+def _looked(config: Config, names: tuple[str, ...], apply_config: bool, *, every: bool, quiet: bool) -> tuple[Goal, ClusterFacts]:
+    """Look at the nodes. Returns the goal of this command, and what was seen."""
     facts = anyio.run(partial(saying, "looking at the nodes", partial(look_once, config), quiet=quiet))
     goal = config.goal(Direction.UP, apply_config)
     for name in names:
         wanted = config.wanted(name)
         refused = undescribed(goal, facts, wanted)
-        if refused is None and wanted.links:
-            refused = Refused("cannot-describe", f"recover {name}", f"it has {len(wanted.nodes)} copies", SPLIT_BY_HAND)
+        if refused is None and wanted.links and wanted.as_found:
+            refused = Refused("cannot-describe", f"recover {name}", f"it has {len(wanted.nodes)} copies", BY_HAND)
         if refused is not None:
             raise RefusedError(refused)
     if not every:
         goal = on_its_own(goal, facts, names[0])
-    return goal, facts, tuple(assess(goal, facts, name, config.agents) for name in names)
+    return goal, facts
 
 
 @frozen
@@ -190,7 +199,7 @@ def _chosen(config: Config, resource: str | None, every: bool, victim: str | Non
 async def _files(
     config: Config, goal: Goal, facts: ClusterFacts, found: tuple[Assessment, ...], *, quiet: bool,
 ) -> dict[str, FileReport]:
-    """List which files differ, for each resource whose victim a human has to choose. Both nodes keep writing meanwhile, so the list is
+    """List which files differ, by the token of each split that a human has to decide. Both nodes keep writing, so the list is
     approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack hangs, no file is read,
     because reading would hang, too."""
     reports = {}
@@ -199,14 +208,14 @@ async def _files(
             if one.split and one.agreed is None and one.harmless is None:  # else nobody has to choose
                 victim, survivor = one.sides[1].node, one.sides[0].node
                 if why := _unreadable(goal, facts, one):
-                    reports[one.resource] = FileReport(victim, survivor, unmapped=(why,))
+                    reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
                     continue
                 compare = partial(approximate, remote, Sides(one.resource, victim, survivor))
                 try:
-                    reports[one.resource] = await saying(f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet)
+                    reports[one.token] = await saying(f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet)
                 except StepFailedError as why:  # the rest of the evidence is worth showing all the same
                     unseen = f"no file could be read: {why}"
-                    reports[one.resource] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
+                    reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
     return reports
 
 
@@ -223,18 +232,18 @@ def _show(
     is a split brain. Raises RefusedError if that cannot be told, because a node cannot be reached."""
     with Journal(journal_path(config), wall_clock) as journal:
         for one in found:
-            journal.write({"kind": "assessed", "resource": one.resource, "token": one.token, "split": one.split})
+            journal.write({"kind": "assessed", "resource": one.resource, "token": one.token, "split": one.split, "third": one.third})
     if as_json:
         lists = {name: report.document() for name, report in files.items()}
-        click.echo(json.dumps([{**as_document(one), "files": lists.get(one.resource)} for one in found], indent=2))
+        click.echo(json.dumps([{**as_document(one), "files": lists.get(one.token)} for one in found], indent=2))
     else:
         for one in found:
             draw_assessment(one, sys.stdout)
             _, said, type_next = in_short(Pair.of(facts, config.wanted(one.resource), Ledger()), facts)
             if not one.split and type_next:
                 click.echo(f"{said}\n    type next: {type_next}")
-            if one.resource in files:
-                draw_files(files[one.resource], sys.stdout)
+            if one.token in files:
+                draw_files(files[one.token], sys.stdout)
     if any(one.split for one in found):
         return 10
     try:

@@ -59,7 +59,7 @@ OF_NO_VOLUME = frozenset({Do.START_LAYER, Do.POWER_CYCLE, Do.TIE, Do.UNTIE})
 """Steps for which it does not matter how many volumes a resource has."""
 
 
-OF_LINKS = frozenset({Do.ATTACH, Do.CONNECT, Do.FORCE_PRIMARY, Do.PROMOTE})
+OF_LINKS = frozenset({Do.ATTACH, Do.CONNECT, Do.DISCARD, Do.FORCE_PRIMARY, Do.PROMOTE})
 """Steps for which each connection is checked, if a node has several."""
 
 

@@ -148,6 +148,8 @@ class Remote:
         above = stack.look_calls(self._stacks[node])
         others = [number for number, name in enumerate(self.config.storage) if name != node]
         peer_id = f"peer_id={others[0]}; " if node in self.config.storage else ""
+        if peer_id and len(others) > 1 and not self.config.found:
+            peer_id += f"copies={shlex.quote(' '.join(f'{self.config.storage[number]}={number}' for number in others))}; "
         return f"{above}{peer_id}{drbd.links(self.config, node)}{drbd.metadata_places(self.config, node)}{shlex.join(words)}"
 
     async def look(self, node: str, zeros: bool = False) -> Answer:

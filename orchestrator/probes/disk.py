@@ -12,6 +12,8 @@ from typing import Any
 from states.identifiers import Identifiers
 from states.vocabulary import Contents, Metadata
 
+FOR_PEER = re.compile(r"^for (\S+) [0-9A-F]{16}:([0-9A-F]{16}):", re.MULTILINE)
+
 
 @lru_cache(256)  # an idle disk reads the same in every look
 def read_disk(text: str, peer: int = 0) -> dict[str, Any]:
@@ -33,7 +35,8 @@ def read_disk(text: str, peer: int = 0) -> dict[str, Any]:
     lines = tuple(_identifiers(text))
     if lines:
         identifiers = lines[min(peer, len(lines) - 1)]
-        found |= {"identifiers": identifiers, "metadata": Metadata.VALID}
+        bitmaps = tuple((name, int(number, 16)) for name, number in FOR_PEER.findall(text))
+        found |= {"identifiers": identifiers, "metadata": Metadata.VALID, "bitmaps": bitmaps}
         return found | _contents(text) if identifiers.just_created else found
     if "\nmetadata there" in text:  # somebody has the disk, so that its identifiers cannot be read
         return {**found, "metadata": Metadata.VALID}

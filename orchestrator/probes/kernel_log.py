@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from states.facts import Trouble
+from states.logged import Trouble
 
 STAMP = re.compile(r"^(?:<\d+>)?\[ *(\d+\.\d+)\] ?(.*)$")
 

@@ -12,7 +12,7 @@ from attrs import evolve
 
 from orchestrator.probes.handshake_log import Outcome
 from orchestrator.probes.kernel_log import REASONS, STAMP
-from states.facts import LinkLog
+from states.logged import LinkLog
 from states.vocabulary import Ending
 
 ANSWER = re.compile(r"uuid_compare\(\)=(\S+) by rule[ =](\S+)")

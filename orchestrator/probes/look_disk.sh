@@ -41,6 +41,9 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 	[!0]*) case $(blkid -p -o export "$disk" 2>/dev/null) in *TYPE=drbd*) printf 'metadata there\n' ;; esac ;; # somebody has the disk
 	esac
 	printf 'gi %s\n' "$found"
+	[ $code != 0 ] || for copy in ${copies:-}; do # NAME=NODE-ID of each of several peers: the metadata has a bitmap for each
+		printf 'for %s %s\n' "${copy%=*}" "$(peer_id=${copy##*=}; gi_of_disk "$2" "$disk" 2>&1)"
+	done
 	[ "$3" != - ] || return 0
 	if [ "$code$index" = 0internal ]; then look_contents "$disk" 0 "$sys" head; else look_contents "$disk" "$3" "$sys"; fi # new metadata may lie over data
 }

@@ -22,7 +22,7 @@ from orchestrator.recovery.saved_files import LIST
 from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.run.journal import COPIED, Record, backwards, read
 from states.consent import NOT_SAVED, NOTHING_CHANGED, Consent
-from states.goal import Do
+from states.goal import Do, Step
 from states.machines.pair import TOO_HIGH
 from states.planning.assessment import Assessment
 
@@ -79,9 +79,14 @@ def unreported(records: Iterable[Record], resource: str, folder: Path) -> Consen
             found, discarded = Consent(resource, record["victim"], identifiers_in(record["seen"]), record["by"]), False
         elif record["kind"] == "reported" and record["resource"] == resource:
             found = None
-        elif found is not None and record["kind"] == "intent" and record["key"] == f"{Do.DISCARD.value}:{resource}:{found.victim}":
+        elif found is not None and record["kind"] == "intent" and record["key"] in _discards(found):
             discarded = True
     return found if found is not None and discarded and not _report(found, folder).exists() else None
+
+
+def _discards(consent: Consent) -> set[str]:
+    """The key of its discard: of a pair, and of a node with several connections."""
+    return {Step(Do.DISCARD, consent.victim, consent.resource, peer=peer).key for peer in ("", consent.survivor)}
 
 
 def since_consent(path: Path, consent: Consent) -> tuple[Record, ...]:

@@ -51,8 +51,8 @@ async def approximate(remote: Remote, request: Request) -> FileReport:
         return FileReport.of_volumes({part.name: await approximate(remote, part) for part in parts})
     async with sites(remote, request, BRIEF) as (victim, survivor):
         bitmaps = {}
-        for site in (victim, survivor):
-            bitmaps[site.node] = await _bitmap_on_disk(site)
+        for site, peer in ((victim, survivor), (survivor, victim)):
+            bitmaps[site.node] = await _bitmap_on_disk(site, remote.config.storage.index(peer.node))
         return await _compared(victim, survivor, bitmaps[victim.node], bitmaps[survivor.node], exact=False)
 
 
@@ -79,9 +79,8 @@ async def sites(remote: Remote, request: Request, patience: int = STILL) -> Asyn
             await together(*(site.close for site in both))
 
 
-async def _bitmap_on_disk(site: Site) -> Extents:
-    """As it can be read beside a running DRBD: behind the times on a Primary."""
-    peer = next(number for number, name in enumerate(site.remote.config.storage) if name != site.node)
+async def _bitmap_on_disk(site: Site, peer: int) -> Extents:
+    """As it can be read beside a running DRBD: behind the times on a Primary. `peer`: the other side's node-id."""
     try:
         said = await site.ask(("bitmap_on_disk", site.name), 120)
         return read_dump(heard(said), peer).extents

@@ -57,7 +57,7 @@ async def own_extents(remote: Remote, request: SaveRequest, node: str) -> Change
     """The blocks that a side has changed; it has to be Down. Raises RefusedError, SaveFailedError."""
     words = ["own", *_side(request, node), *_lease(request, node)]
     doing = f"reading what {node} changed of {request.name}"
-    said = await _run(remote, node, _script(request, words), Effect.IDEMPOTENT, 300.0, doing)
+    said = await _run(remote, node, _script(request, node, words), Effect.IDEMPOTENT, 300.0, doing)
     return await _changed(remote, request, node, said)
 
 
@@ -67,9 +67,10 @@ async def flushed_extents(remote: Remote, request: SaveRequest) -> Changed:
     node = request.survivor
     place = remote.config.place(request.resource, node)
     family = "6" if ":" in place.address else "4"
-    words = ["flush", *_side(request, node), *_lease(request, node), str(place.port), family, request.mount]
+    only = remote.config.place(request.resource, request.victim).address if request.third else ""
+    words = ["flush", *_side(request, node), *_lease(request, node), str(place.port), family, request.mount, only]
     timer = ["release_after", request.resource, str(request.minor_of(node)), str(FLUSH_SECONDS)]
-    argv = ("sh", "-c", LAUNCHER, "sh", FUNCTIONS, _call(request, words), _call(request, timer), request.resource)
+    argv = ("sh", "-c", LAUNCHER, "sh", FUNCTIONS, _call(request, node, words), _call(request, node, timer), request.resource)
     doing = f"reading what {node} changed of {request.name}"
     outcome = await remote.transport.run(Command(node, argv, Effect.IDEMPOTENT, 120.0))
     said = all_of_it(outcome, doing)
@@ -102,8 +103,7 @@ async def _fetch_dump(remote: Remote, request: SaveRequest, node: str) -> Dump:
             packed += data
     all_of_it(pulled.outcome, doing)
     try:
-        peer = next(number for number, name in enumerate(remote.config.storage) if name != node)
-        return read_dump(heard(unpack(bytes(packed))), peer)
+        return read_dump(heard(unpack(bytes(packed))), remote.config.storage.index(request.peer_of(node)))
     except (DumpError, TreeError) as error:
         raise SaveFailedError(f"{doing}: {error}") from error
 
@@ -119,7 +119,7 @@ async def keep_list(remote: Remote, request: SaveRequest, node: str, extents: Ex
     """Bring a list of blocks to a node; its sha256, by which a view finds it there."""
     text = extents.to_text().encode()
     sum_ = hashlib.sha256(text).hexdigest()
-    script = _script(request, ["keep_list", request.resource, sum_])
+    script = _script(request, node, ["keep_list", request.resource, sum_])
     command = Command(node, ("sh", "-c", script), Effect.IDEMPOTENT, 60.0, stdin=text)
     all_of_it(await remote.transport.run(command), f"sending the list of blocks to {node}")
     return sum_
@@ -157,11 +157,11 @@ async def hash_blocks(remote: Remote, request: SaveRequest, node: str, extents: 
 
 async def still_down(remote: Remote, request: SaveRequest) -> None:
     """The victim is as it was when we began; what we left on the nodes is cleared away. Raises RefusedError, SaveFailedError."""
-    script = f"{_script(request, ['down_now', *_side(request, request.victim)])} && tidy"
+    script = f"{_script(request, request.victim, ['down_now', *_side(request, request.victim)])} && tidy"
     again = f"looking at {request.name} on {request.victim} again"
     await _run(remote, request.victim, script, Effect.IDEMPOTENT, 60.0, again)
     clearing = f"clearing up on {request.survivor}"
-    await _run(remote, request.survivor, _script(request, ["tidy"]), Effect.IDEMPOTENT, 60.0, clearing)
+    await _run(remote, request.survivor, _script(request, request.survivor, ["tidy"]), Effect.IDEMPOTENT, 60.0, clearing)
 
 
 async def _lines(pulled: Pulled) -> AsyncIterator[str]:
@@ -173,7 +173,7 @@ async def _lines(pulled: Pulled) -> AsyncIterator[str]:
 
 
 def _read(request: SaveRequest, node: str, words: list[str], length: int) -> Command:
-    return Command(node, ("sh", "-c", _script(request, words)), Effect.READ, 60.0 + length / SLOWEST)
+    return Command(node, ("sh", "-c", _script(request, node, words)), Effect.READ, 60.0 + length / SLOWEST)
 
 
 # -- common --------------------------------------------------------------------------------------------------------------
@@ -187,12 +187,13 @@ def _lease(request: SaveRequest, node: str) -> list[str]:
     return [holder, str(epoch)]
 
 
-def _script(request: SaveRequest, words: list[str]) -> str:
-    return f"{FUNCTIONS}\n{_call(request, words)}"
+def _script(request: SaveRequest, node: str, words: list[str]) -> str:
+    return f"{FUNCTIONS}\n{_call(request, node, words)}"
 
 
-def _call(request: SaveRequest, words: list[str]) -> str:
-    return f"which_generation\n{shlex.join(('about', request.name))}\n{shlex.join(words)}"
+def _call(request: SaveRequest, node: str, words: list[str]) -> str:
+    peer = request.peer_of(node) if request.third else ""
+    return f"which_generation\n{shlex.join(('about', request.name, peer))}\n{shlex.join(words)}"
 
 
 async def _run(remote: Remote, node: str, script: str, effect: Effect, limit: float, doing: str) -> str:

@@ -53,7 +53,8 @@ class SaveRequest:
     survivor's disk as well, outside what is saved: equal checksums prove that nothing else differs (a survivor that goes on
     writing elsewhere meanwhile has another). `leases`: node, holder, epoch: where given, the steps that change something on
     that node ask for it right before. `volume`: the number of the volume where the resource has several, else None.
-    `survivor_minor`: of the survivor's DRBD device, where it is not `minor` as well.
+    `survivor_minor`: of the survivor's DRBD device, where it is not `minor` as well. `third`: the two have connections to a third
+    node, which have to stay: the survivor may need its vote.
     """
 
     resource: str
@@ -71,6 +72,7 @@ class SaveRequest:
     leases: tuple[tuple[str, str, int], ...] = ()
     volume: int | None = None
     survivor_minor: int | None = None
+    third: bool = False
 
     @property
     def name(self) -> str:
@@ -81,6 +83,10 @@ class SaveRequest:
     def key(self) -> str:
         """The same in names of files and devices on the nodes."""
         return key_of_volume(self.resource, self.volume)
+
+    def peer_of(self, node: str) -> str:
+        """The other one of the two."""
+        return self.survivor if node == self.victim else self.victim
 
     def minor_of(self, node: str) -> int:
         """Of one of the two."""

@@ -32,6 +32,7 @@ from states.consent import NOT_SAVED, Consent
 from states.facts import ClusterFacts
 from states.goal import Step
 from states.identifiers import Identifiers, same
+from states.links import between, link_of
 from states.vocabulary import Layer
 
 SUM = "changes.sha256"
@@ -174,11 +175,13 @@ def lost_nothing(request: SaveRequest, victim: Changed) -> bool:
 def request_of(config: Config, facts: ClusterFacts, consent: Consent, volume: int | None = None) -> SaveRequest:
     """What is to be saved, and from where. Raises KeyError for a resource or a volume that the configuration lacks."""
     name, victim, survivor = consent.resource, consent.victim, consent.survivor
+    facts = between(facts, link_of(config.wanted(name), consent))
     here, there = (config.place(name, node).volume(volume) for node in (victim, survivor))
     return SaveRequest(
         name, here.minor, victim, survivor, here.disk, there.disk,
         _numbers(facts, victim, name, volume), _numbers(facts, survivor, name, volume),
         _mount(config, facts, survivor, name), volume=volume, survivor_minor=there.minor,
+        third=bool(config.tie_breaker(name) or config.wanted(name).copies),
     )
 
 

@@ -2,8 +2,10 @@
 # and act.sh. Codes: 75 somebody else is at it or the lease was lost, 76 the node is not what was looked at.
 RUN=/run/orchestrate # gone after a reboot, as it has to be, and never on a file system that we freeze
 
-about() { # NAME[/VOLUME]: what is saved, as drbdadm names it: into $device. Into $kept: for the names of our own files
-	device=$1
+# NAME[/VOLUME] PEER: what is saved, as drbdadm names it: into $device. Into $kept: for the names of our own files. PEER: the other side, if
+# there is a third node, too. Only that connection is touched, because the quorum may depend on the other one.
+about() {
+	device=$1 other=${2:+:$2}
 	kept_as "$1"
 }
 
@@ -15,7 +17,7 @@ not_so() { printf 'not what was looked at: %s\n' "$*"; return 76; }
 
 numbers_now() { without_flags ask_device; } # into $gi
 
-ask_device() { gi=$($adm get-gi "$device" 2>/dev/null); } # drbdadm knows where the metadata is
+ask_device() { to_other "$device"; gi=$($adm get-gi "$to" 2>/dev/null); } # drbdadm knows where the metadata is
 
 same() { # IDENTIFIERS: as `still`, but for the lowest bit of each, which says who was Primary
 	numbers_now
@@ -126,7 +128,7 @@ apply_log() { # NAME MINOR: what the activity log names counts as changed
 
 # -- the flush: a Primary keeps its bitmap in memory; it writes it down when it disconnects from Connecting ----------------
 
-flush() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH PORT FAMILY MOUNT: $text and $timer are set by who started us
+flush() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH PORT FAMILY MOUNT ADDRESS: $text and $timer are set by who started us
 	connection_now "$1" "$2"
 	if [ $link = Down ]; then own "$1" "$2" "$3" "$4" "$5" "$6"; return; fi
 	release "$1" "$2" || return # what a flush that was killed left behind, if its timer was killed too
@@ -134,18 +136,18 @@ flush() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH PORT FAMILY MOUNT: $text an
 	case $link in StandAlone|WFConnection|Connecting) ;; *) not_so "$1 is $link here: $seen"; return 76 ;; esac # the victim is Down: nobody is there
 	same "$4" && leased "$5" "$6" || return
 	before=$oos was=$gi
-	if [ $role = Primary ] && [ $old = no ]; then
+	if [ $role$old = Primaryno ] || [ -n "$other" ]; then # a third node may have written to a Secondary
 		trap 'release "$flushed" "$minor_of"' EXIT
 		trap 'exit 143' TERM INT
 		flushed=$1 minor_of=$2
 		mkdir -p $RUN && printf '%s\n' $$ >"$RUN/flush-$1.armed" || return
 		setsid sh -c "$text
 $timer $$" </dev/null >/dev/null 2>&1 & # keeps our lock as long as it lives
-		close_port "$1" "$7" "$8" || return
+		close_port "$1" "$7" "$8" "${10}" || return
 		if [ -n "$9" ]; then freeze "$1" "$9" || return; fi
 		write_bitmap "$1" "$2" || return
 	elif [ $link != StandAlone ]; then
-		$adm disconnect "$1" || return
+		$adm disconnect "$1$other" || return
 	fi
 	dump -- --force
 	code=$?
@@ -165,7 +167,7 @@ write_bitmap() { # NAME MINOR: identifiers do not change by it (seen, 8.4.11); t
 	connection_now "$1" "$2"
 	: >"$RUN/flush-$1.connecting"
 	case $link in
-	StandAlone) $adm connect "$1" || return ;;
+	StandAlone) $adm connect "$1$other" || return ;;
 	WFConnection|Connecting) ;; # since the link was lost
 	*) not_so "$1 is $link here: $seen"; return 76 ;;
 	esac
@@ -175,7 +177,7 @@ write_bitmap() { # NAME MINOR: identifiers do not change by it (seen, 8.4.11); t
 		[ $tries -lt 100 ] || { printf '%s does not begin to connect: %s\n' "$1" "$seen"; return 4; }
 		sleep 0.1
 	done
-	$adm disconnect "$1" || return
+	$adm disconnect "$1$other" || return
 	rm -f "$RUN/flush-$1.connecting"
 }
 
@@ -212,7 +214,8 @@ case $code in 0|1[2-9][0-9]) fsfreeze -u "$2" ;; esac # killed: it may have froz
 rm -rf "$1.froze" "$1.turn"
 '
 
-close_port() { # NAME PORT FAMILY: nothing in or out on the replication port, in front of every other rule; each undoing is noted first
+close_port() { # NAME PORT FAMILY [ADDRESS]: nothing in or out on the replication port, in front of every other rule; each undoing is noted first
+	only=${4:-} net=ip${3%4}
 	case $3 in 6) tools='ip6tables-legacy ip6tables' ;; *) tools='iptables-legacy iptables' ;; esac
 	for tool in $tools nft; do
 		have $tool && rules_of $tool "$1" "$2" && return
@@ -228,15 +231,17 @@ rules_of() { # TOOL NAME PORT
 		nft "add table inet orchestrate_flush_$3" || return
 		for way in input output; do
 			nft "add chain inet orchestrate_flush_$3 $way { type filter hook $way priority -400; }" || return
-			for end in dport sport; do nft "add rule inet orchestrate_flush_$3 $way tcp $end $3 drop" || return; done
+			case $way in input) whose=saddr ;; *) whose=daddr ;; esac
+			for end in dport sport; do nft "add rule inet orchestrate_flush_$3 $way ${only:+$net $whose $only }tcp $end $3 drop" || return; done
 		done
 		return
 	fi
 	wait='-w 5'
 	"$1" $wait -S INPUT >/dev/null 2>&1 || wait='' # before 1.4.20
 	for chain in INPUT OUTPUT; do
+		case $chain in INPUT) whose=-s ;; *) whose=-d ;; esac
 		for end in dport sport; do
-			rule="-p tcp --$end $3 -m comment --comment orchestrate-flush -j DROP"
+			rule="${only:+$whose $only }-p tcp --$end $3 -m comment --comment orchestrate-flush -j DROP"
 			printf '%s %s -D %s %s\n' "$1" "$wait" $chain "$rule" >>"$RUN/flush-$2.port"
 			"$1" $wait -I $chain 1 $rule || return
 		done
@@ -266,7 +271,7 @@ release() { # NAME MINOR: whatever a flush has done to this node is undone; more
 			tries=$((tries + 1))
 			sleep 0.1
 		done
-		case $link in Down|StandAlone) ;; *) $adm disconnect "$1" || return ;; esac # with the port still closed
+		case $link in Down|StandAlone) ;; *) $adm disconnect "$1$other" || return ;; esac # with the port still closed
 		rm -f "$RUN/flush-$1.connecting"
 	fi
 	open_port_again "$1"

@@ -33,11 +33,7 @@ def draw_assessment(found: Assessment, stream: TextIO) -> None:
         table.add_row(side.node, side.role, side.disk, side.connection, changed, side.serves or "-")
     out.print(table)
     _draw_volumes(found, stream)
-    if found.beside:
-        say(out, f"{' and '.join(found.beside)} also has a split brain. To repair all together: --all", "yellow")
-    if found.left:
-        say(out, f"This repairs {found.resource} only. The victim also stops what uses {' and '.join(found.left)}, and can start it again "
-                 "only when that is repaired, too. `orchestrate status` says what is wrong there.", "yellow")
+    _draw_others(found, stream)
     if found.agreed is not None:
         say(out, f"A recovery has begun. The victim is {found.agreed.consent.victim}. The archive is "
             f"{found.agreed.saved or 'not written yet'}. To continue, type:\n    {found.command}", "bold")
@@ -46,6 +42,18 @@ def draw_assessment(found: Assessment, stream: TextIO) -> None:
         return
     for choice in found.choices:
         _draw_choice(found, choice, stream)
+
+
+def _draw_others(found: Assessment, stream: TextIO) -> None:
+    """What this recovery does not repair."""
+    out = console(stream)
+    if found.third:
+        say(out, f"{found.third} has a third copy. If that copy also has changes to lose, it needs a recovery of its own afterwards.")
+    if found.beside:
+        say(out, f"{' and '.join(found.beside)} also has a split brain. To repair all together: --all", "yellow")
+    if found.left:
+        say(out, f"This repairs {found.resource} only. The victim also stops what uses {' and '.join(found.left)}, and can start it again "
+                 "only when that is repaired, too. `orchestrate status` says what is wrong there.", "yellow")
 
 
 def _amount(changed: int | None, remark: str) -> str:

@@ -7,12 +7,13 @@ from typing import Any
 
 from attrs import frozen
 
+from orchestrator.recovery.seen import every_choice
 from orchestrator.supervisor.tell.metrics import Shown
 from orchestrator.web.document import steps, typed
 from orchestrator.web.drawing import nodes
 from states.alarm import AGAIN
 from states.facts import ClusterFacts
-from states.planning.assessment import Assessment, Choice, SideView, assess
+from states.planning.assessment import Assessment, Choice, SideView
 from states.watch.picture import Picture
 
 Document = dict[str, Any]
@@ -35,10 +36,8 @@ def splits(shown: Shown, now: Clock) -> list[Document]:
     picture = shown.picture
     found = []
     serving = {node["name"] for node in nodes(shown) if node["serving"]}
-    for wanted in picture.goal.resources:
-        if wanted.copies:
-            continue  # such a resource is only looked at
-        about = assess(picture.goal, picture.facts, wanted.name, shown.config.agents)
+    names = tuple(one.name for one in picture.goal.resources if not (one.copies and one.as_found))  # the others are only looked at
+    for about in every_choice(picture.goal, picture.facts, names, shown.config.agents):
         if about.split and about.known:
             here = [side.node for side in about.sides if side.node in serving and (side.serves or picture.goal.stack is None)]
             found.append(_split(about, picture, now.at, lambda text: typed(text, shown.config)) | {"serving": here})

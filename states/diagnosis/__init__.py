@@ -24,8 +24,6 @@ from states.machines.pair import Pair
 from states.rules.managers import manager_of
 
 BY_HAND = "repair it with drbdadm: `orchestrate` only looks at a resource of more than two copies that it did not define"
-SPLIT_BY_HAND = ("end the split brain with drbdadm, because `orchestrate` does not do that with three copies. First save what would be "
-                 "lost: orchestrate explain 'Save the victim'")
 
 
 @frozen
@@ -53,8 +51,8 @@ def in_short(pair: Pair, facts: ClusterFacts) -> tuple[Cause, str, str]:
 def _said(case: Case) -> tuple[Cause, str, str]:
     cause = cause_of(case)
     summary, type_next = SAYINGS[cause](case)
-    if case.pair.wanted.is_link and type_next and (case.pair.wanted.as_found or "splitbrain" in type_next):
-        return cause, summary, BY_HAND if case.pair.wanted.as_found else SPLIT_BY_HAND
+    if case.pair.wanted.is_link and type_next and case.pair.wanted.as_found:
+        return cause, summary, BY_HAND
     found = manager_of(case.facts, case.pair.wanted.name)
     return cause, summary, type_next if found is None else re.sub(r"orchestrate up( --[\w-]+)*", found.typed(found.ways.up), type_next)
 

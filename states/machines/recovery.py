@@ -14,6 +14,7 @@ from states.consent import NOTHING_CHANGED, Consent, Record
 from states.facts import ClusterFacts, ManagerFact, Side
 from states.goal import Direction, Do, Goal, Run, Wanted
 from states.identifiers import Flag, Identifiers, same
+from states.links import between, link_of
 from states.machines.pair import SPLIT, Pair, crashed, identifiers_differ
 from states.machines.resource import BOOT
 from states.machines.standing import stack_stands_on
@@ -378,7 +379,10 @@ TABLE: tuple[Row, ...] = PLANNED + tuple(
 def case_of(run: Run, wanted: Wanted) -> Case | None:
     """The recovery this run has of that resource, if it was told of one."""
     consent = next((one for one in run.goal.consents if one.resource == wanted.name), None)
-    return Case(Pair.of(run.facts, wanted, run.ledger), consent, run.facts, run.goal) if consent is not None else None
+    if consent is None:
+        return None
+    facts = between(run.facts, link_of(wanted, consent)) if wanted.links else run.facts
+    return Case(Pair.of(facts, link_of(wanted, consent), run.ledger), consent, facts, run.goal)
 
 
 def standing_still(run: Run) -> dict[str, bool]:

@@ -13,6 +13,7 @@ from states.diagnosis import Cause, in_short
 from states.facts import ClusterFacts, Side
 from states.goal import Do, Goal, Ledger, Refused, Step, Wanted
 from states.handshake import Prediction, Verdict
+from states.links import between
 from states.machines import recovery
 from states.machines.pair import SPLIT, TOO_HIGH, Pair, crashed
 from states.machines.recovery import nothing_to_lose
@@ -106,6 +107,7 @@ class Assessment:
     beside: tuple[str, ...] = field(default=())
     left: tuple[str, ...] = field(default=())
     type_next: str = ""
+    third: str = ""  # the node with a further copy, which this recovery leaves as it is
 
     @property
     def command(self) -> str:
@@ -119,7 +121,10 @@ class Assessment:
 
 def assess(goal: Goal, facts: ClusterFacts, resource: str, agents: frozenset[str] = frozenset()) -> Assessment:
     """Look at one resource. `agents`: nodes that a program can switch off and on. KeyError for a resource the goal does not have."""
-    found = assess_sides(goal, facts, resource)
+    wanted = _wanted(goal, resource)
+    third = next((node.name for node in facts.nodes if wanted.is_link and node.name not in wanted.nodes), "")
+    facts = between(facts, wanted)
+    found = evolve(assess_sides(goal, facts, resource), third=third)
     if not found.split or any(ids is None for _, ids in recovery.shown(facts, _wanted(goal, resource))):
         return found
     if goal.stack is None:
@@ -272,7 +277,8 @@ def agreed(goal: Goal, facts: ClusterFacts, resource: str) -> Record | None:
     pair = _pair(goal, facts, resource)
     parted, seen = _is_split(goal, facts, resource), recovery.shown(facts, pair.wanted)
     records = (facts.node(side.node).record(resource) for side in pair.sides)
-    valid = (record for record in records if record is not None and (not parted or record.consent.holds(seen)))
+    ours = (record for record in records if record is not None and (not pair.wanted.is_link or record.consent.joins(pair.wanted.nodes)))
+    valid = (record for record in ours if not parted or record.consent.holds(seen))
     return next(valid, None)
 
 

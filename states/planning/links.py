@@ -14,8 +14,9 @@ from states.goal import Decision, Direction, Do, Kind, Look, Reached, Refused, R
 from states.links import between
 from states.machines.pair import Pair, no_device
 from states.machines.quorum import lacks_quorum
+from states.machines.recovery import case_of, stage
 from states.rules.invariants import START_THE_OTHER, judge
-from states.vocabulary import DiskState, Role
+from states.vocabulary import DiskState, Recovery, Role
 
 Ask = Callable[[Run, Wanted], Decision]
 """Decides about a link as if it were the whole resource."""
@@ -24,7 +25,12 @@ _NOTHING = Step(Do.VERIFY, "", "")
 
 
 def decide_links(run: Run, wanted: Wanted, ask: Ask) -> Decision:
-    """What one link is refused, no other is prepared for."""
+    """What one link is refused, no other is prepared for. A recovery has its link to itself, until both nodes have the same data."""
+    case = case_of(run, wanted)
+    if case is not None and stage(case) is not Recovery.RESTORED:
+        return ask(*_about(run, case.pair.wanted, ""))
+    if case is not None:
+        run = evolve(run, goal=evolve(run.goal, consents=()))
     dark = [name for name in wanted.nodes if not run.facts.node(name).reachable]
     dark = dark or [name for name in wanted.nodes if no_device(run.facts.node(name).side(wanted.name))]
     if len(dark) == 1 and run.goal.direction is Direction.UP and wanted.on_no_quorum:

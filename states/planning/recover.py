@@ -99,7 +99,8 @@ def _steps(case: Case, row: Row) -> list[Step]:
         raise ValueError(f"{row.event}: a row of ours without a step")
     sides = {On.VICTIM: (case.victim,), On.SURVIVOR: (case.survivor,)}.get(row.on, case.sides)
     common = Step(row.step, "", case.pair.wanted.name, because=row.because, event=row.event, says=_says(case, row.step))
-    return [step for side in sides if _lacks(case, row.step, side.node) for step in _on(side, common)]
+    steps = [step for side in sides if _lacks(case, row.step, side.node) for step in _on(side, common)]
+    return [evolve(step, peer=case.pair.wanted.peer_of(step.node)) if step.do in (Do.CONNECT, Do.DISCARD) else step for step in steps]
 
 
 def _on(side: Side, step: Step) -> Iterator[Step]:

@@ -252,6 +252,7 @@ RULES: dict[str, Rule] = {one.name: one for one in (
     rule("one-victim", _one_victim, *DESTRUCTIVE, Do.SAVE, Do.RECORD_CONSENT, Do.RECORD_ARCHIVE),
     rule("victim-is-idle", lambda asked: losses.victim_is_idle(asked.loss), Do.DISCARD, Do.SAVE),
     rule("never-discard-the-only-good", lambda asked: losses.survivor_is_good(asked.loss), Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT),
+    rule("primary-first", lambda asked: losses.written_by_third(asked.facts, asked.wanted), Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT),
     rule("save-before-discard", lambda asked: losses.saved_first(asked.loss), Do.DISCARD),
     rule("fence-the-hung-victim-only", lambda asked: losses.hangs_for_good(asked.loss), Do.POWER_CYCLE),
     rule("fence-the-lost-only", _lost_for_good, Do.FENCE_PEER),
@@ -288,12 +289,20 @@ def judge(
     return next((violation for violation in found if violation is not None), None)
 
 
+OF_A_RECOVERY = frozenset({Do.RECORD_CONSENT, Do.SAVE, Do.RECORD_ARCHIVE, Do.FORGET})
+
+
 def _judge_link(
     facts: ClusterFacts, step: Step, link: Wanted, goal: Goal, named: tuple[str, ...], ledger: Ledger | None
 ) -> Violation | None:
     """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other node."""
     if step.node not in link.nodes or step.peer not in ("", link.peer_of(step.node)):
         return None
+    consent = next((one for one in goal.consents if one.resource == link.name), None)
+    if consent is not None and not consent.joins(link.nodes):
+        if step.do in OF_A_RECOVERY or (step.node == consent.victim and step.do in (Do.DEMOTE, Do.TAKE_DOWN)):
+            return None  # the link of the consent judges it
+        goal = evolve(goal, consents=())
     view = between(facts, link)
     side = view.node(step.node).side(link.name)
     if step.do is Do.PROMOTE and not facts.node(link.peer_of(step.node)).reachable and _vouches(side):

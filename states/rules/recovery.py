@@ -185,6 +185,16 @@ def victim_is_idle(loss: Loss) -> Found:
     return (standing, "what uses the resource has to be Down first") if standing else None
 
 
+def written_by_third(facts: ClusterFacts, wanted: Wanted) -> Found:
+    """primary-first: no third node writes to either side. Such a victim would not have all that its side loses, and such a survivor would
+    not pass on what it gets."""
+    for side in facts.sides(wanted.name, wanted.nodes):
+        if side.tie is not None and side.tie.peer_role is Role.PRIMARY:
+            return (f"{side.node} gets the writes of {side.tie.peer}, which is Primary",
+                    f"stop what uses it there; then on {side.tie.peer}: drbdadm secondary {wanted.name}; then run the same command again")
+    return None
+
+
 LVM_UNDER_DRBD = "orchestrate explain 'LVM under DRBD'"
 
 

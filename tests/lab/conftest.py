@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabSpec
 from tests.lab.cluster import Cluster, booted
 from tests.lab.stack_cluster import SPEC, StackCluster
@@ -29,6 +31,15 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Two booted nodes with a small data disk each: every scenario copies it, and some read it several times."""
     with booted(tmp_path_factory.mktemp("lab") / "lab", LabSpec(nodes=2, disk=48)) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def drbd_9(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """Three booted nodes with DRBD 9."""
+    if DRBD_9 not in os.environ:
+        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
+    with booted(tmp_path_factory.mktemp("three") / "lab", lab_spec(three=True, modules=os.environ[DRBD_9])) as made:
         yield made
 
 

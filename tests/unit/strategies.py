@@ -10,9 +10,10 @@ from hypothesis import strategies as st
 
 from fixtures.situations import ATTACHED, BLANK, DOWN, HEALTHY, NAMES, NET, WANTED, node
 from fixtures.situations.write import facts_text
-from states.facts import ClaimFact, ClusterFacts, Generation, LayerFact, NodeFacts, Side, Trouble
+from states.facts import ClaimFact, ClusterFacts, Generation, LayerFact, NodeFacts, Side
 from states.goal import Direction, Goal, Ledger, Wanted
 from states.identifiers import FLAGS_84, JUST_CREATED, Identifiers
+from states.logged import Trouble
 from states.vocabulary import ConnectionState, Contents, DiskState, Layer, Metadata, Node, ReplicationState, Role
 
 STEADY = settings(max_examples=150, derandomize=True, deadline=None, database=None, phases=(Phase.explicit, Phase.generate))

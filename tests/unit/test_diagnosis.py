@@ -13,9 +13,10 @@ from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, SAME, WANTED, no
 from states.diagnosis import Cause, diagnose
 from states.diagnosis.causes import RULES
 from states.diagnosis.sayings import SAYINGS
-from states.facts import ClusterFacts, Generation, LayerFact, LinkLog, Side, Trouble
+from states.facts import ClusterFacts, Generation, LayerFact, Side
 from states.goal import Ledger, Wanted
 from states.identifiers import Identifiers
+from states.logged import LinkLog, Trouble
 from states.machines.pair import Pair
 from states.planning.plan import plan
 from states.vocabulary import ConnectionState, Contents, DiskState, Ending, Layer, Node, ReplicationState, Role

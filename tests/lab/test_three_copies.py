@@ -1,0 +1,107 @@
+"""Split brains of three nodes on a real DRBD 9: any side can lose, and what it had comes back from its archive byte for byte."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lab.cluster import N1, N2
+from tests.lab.three_nodes import ALL, N3, Three
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def voted(drbd_9, tmp_path):
+    """Two blank copies and a tie-breaker."""
+    made = Three(drbd_9, tmp_path)
+    made.reset()
+    return made
+
+
+@pytest.fixture
+def copies(voted):
+    """Three copies, and the first node is Primary."""
+    voted.changes["storage = false"] = "storage = true"
+    voted.up()
+    return voted
+
+
+def all_have(copies, image):
+    assert [copies.image(node) == image for node in ALL] == [True] * 3
+    said = copies.run("status")
+    assert said.code == 0, said.out
+
+
+@pytest.mark.parametrize("down", [False, True], ids=["running", "all-down"])
+def test_the_node_that_was_alone_loses(copies, down):
+    copies.split()
+    copies.meet()
+    for node in ALL if down else ():
+        copies.do(node, "drbdadm down r0")
+    lost, kept = copies.image(N1), copies.image(N2)
+    assert "recover-splitbrain r0" in copies.up(code=3).err
+    copies.recover(N1, N2)
+    all_have(copies, kept)
+    assert copies.restored(N1, N2) == lost != kept
+
+
+def test_the_majority_loses_one_node_after_the_other(copies):
+    copies.split()
+    copies.meet()
+    lost, kept = copies.image(N2), copies.image(N1)
+    said = copies.run("recover-splitbrain", "r0", "--victim", N3)
+    assert (said.code, f"between {N1} and {N2}" in said.err) == (3, True)
+    copies.recover(N2, N1, code=3)
+    assert copies.image(N3) == lost, "nobody has agreed to that yet"
+    copies.recover(N3, N1)
+    all_have(copies, kept)
+    assert copies.restored(N2, N1) == copies.restored(N3, N1) == lost
+
+
+def test_each_node_has_changes_of_its_own(copies):
+    copies.split()
+    copies.force_alone(N3)
+    copies.write(N3, 4, "third")
+    copies.do(N2, "drbdadm secondary r0; drbdadm primary --force r0")
+    copies.write(N2, 5, "second")
+    copies.meet()
+    before = {node: copies.image(node) for node in ALL}
+    copies.recover(N1, N3, code=3)
+    copies.recover(N2, N3)
+    all_have(copies, before[N3])
+    assert [copies.restored(node, N3) == before[node] for node in (N1, N2)] == [True, True]
+
+
+def test_the_third_node_is_off(copies):
+    copies.split()
+    copies.lab.power_off(N3)
+    copies.meet()
+    kept = copies.image(N2)
+    copies.recover(N1, N2, code=6)
+    assert copies.image(N1) == kept
+    copies.lab.power_on(N3)
+    copies.up()
+    all_have(copies, kept)
+
+
+def test_the_survivor_keeps_the_vote_of_its_tie_breaker(voted):
+    voted.up()
+    voted.split()
+    voted.meet()
+    lost, kept = voted.image(N1), voted.image(N2)
+    voted.do(N2, "echo recovery begins >/dev/kmsg")
+    voted.recover(N1, N2)
+    assert "quorum( yes -> no )" not in voted.sh(N2, "dmesg").partition("recovery begins")[2]
+    assert voted.image(N1) == kept
+    assert voted.restored(N1, N2) == lost
+
+
+@pytest.mark.parametrize("storage", ["true", "false"])
+def test_one_node_after_the_other_is_restarted(voted, storage):
+    voted.changes["storage = false"] = f"storage = {storage}"
+    voted.up()
+    voted.write(N1, 1, "common")
+    for words in (("restart", "--rolling"), ("status",), ("check",), ("down",), ("up",)):
+        said = voted.run(*words)
+        assert said.code == 0, said
+    assert voted.image(N1) == voted.image(N2)

@@ -1,0 +1,82 @@
+"""Three nodes with a real DRBD 9. Debian has no such module: ORCHESTRATE_DRBD9 names a folder with one (docs/lab.md)."""
+
+from __future__ import annotations
+
+import json
+
+from attrs import define
+
+from tests.lab.cluster import DISK, N1, N2, Cluster
+
+N3 = "linux-nas03"
+ALL = (N1, N2, N3)
+BLANK = f"""
+iptables -F; drbdsetup secondary r0; drbdsetup down r0
+rm -rf /var/lib/orchestrate /run/orchestrate /etc/drbd.d/r0.res*; blkdiscard -z {DISK} && dmesg -C && echo blank
+"""
+
+
+@define
+class Three(Cluster):
+    """Two copies and a tie-breaker, or three copies."""
+
+    def reset(self) -> None:
+        """See Cluster."""
+        self.lab.heal()
+        for node in ALL:
+            self.lab.power_on(node)
+            assert "blank" in self.sh(node, BLANK)
+
+    def do(self, node: str, script: str) -> None:
+        """Run commands that have to succeed."""
+        self.lab.run(node, "sh -e", stdin=script, check=True)
+
+    def peers(self, node: str) -> dict[str, str]:
+        """The state of each connection, as this node's kernel has it."""
+        found = json.loads(self.sh(node, "drbdsetup status --json"))
+        return {one["name"]: one["connection-state"] for resource in found for one in resource["connections"]}
+
+    def write(self, node: str, block: int, text: str) -> None:
+        """Write one block of 4 KiB through DRBD."""
+        self.do(node, f"echo {text} | dd of=/dev/drbd1 bs=4096 seek={block} conv=sync,fsync oflag=direct")
+
+    def image(self, node: str) -> bytes:
+        """What is on a node's disk, without DRBD's metadata at its end."""
+        return (self.lab.layout.node(node) / "disk1.img").read_bytes()[:-(1 << 20)]
+
+    def force_alone(self, node: str) -> None:
+        """Cut a node off, and make it Primary against the quorum."""
+        self.lab.cut(node)
+        self.until(lambda: "Connected" not in self.peers(node).values(), "it has lost the others")
+        self.do(node, "drbdadm secondary r0; drbdadm primary --force r0")
+
+    def split(self) -> None:
+        """The first node has written alone, and the second one together with the third."""
+        self.write(N1, 1, "common")
+        self.force_alone(N1)
+        self.write(N1, 2, "minority")
+        self.until(lambda: all(self.peers(node)[N1] != "Connected" for node in (N2, N3)), "the others have lost it")
+        self.do(N2, "drbdadm primary r0")
+        self.write(N2, 3, "majority")
+
+    def meet(self) -> None:
+        """All cables are in again, and DRBD finds the split brain."""
+        self.lab.heal()
+        self.until(lambda: "StandAlone" in (self.peers(N1)[N2], self.peers(N2)[N1]), "DRBD gives up")
+
+    def recover(self, victim: str, survivor: str, code: int = 0) -> None:
+        """Type what --plan prints for this choice."""
+        shown = self.run("recover-splitbrain", "r0", "--plan", "--json").json()
+        tokens = {frozenset(side["node"] for side in one["sides"]): one["token"] for one in shown if one["split_brain"]}
+        assert {victim, survivor} in list(tokens), shown
+        said = self.run("recover-splitbrain", "r0", "--victim", victim, "--shown", tokens[frozenset((victim, survivor))])
+        assert said.code == code, said.err
+
+    def restored(self, victim: str, survivor: str) -> bytes:
+        """The victim's disk as it was, from its archive and the survivor's disk."""
+        (archive,) = (self.folder / "archives").glob(f"*{victim}*/")
+        copy = self.folder / "copy.img"
+        copy.write_bytes((self.lab.layout.node(survivor) / "disk1.img").read_bytes())
+        said = self.run("splitbrain", "restore", str(archive), "--to", str(copy))
+        assert said.code == 0, said.err
+        return copy.read_bytes()[:-(1 << 20)]
