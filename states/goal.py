@@ -211,7 +211,8 @@ class Step:
     def words(self) -> str:
         """What it does, for people."""
         if not self.layer:
-            return f"{self.do.value.replace('-', ' ')} {self.resource} on {self.node}{f' to {self.peer}' if self.peer else ''}"
+            to = f" to {self.peer}" if self.peer and self.do is Do.CONNECT else ""
+            return f"{self.do.value.replace('-', ' ')} {self.resource} on {self.node}{to}"
         what = spec(self.layer).start if self.do is Do.START_LAYER else spec(self.layer).stop
         about = self.resource or self.layer.partition(" ")[2]
         return f"{what}{f' ({about})' if about else ''} on {self.node}"

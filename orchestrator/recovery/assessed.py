@@ -37,6 +37,7 @@ def as_document(found: Assessment) -> dict[str, Any]:
         "resource": found.resource, "split_brain": found.split if found.known else None, "why": found.why, "token": found.token,
         "common_ancestor": found.ancestor, "left_alone": found.alone, "harmless_victim": found.harmless,
         "under_way": {"victim": found.agreed.consent.victim, "archive": found.agreed.saved or None} if found.agreed is not None else None,
+        **({"third": {"node": found.third, "same_data_as": found.twin or None}} if found.third else {}),
         "sides": [
             {"node": side.node, "role": side.role, "disk": side.disk, "connection": side.connection, "changed_kib": side.changed,
              "inflated_by_crash": side.inflated, "serves": side.serves or None, "identifiers": side.identifiers,

@@ -47,8 +47,10 @@ def draw_assessment(found: Assessment, stream: TextIO) -> None:
 def _draw_others(found: Assessment, stream: TextIO) -> None:
     """What this recovery does not repair."""
     out = console(stream)
-    if found.third:
-        say(out, f"{found.third} has a third copy. If that copy also has changes to lose, it needs a recovery of its own afterwards.")
+    if found.twin:
+        say(out, f"{found.third} has the same data as {found.twin}. If {found.twin} is the victim, both lose these changes.")
+    elif found.third:
+        say(out, f"{found.third} has a third copy. If it has changes that neither side has, it needs a recovery of its own afterwards.")
     if found.beside:
         say(out, f"{' and '.join(found.beside)} also has a split brain. To repair all together: --all", "yellow")
     if found.left:

@@ -13,6 +13,7 @@ from states.diagnosis import Cause, in_short
 from states.facts import ClusterFacts, Side
 from states.goal import Do, Goal, Ledger, Refused, Step, Wanted
 from states.handshake import Prediction, Verdict
+from states.identifiers import same
 from states.links import between
 from states.machines import recovery
 from states.machines.pair import SPLIT, TOO_HIGH, Pair, crashed
@@ -107,7 +108,8 @@ class Assessment:
     beside: tuple[str, ...] = field(default=())
     left: tuple[str, ...] = field(default=())
     type_next: str = ""
-    third: str = ""  # the node with a further copy, which this recovery leaves as it is
+    third: str = ""  # the node with a further copy
+    twin: str = ""  # the side whose data that node has: if this side is the victim, both get the other side's data
 
     @property
     def command(self) -> str:
@@ -123,8 +125,8 @@ def assess(goal: Goal, facts: ClusterFacts, resource: str, agents: frozenset[str
     """Look at one resource. `agents`: nodes that a program can switch off and on. KeyError for a resource the goal does not have."""
     wanted = _wanted(goal, resource)
     third = next((node.name for node in facts.nodes if wanted.is_link and node.name not in wanted.nodes), "")
-    facts = between(facts, wanted)
-    found = evolve(assess_sides(goal, facts, resource), third=third)
+    twin, facts = _twin(facts, wanted, third), between(facts, wanted)
+    found = evolve(assess_sides(goal, facts, resource), third=third, twin=twin)
     if not found.split or any(ids is None for _, ids in recovery.shown(facts, _wanted(goal, resource))):
         return found
     if goal.stack is None:
@@ -136,6 +138,12 @@ def assess(goal: Goal, facts: ClusterFacts, resource: str, agents: frozenset[str
         loses = _changed(side) if found.ancestor else None
         choices.append(Choice(side.node, loses, ended, hung_layers(goal, facts.node(side.node))))
     return evolve(found, choices=tuple(choices))
+
+
+def _twin(facts: ClusterFacts, link: Wanted, third: str) -> str:
+    theirs = facts.node(third).side(link.name).identifiers if third else None
+    return next((side.node for side in facts.sides(link.name, link.nodes)
+                 if theirs is not None and side.identifiers is not None and same(side.identifiers.current, theirs.current)), "")
 
 
 def assess_sides(goal: Goal, facts: ClusterFacts, resource: str) -> Assessment:

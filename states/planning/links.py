@@ -11,12 +11,13 @@ from functools import lru_cache
 
 from states.evolve import evolve
 from states.goal import Decision, Direction, Do, Kind, Look, Reached, Refused, Run, Step, Steps, Waiting, Wanted
+from states.handshake import Verdict
 from states.links import between
 from states.machines.pair import Pair, no_device
 from states.machines.quorum import lacks_quorum
 from states.machines.recovery import case_of, stage
 from states.rules.invariants import START_THE_OTHER, judge
-from states.vocabulary import DiskState, Recovery, Role
+from states.vocabulary import DiskState, Recovery, ReplicationState, Role
 
 Ask = Callable[[Run, Wanted], Decision]
 """Decides about a link as if it were the whole resource."""
@@ -36,14 +37,42 @@ def decide_links(run: Run, wanted: Wanted, ask: Ask) -> Decision:
     if len(dark) == 1 and run.goal.direction is Direction.UP and wanted.on_no_quorum:
         return _without(run, wanted, dark[0], ask)
     first = leader(run, wanted)
+    short = _short_way(run, wanted)
+    answer = ask(*_about(run, short, "")) if short is not None else None
+    if answer is not None and not isinstance(answer, Reached | Refused):
+        return answer
     answers: Answers = []
     for link in sorted(wanted.links, key=lambda one: first not in one.nodes):
         part, one = _about(run, link, first)
         busy = any(not isinstance(answer, Reached) for _, answer in answers)
         if busy and first not in link.nodes and run.goal.direction is Direction.UP and Pair.of(part.facts, one, run.ledger).met:
             continue  # both get their data from the first node: until that has ended, what they are to each other says nothing
-        answers.append((one, ask(part, one)))
+        answers.append((one, _not_before_its_resync(part, one, ask(part, one))))
     return _merged(run, wanted, answers)
+
+
+def _short_way(run: Run, wanted: Wanted) -> Wanted | None:
+    """The link that has to come first, because only it shows that a node is merely behind. Its other link would copy the whole disk, and
+    cannot tell what that loses. So it is after a recovery, for a node that had the victim's data (seen on 9.2.18)."""
+    pairs = [Pair.of(between(run.facts, link), link, run.ledger) for link in wanted.links] if run.goal.direction is Direction.UP else []
+    for long in [pair for pair in pairs if not pair.met and pair.prediction.verdict is Verdict.FULL_SYNC]:
+        source, target = long.sides[::-1] if long.prediction.source else long.sides
+        short = next(pair for pair in pairs if source.node not in pair.wanted.nodes)
+        at = short.wanted.nodes.index(target.node)
+        ready = all(side.attached for side in short.sides) and long.prediction.losers and short.prediction.source == 1 - at
+        if ready or short.sides[at].replication in (ReplicationState.WF_BITMAP_T, ReplicationState.SYNC_TARGET):
+            return short.wanted
+    return None
+
+
+def _not_before_its_resync(run: Run, link: Wanted, answer: Decision) -> Decision:
+    """A node that has missed the end of a resync begins it once more, although both have the same data. DRBD refuses that connection for
+    good if the target has become Primary meanwhile (seen on 9.2.18)."""
+    early = [step.node for step in answer.steps if step.do is Do.PROMOTE_ALONE] if isinstance(answer, Steps) else []
+    source = Pair.of(run.facts, link, run.ledger).prediction.source if early else None
+    if source is None or link.nodes[source] in early:
+        return answer
+    return Waiting("peer_found", "both sides look for each other", link.connect_deadline, link.name, link.nodes)
 
 
 def leader(run: Run, wanted: Wanted) -> str:

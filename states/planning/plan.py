@@ -236,5 +236,5 @@ def describe(step: Step) -> str:
     if step.do is Do.START_LAYER:
         return spec(step.layer).start
     what = spec(step.layer).stop if step.do is Do.STOP_LAYER else step.do.value.replace("-", " ")
-    what += f" to {step.peer}" if step.peer else ""
+    what += f" to {step.peer}" if step.peer and step.do is Do.CONNECT else ""
     return what if step.volume is None else f"{what} (volume {step.volume})"

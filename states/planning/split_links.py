@@ -1,7 +1,7 @@
 """Chooses the two nodes that a recovery is about, if a resource has three copies.
 
-A split brain belongs to a link. A recovery ends it on one link, as it does for a pair, and leaves the third node as it is. If that node has
-changes of its own, or those of the victim, it needs a recovery of its own afterwards.
+A split brain belongs to a link, and a recovery ends it there as it does for a pair. A third node with the victim's data is then merely
+behind, and the way up brings it forward. One with changes of its own needs a recovery of its own.
 """
 
 from __future__ import annotations

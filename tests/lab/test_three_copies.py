@@ -45,17 +45,15 @@ def test_the_node_that_was_alone_loses(copies, down):
     assert copies.restored(N1, N2) == lost != kept
 
 
-def test_the_majority_loses_one_node_after_the_other(copies):
+def test_the_majority_loses(copies):
     copies.split()
     copies.meet()
     lost, kept = copies.image(N2), copies.image(N1)
     said = copies.run("recover-splitbrain", "r0", "--victim", N3)
     assert (said.code, f"between {N1} and {N2}" in said.err) == (3, True)
-    copies.recover(N2, N1, code=3)
-    assert copies.image(N3) == lost, "nobody has agreed to that yet"
-    copies.recover(N3, N1)
+    copies.recover(N2, N1)
     all_have(copies, kept)
-    assert copies.restored(N2, N1) == copies.restored(N3, N1) == lost
+    assert copies.restored(N2, N1) == lost
 
 
 def test_each_node_has_changes_of_its_own(copies):

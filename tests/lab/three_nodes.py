@@ -7,11 +7,12 @@ import json
 from attrs import define
 
 from tests.lab.cluster import DISK, N1, N2, Cluster
+from tests.lab.service_pair import RESET
 
 N3 = "linux-nas03"
 ALL = (N1, N2, N3)
 BLANK = f"""
-iptables -F; drbdsetup secondary r0; drbdsetup down r0
+drbdsetup down r0
 rm -rf /var/lib/orchestrate /run/orchestrate /etc/drbd.d/r0.res*; blkdiscard -z {DISK} && dmesg -C && echo blank
 """
 
@@ -23,6 +24,8 @@ class Three(Cluster):
     def reset(self) -> None:
         """See Cluster."""
         self.lab.heal()
+        for node in filter(self.lab.is_on, ALL):
+            self.sh(node, f"{RESET} drbdsetup secondary r0")
         for node in ALL:
             self.lab.power_on(node)
             assert "blank" in self.sh(node, BLANK)
@@ -37,8 +40,8 @@ class Three(Cluster):
         return {one["name"]: one["connection-state"] for resource in found for one in resource["connections"]}
 
     def write(self, node: str, block: int, text: str) -> None:
-        """Write one block of 4 KiB through DRBD."""
-        self.do(node, f"echo {text} | dd of=/dev/drbd1 bs=4096 seek={block} conv=sync,fsync oflag=direct")
+        """Write one block of 4 KiB through DRBD, behind the file system."""
+        self.do(node, f"echo {text} | dd of=/dev/drbd1 bs=4096 seek={1024 + block} conv=sync,fsync oflag=direct")
 
     def image(self, node: str) -> bytes:
         """What is on a node's disk, without DRBD's metadata at its end."""
@@ -52,7 +55,7 @@ class Three(Cluster):
 
     def split(self) -> None:
         """The first node has written alone, and the second one together with the third."""
-        self.write(N1, 1, "common")
+        self.do(N1, "mkfs.ext4 -q -E nodiscard /dev/drbd1 4M")  # else all of a victim is saved, whatever the bitmaps say
         self.force_alone(N1)
         self.write(N1, 2, "minority")
         self.until(lambda: all(self.peers(node)[N1] != "Connected" for node in (N2, N3)), "the others have lost it")
