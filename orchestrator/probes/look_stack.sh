@@ -20,7 +20,7 @@ look_stack() { # SERVICES...: what runs, and what the cluster says of itself
 	*) if running corosync; then say quorum; timeout -k 1 2 corosync-quorumtool -s 2>&1; printf 'code %s\n' $?; fi ;;
 	esac
 	if running ctdb; then say ctdb; timeout -k 1 2 ctdb nodestatus 2>&1; printf 'code %s\n' $?; fi # `status` was seen to take 9 s
-	if running smbd; then say sessions; sessions; fi
+	if running smbd; then say sessions; sessions; smbd_listens || say smbd-deaf; fi
 	case " $2 " in *" nfs-server "*) say nfs; [ ! -r /proc/fs/nfsd/threads ] || first /proc/fs/nfsd/threads ;; esac
 	say_off
 	say_fencing
@@ -148,6 +148,11 @@ in_mounts() {
 
 sessions() { # connections that are established to port 445 (hexadecimal 01BD): a count for IPv4, and one for IPv6
 	grep -shc ': [0-9A-F]*:01BD [0-9A-F:]* 01 ' /proc/net/tcp /proc/net/tcp6
+}
+
+smbd_listens() { # a client is let in (0A: LISTEN). Other ports than 445 are not looked for
+	! grep -sq ': [0-9A-F]*:01BD [0-9A-F:]* 0A ' /proc/net/tcp /proc/net/tcp6 || return 0
+	case " $(timeout -k 1 5 testparm -s --parameter-name='smb ports' 2>/dev/null) " in '  ' | *' 445'[\ ,]* | *' tcp'[\ ,]*) return 1 ;; esac
 }
 
 look_files() { # PATH...: a shell reads a file byte by byte, and one tail reads them all; it heads each with "==> PATH <=="

@@ -249,6 +249,8 @@ def left_behind(sections: Sections) -> Fact:
 
 def smbd(sections: Sections) -> Fact:
     """The state of smbd, with the number of its clients."""
+    if sections.get("smbd-deaf") is not None:
+        return STARTING, "smbd runs, and does not listen on port 445"
     count = open_sessions(sections)
     return UP, f"smbd runs, {'?' if count is None else count} open sessions"
 

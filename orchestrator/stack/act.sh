@@ -277,7 +277,7 @@ detached() { # SECONDS COMMAND...: what may hang in the kernel gets no file of o
 start_ctdb() { mkdir -p "${1%/*}" && service start ctdb && await 110 ctdb_healthy; } # RECOVERY-LOCK
 ctdb_healthy() { ctdb nodestatus >/dev/null 2>&1; } # 0: this node is OK
 stop_ctdb() { service stop ctdb; }
-start_samba() { include_shares "$@" && service start "$(called_here smbd)" && await 20 running smbd; } # SMB_CONF MOUNT...
+start_samba() { include_shares "$@" && service start "$(called_here smbd)" && await 20 running smbd && await 30 smbd_listens; } # SMB_CONF MOUNT...
 stop_samba() { service stop "$(called_here smbd)"; }
 called_here() { # UNIT: its name on this node
 	names_of "$1"
