@@ -22,7 +22,7 @@ endif
 # program:package+package ... that the tests run; the lab itself installs what it lacks (`orchestrate lab up`).
 PROGRAMS := sshd:openssh-server ssh:openssh-client gcc:gcc+libc6-dev ip:iproute2 mke2fs:e2fsprogs \
 	mmdebstrap:mmdebstrap+debian-archive-keyring linux.uml:user-mode-linux named:bind9 shellcheck:shellcheck \
-	ping:iputils-ping sudo:sudo
+	ping:iputils-ping sudo:sudo smbclient:smbclient
 # program:service that its package starts: the tests start servers of their own.
 SERVICES := sshd:ssh named:named
 
@@ -117,7 +117,8 @@ ssh-matrix: $(INSTALLED) $(TOOLS) ## every fault of real sshds at every moment, 
 	$(PY) -m tests.ssh.matrix --times 20
 
 BENCHES := fixtures.bench fixtures.bench_pairs fixtures.bench_events fixtures.bench_repairs fixtures.bench_watchers \
-	fixtures.bench_storm fixtures.bench_page fixtures.bench_day tests.bench.at_rest tests.bench.recovery tests.bench
+	fixtures.bench_storm fixtures.bench_page fixtures.bench_day tests.bench.at_rest tests.bench.recovery tests.bench \
+	tests.bench.service tests.bench.file_server
 
 bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory (25 minutes); each of its parts has options for a longer run
 	@trap 'exit 130' INT

@@ -37,6 +37,7 @@ dmesg -C; sync /etc/drbd.d; rmmod drbd 2>/dev/null
 ! [ -e /proc/drbd ]
 """
 """A node as it comes from the shop. Sent to both at once."""
+WATCHED = "[ ! -e /run/orchestrate/watching ] || flock -n /run/orchestrate/watching true || echo yes"
 
 
 def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
@@ -183,6 +184,22 @@ class Cluster:
         said = self.run("up", *words, timeout=timeout)
         assert said.code == code, f"exit {said.code}, not {code}\n{said.out}\n{said.err}"
         return said
+
+    @contextmanager
+    def supervisor(self) -> Iterator[None]:
+        """`orchestrate supervise` watches meanwhile. Its log is a file, because a pipe would be full after some minutes."""
+        self.changes["[ssh]"] = '[supervise]\nlisten = ""\n\n[ssh]'
+        argv = [*self.program, "-c", str(self.config()), "supervise"]
+        with (self.folder / "supervise.log").open("a") as log, subprocess.Popen(argv, stdout=log, stderr=log) as process:
+            try:
+                self.until(self.watched, "the supervisor watches")
+                yield
+            finally:
+                process.terminate()
+
+    def watched(self) -> bool:
+        """A supervisor watches both nodes."""
+        return all("yes" in said for said in self.both(WATCHED).values())
 
     def state(self) -> dict[str, Any]:
         """`orchestrate status --json` of r0."""

@@ -5,80 +5,19 @@ from __future__ import annotations
 from attrs import define
 
 from fixtures.lab.notes import ADDRESS, WHERE
+from tests.lab import cib
 from tests.lab.cluster import N1, N2
 from tests.lab.pacemaker_pair import COROSYNC
 from tests.lab.service_pair import ServicePair
 
-
-def _op(name: str, number: int, seconds: int, role: str = "") -> str:
-    """An operation that is repeated."""
-    where = f' role="{role}"' if role else ""
-    return f'<op id="{name}-monitor-{number}" name="monitor" interval="{seconds}s" timeout="60s"{where}/>'
-
-
-def _primitive(name: str, kind: str, values: dict[str, str], operations: str = "") -> str:
-    pairs = "".join(f'<nvpair id="{name}-{key}" name="{key}" value="{value}"/>' for key, value in values.items())
-    given = f'<instance_attributes id="{name}-params">{pairs}</instance_attributes>' if pairs else ""
-    return f'<primitive id="{name}" {kind}>{given}<operations>{operations}</operations></primitive>'
-
-
-def _switch(node: str) -> str:
-    return _primitive(f"off-{node}", 'class="stonith" type="fence_lab"', {"plug": node, "pcmk_host_list": node})
-
-
-def _elsewhere(node: str) -> str:
-    """The other node is to switch this one off, and knows its switch before."""
-    return f'<rsc_location id="not-by-{node}" rsc="off-{node}" node="{node}" score="-INFINITY"/>'
-
-
-HEARTBEAT = 'class="ocf" provider="heartbeat" type='
 MOUNTED = {"device": "/dev/drbd1", "directory": WHERE, "fstype": "ext4"}
-CIB = f"""<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0">
-<configuration>
-  <crm_config><cluster_property_set id="options">
-    <nvpair id="options-action" name="stonith-action" value="off"/>
-    <nvpair id="options-dc" name="dc-deadtime" value="5s"/>
-    <nvpair id="options-load" name="load-threshold" value="10000%"/>
-  </cluster_property_set></crm_config>
-  <nodes/>
-  <resources>
-    {_switch(N1)}{_switch(N2)}
-    <clone id="ms_drbd">
-      <meta_attributes id="ms_drbd-meta">
-        <nvpair id="ms_drbd-promotable" name="promotable" value="true"/><nvpair id="ms_drbd-notify" name="notify" value="true"/>
-      </meta_attributes>
-      {_primitive("p_drbd", 'class="ocf" provider="linbit" type="drbd"', {"drbd_resource": "r0"},
-                  _op("p_drbd", 1, 29, "Promoted") + _op("p_drbd", 2, 31, "Unpromoted"))}
-    </clone>
-    <group id="notes">
-      {_primitive("p_fs", f'{HEARTBEAT}"Filesystem"', MOUNTED, _op("p_fs", 1, 20))}
-      {_primitive("p_unit", 'class="systemd" type="notes"', {}, _op("p_unit", 1, 10))}
-      {_primitive("p_ip", f'{HEARTBEAT}"IPaddr2"', {"ip": ADDRESS, "cidr_netmask": "24"}, _op("p_ip", 1, 10))}
-    </group>
-  </resources>
-  <constraints>
-    {_elsewhere(N1)}{_elsewhere(N2)}
-    <rsc_colocation id="notes-on-drbd" rsc="notes" with-rsc="ms_drbd" with-rsc-role="Promoted" score="INFINITY"/>
-    <rsc_order id="drbd-then-notes" first="ms_drbd" first-action="promote" then="notes" then-action="start"/>
-  </constraints>
-  <rsc_defaults><meta_attributes id="stays">
-    <nvpair id="stays-here" name="resource-stickiness" value="100"/>
-  </meta_attributes></rsc_defaults>
-  <op_defaults><meta_attributes id="ops"><nvpair id="ops-timeout" name="timeout" value="120s"/></meta_attributes></op_defaults>
-</configuration><status/></cib>
-"""
-"""Monitors every 10 to 31 s and a stickiness of 100, as in the examples of its documentation."""
+GROUP = (cib.primitive("p_fs", f'{cib.HEARTBEAT}"Filesystem"', MOUNTED, 20)
+         + cib.primitive("p_unit", 'class="systemd" type="notes"', {}, 10)
+         + cib.primitive("p_ip", f'{cib.HEARTBEAT}"IPaddr2"', {"ip": ADDRESS, "cidr_netmask": "24"}, 10))
+"""Monitors every 10 to 20 s, as in the examples of its documentation."""
 WITH_ITS_OWN_TOKEN = COROSYNC.replace("    token: 20000\n", "")
-MAKE = f"""
-cat >/etc/corosync/corosync.conf <<'END'
-{WITH_ITS_OWN_TOKEN}
-END
-rm -f /var/lib/pacemaker/cib/*
-cat >/var/lib/pacemaker/cib/cib.xml <<'END'
-{CIB}END
-chown hacluster:haclient /var/lib/pacemaker/cib/cib.xml; chmod 600 /var/lib/pacemaker/cib/cib.xml; sync
-systemctl start pacemaker
-"""
+MAKE = f"cat >/etc/corosync/corosync.conf <<'END'\n{WITH_ITS_OWN_TOKEN}\nEND" + cib.started_with(
+    {node: ("fence_lab", {"plug": node}) for node in (N1, N2)}, f'{cib.drbd(1)}<group id="notes">{GROUP}</group>', cib.on_drbd("notes"))
 
 
 @define

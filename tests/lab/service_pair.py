@@ -25,8 +25,6 @@ cd /sys/module/drbd/parameters && echo 2 >fault_devs && echo 100 >fault_rate && 
 """DRBD's own fault injection: each read and write of minor 1's disk fails, until it lets go of the disk."""
 MEND_DISK = "echo 0 >/sys/module/drbd/parameters/enable_faults"
 
-WATCHED = "[ ! -e /run/orchestrate/watching ] || flock -n /run/orchestrate/watching true || echo yes"
-
 
 @define
 class ServicePair(Cluster):
@@ -55,17 +53,8 @@ class ServicePair(Cluster):
         self.both(INSTALL)
         self.changes["[resource.r0]"] = FENCE.format(name=N1) + FENCE.format(name=N2) + "\n[resource.r0]"
         self.up("--apply-config")
-        with power_switch(self.lab) as asked, self.start("supervise") as supervisor:
-            try:
-                self.until(self.watched, "the supervisor watches")
-                yield asked
-            finally:
-                supervisor.terminate()
-                supervisor.communicate(timeout=30)
-
-    def watched(self) -> bool:
-        """A supervisor watches both nodes."""
-        return all("yes" in said for said in self.both(WATCHED).values())
+        with power_switch(self.lab) as asked, self.supervisor():
+            yield asked
 
     def lose_disk(self, node: str) -> None:
         """DRBD there detaches its disk, because it cannot read or write it any more."""

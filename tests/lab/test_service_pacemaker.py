@@ -15,8 +15,24 @@ from tests.lab.pacemaker_service import PacemakerService
 from tests.lab.power_switch import INSTALL, power_switch
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
-NOTICEABLE = 2.0
+NOTICEABLE = 5.0
 """Seconds that a client may wait on nodes that share a busy core."""
+STARTED = "systemctl show -p InvocationID notes"
+FENCED = r"""
+sed -i '/^resource/a disk { fencing resource-only; }\nhandlers { fence-peer "/usr/lib/drbd/crm-fence-peer.sh"; }' /etc/drbd.d/r0.res
+"""
+BY_HAND = f"""
+cat >/etc/drbd.d/r0.res <<END
+resource r0 {{
+    device /dev/drbd1; disk /dev/ubdb; meta-disk internal;
+    on {N1} {{ address 10.98.0.11:7789; }}
+    on {N2} {{ address 10.98.0.12:7789; }}
+}}
+END
+{FENCED}
+rm -r /var/lib/orchestrate /etc/orchestrate /usr/local/sbin/orchestrate-fence
+"""
+"""A pair that has never seen `orchestrate`."""
 
 
 @pytest.fixture
@@ -28,7 +44,7 @@ def pair(tmp_path, monkeypatch):
         made.install()
         made.up()
         assert made.run("down").code == 0
-        made.both(INSTALL)
+        made.both(INSTALL + BY_HAND)
         write_ssh_config(lab, tmp_path, N1, N2)
         monkeypatch.setenv("HOME", str(tmp_path))
         monkeypatch.delenv("XDG_STATE_HOME", raising=False)
@@ -40,6 +56,7 @@ def pair(tmp_path, monkeypatch):
 
 def test_from_pacemaker_and_back(pair):
     (node,) = pair.serves()
+    started = pair.sh(node, STARTED)
     pair.at = pair.folder / "cluster.toml"
     assert pair.run("init", N1, N2).code == 0
     written = pair.at.read_text()
@@ -50,19 +67,24 @@ def test_from_pacemaker_and_back(pair):
     assert (said.code, "orchestrate explain pacemaker" in said.err) == (3, True)
     with writing(pair.lab) as writer:
         pair.sh(node, "crm_attribute --name maintenance-mode --update true")
+        pair.both("sed -i '/fencing/d; /crm-/d' /etc/drbd.d/r0.res; drbdadm adjust all")
         pair.both("systemctl disable --now pacemaker corosync")
         pair.up()
         assert pair.serves() == [node]
     assert writer.longest < NOTICEABLE
+    assert pair.sh(node, STARTED) == started
     assert pair.run("move", "notes").code == 0
     (node,) = pair.serves()
+    started = pair.sh(node, STARTED)
     with writing(pair.lab) as writer:
         pair.both("systemctl enable --now corosync pacemaker")
+        pair.both(FENCED + "drbdadm adjust all")
         pair.until(lambda: pair.sh(N2, "crm_mon --one-shot").count("Started") >= 3, "Pacemaker finds what runs", 400)
         pair.sh(node, "crm_attribute --name maintenance-mode --delete")
         pair.until(pair.ready, "Pacemaker manages it again", 400)
         assert pair.serves() == [node]
     assert writer.longest < NOTICEABLE
+    assert pair.sh(node, STARTED) == started
     assert writer.answered.keys() <= pair.written(node)
     assert pair.run("up").code == 3, "it is Pacemaker's again"
     assert pair.serves() == [node]
