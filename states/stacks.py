@@ -119,7 +119,9 @@ there is no lockspace to start for each."""
 SERVICE: tuple[LayerSpec, ...] = (
     LayerSpec("packages", (), "", "the service's units and its network have to be there", volume=True, single=True),
     LayerSpec("formatted", ("packages",), "make the file system", "the disk is blank", volume=True, data=True, once=True, deadline=300.0),
-    LayerSpec("mount", ("formatted",), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, single=True,
+    LayerSpec("group", ("formatted",), "activate the volume group", "it lies on DRBD's device", "deactivate the volume group", volume=True, data=True,
+              single=True, parts=True),
+    LayerSpec("mount", ("group",), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, single=True,
               deadline=240.0),
     LayerSpec("units", ("mount",), "start the service's units", "they serve what is mounted", "stop the service's units", volume=True, data=True,
               single=True, parts=True, deadline=300.0),

@@ -21,10 +21,10 @@ FROM_PACEMAKER = """\
 
 def services_of(config: Config, surveys: Collection[Survey]) -> Iterator[tuple[str, str, ServiceSection]]:
     """Each service that was found: the node that it runs on, a name for it, and its section."""
-    mounts = [(survey, name, where) for survey in surveys for name in config.resource if survey.name in config.storage
-              for where in _mounts(survey, config.minor_of(name, survey.name))]
+    mounts = [(survey, name, *mount) for survey in surveys for name in config.resource if survey.name in config.storage
+              for mount in _mounts(survey, config.minor_of(name, survey.name))[:1]]
     own = {address for node in config.node.values() for address in (node.address, node.replication_address)}
-    for survey, resource, where in mounts:
+    for survey, resource, where, vg, lv in mounts:
         moving = [address for address in survey.moving if address.partition("/")[0] not in own]
         address = moving[0] if len(moving) == len(mounts) == 1 else ""
         units = [unit.removesuffix(".service") for place, unit in survey.using if place == where]
@@ -32,13 +32,20 @@ def services_of(config: Config, surveys: Collection[Survey]) -> Iterator[tuple[s
         sharing = (survey.here.unit(unit) for unit, words in SHARED.items() if any(line.startswith(words) for line in shared))
         units += [unit for unit in sharing if unit not in units]
         name = re.sub(r"[^A-Za-z0-9_-]", "", where.rpartition("/")[2]) or resource
-        yield survey.name, name[:30], ServiceSection(resource, where, address, units)
+        yield survey.name, name[:30], ServiceSection(resource, where, address, units, vg=vg, lv=lv)
 
 
-def _mounts(survey: Survey, minor: int) -> Iterator[str]:
-    for device, where, kind in survey.mounts:
-        if device == f"/dev/drbd{minor}" and kind in KINDS:
-            yield where
+def _mounts(survey: Survey, minor: int) -> list[tuple[str, str, str]]:
+    """Where this device of DRBD is mounted, or a logical volume on it: the place, the volume group and the volume."""
+    groups = {_unmapped(name)[0] for below, name in survey.volumes if below == f"drbd{minor}"} - {""}
+    named = [(device, where, *_unmapped(device.removeprefix("/dev/mapper/"))) for device, where, kind in survey.mounts if kind in KINDS]
+    return [(where, vg, lv) for device, where, vg, lv in named if device == f"/dev/drbd{minor}" or vg in groups]
+
+
+def _unmapped(name: str) -> tuple[str, str]:
+    """Volume group and volume. Device mapper joins them with a dash, and doubles their own dashes."""
+    found = re.match(r"((?:[\w.+]|--)+)-((?:[\w.+]|--)+)", name)
+    return (found[1].replace("--", "-"), found[2].replace("--", "-")) if found else ("", "")
 
 
 def service_lines(config: Config, surveys: Collection[Survey], manager: str) -> Iterator[str]:
@@ -48,7 +55,12 @@ def service_lines(config: Config, surveys: Collection[Survey], manager: str) -> 
         yield introduction.format(node=node, by=f", under {manager}" if manager else "")
         yield f"#[service.{name}]"
         yield f'#resource = "{section.resource}"'
+        if section.vg:
+            yield from (f'#vg = "{section.vg}"', f'#lv = "{section.lv}"')
         yield f'#mount = "{section.mount}"'
+        survey = next(one for one in surveys if one.name == node)
+        for where, _, _ in _mounts(survey, config.minor_of(section.resource, node))[1:]:
+            yield f"# {where} is mounted from it, too. Add its mount unit to `units`: orchestrate explain 'Further mounts'"
         yield f'#address = "{section.address}"' if section.address else '#address = "ADDRESS/PREFIX"  # that clients use, and that can move'
         yield f"#units = [{', '.join(f'{chr(34)}{unit}{chr(34)}' for unit in section.units)}]"
         yield ""

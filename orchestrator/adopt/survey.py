@@ -27,6 +27,7 @@ class Survey:
     cannot read its files. `serves`: what else was found there, in words. `mounts`: device, place and type of each. `moving`: addresses
     beside an interface's first one, with their prefix. `using`: mounts of DRBD's devices, each with a unit that has something open there.
     `here`: whose names its units have. `runs`: what the kernel has, defined or not: devices of DRBD 8, resources of 9.
+    `volumes`: DRBD's devices, each with a logical volume on it, as device mapper calls it.
     """
 
     typed: str
@@ -44,6 +45,7 @@ class Survey:
     using: tuple[tuple[str, str], ...] = ()
     here: Distribution = DEBIAN
     runs: tuple[str, ...] = ()
+    volumes: tuple[tuple[str, str], ...] = ()
 
 
 def read_survey(typed: str, text: str) -> Survey | None:
@@ -68,6 +70,7 @@ def read_survey(typed: str, text: str) -> Survey | None:
         distribution(sections.get("os") or "") or DEBIAN,
         tuple(name or f"/dev/drbd{minor}" for minor, name in
               re.findall(r"^(?: *(\d+): cs:(?!Unconfigured)|(\S+) role:)", sections.get("kernel") or "", re.MULTILINE)),
+        tuple(re.findall(r"^(\S+) (\S+)$", sections.get("volumes") or "", re.MULTILINE)),
     )
 
 

@@ -15,9 +15,14 @@ survey() {
 	[ ! -r /etc/exports ] || grep -E '^[[:space:]]*"?/' /etc/exports
 	say mounts
 	grep -E '^/dev/' /proc/mounts
-	say using # the units that have something open on DRBD's devices
+	say volumes # logical volumes on DRBD's devices
+	for name in /sys/class/block/drbd*/holders/*/dm/name; do
+		below=${name#/sys/class/block/}
+		[ ! -r "$name" ] || { printf '%s ' "${below%%/*}"; first "$name"; }
+	done
+	say using # the units that have something open on DRBD's devices, or on logical volumes
 	while read -r what where _; do
-		case $what in /dev/drbd*) ;; *) continue ;; esac
+		case $what$where in */) continue ;; /dev/drbd* | /dev/mapper/*) ;; *) continue ;; esac
 		find /proc/[0-9]*/cwd /proc/[0-9]*/fd -maxdepth 1 \( -lname "$where" -o -lname "$where/*" \) 2>/dev/null | while read -r link; do
 			process=${link#/proc/}
 			group=$(cat "/proc/${process%%/*}/cgroup" 2>/dev/null) || continue # cgroup v1 has a line for each controller

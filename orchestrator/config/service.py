@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from attrs import Factory, evolve, frozen
 
-from orchestrator.config.stack import FenceSection
+from orchestrator.config.stack import LVM_NAME, FenceSection
 from states.goal import Direction, Goal
 from states.stacks import FENCES, SERVICE, LayerSpec, Placed, Stack, Volume, build, without
 
@@ -28,7 +28,7 @@ MOST_INTERFACE = 15
 @frozen
 class ServiceSection:
     """[service.NAME]: what moves with the Primary role of one resource. `type`: the file system that is made on a blank disk; what is there
-    is used as it is. `prefer`: where it starts if it runs nowhere."""
+    is used as it is. `prefer`: where it starts if it runs nowhere. `vg`: a volume group on DRBD's device; `lv`: its volume to mount."""
 
     resource: str
     mount: str = ""
@@ -38,6 +38,12 @@ class ServiceSection:
     options: str = ""
     type: str = "ext4"
     interface: str = ""
+    vg: str = ""
+    lv: str = ""
+
+    def device(self, minor: int) -> str:
+        """What is mounted, as the kernel lists it."""
+        return f"/dev/mapper/{self.vg.replace('-', '--')}-{self.lv.replace('-', '--')}" if self.lv else f"/dev/drbd{minor}"
 
 
 def unit_name(unit: str) -> str:
@@ -76,7 +82,7 @@ def service_stack(config: Config, *, made: bool = False) -> Stack:
     layers = [Placed(FENCES.name, FENCES, (), config.storage)]
     for name, section in config.service.items():
         layers += build(_layers(section, made=made), (Volume(name, section.resource, config.storage[:2]),), config.storage)
-    return Stack(tuple(layers), config.names, config.fencing, config.cluster.accept_no_fencing, profile="service")
+    return Stack(tuple(layers), config.names, config.fencing, config.cluster.accept_no_fencing, config.voters, profile="service")
 
 
 def goal_of_move(config: Config, name: str, to: str = "") -> Goal:
@@ -93,7 +99,8 @@ def goal_of_move(config: Config, name: str, to: str = "") -> Goal:
 def _layers(section: ServiceSection, *, made: bool) -> tuple[LayerSpec, ...]:
     specs = SERVICE
     nowhere = not section.mount
-    absent = {"formatted": made or nowhere, "mount": nowhere, "units": not section.units, "address": not section.address}
+    absent = {"formatted": made or nowhere or section.vg, "group": not section.vg, "mount": nowhere, "units": not section.units,
+              "address": not section.address}
     for layer in (name for name, gone in absent.items() if gone):
         specs = without(specs, layer)
     return specs
@@ -123,6 +130,7 @@ def _service(config: Config, name: str, section: ServiceSection) -> Iterator[str
     if section.mount and (not re.fullmatch(r"/[A-Za-z0-9_./-]*[A-Za-z0-9_]", section.mount) or ".." in section.mount):
         yield f".mount: an absolute path was expected, found {section.mount!r}"
     yield from _address(section)
+    yield from _volume(section)
     for unit in section.units:
         if not UNIT.fullmatch(unit):
             yield f".units: the name of a systemd unit was expected, such as \"nfs-server\", found {unit!r}"
@@ -134,6 +142,16 @@ def _service(config: Config, name: str, section: ServiceSection) -> Iterator[str
         yield f".options: mount options like noatime,nodiratime were expected, found {section.options!r}"
     if section.type not in FILE_SYSTEMS:
         yield f".type: {', '.join(FILE_SYSTEMS)} was expected, found {section.type!r}"
+
+
+def _volume(section: ServiceSection) -> Iterator[str]:
+    for key, name in (("vg", section.vg), ("lv", section.lv)):
+        if name and not LVM_NAME.fullmatch(name):
+            yield f".{key}: a name as `{key}s` prints it was expected, found {name!r}"
+    if section.lv and not (section.vg and section.mount):
+        yield ".lv: it names the volume of `vg` that is mounted on `mount`, so these two keys were expected, too"
+    if section.vg and section.mount and not section.lv:
+        yield f".vg: `lv` was expected, too: the volume of {section.vg} that is mounted on {section.mount}"
 
 
 def _address(section: ServiceSection) -> Iterator[str]:
@@ -158,7 +176,7 @@ def _twice(config: Config) -> Iterator[str]:
         if address in nodes:
             yield f"service.{name}.address: node {nodes[address]} has {address} for itself. An address that can move was expected"
         units = [("units", unit_name(unit)) for unit in section.units]
-        for key, value in (("resource", section.resource), ("mount", section.mount), ("address", address), *units):
+        for key, value in (("resource", section.resource), ("mount", section.mount), ("address", address), ("vg", section.vg), *units):
             owner = seen.setdefault((key, value), name) if value else name
             if owner != name:
                 yield f"service.{name}.{key}: service {owner} has {value} already"

@@ -12,6 +12,7 @@ look_serving() { # the nodes that are known to be off
 
 look_service() { # NAME MINOR DISK MOUNT ADDRESS INTERFACE UNIT...: "-" for what it does not have
 	say service "$1"
+	look_volumes "drbd$2"
 	[ "$4" = - ] || look_mount "$2" "$3" "$4"
 	[ "$5" = - ] || look_address "${5%/*}" "$6"
 	shift 6
@@ -23,12 +24,20 @@ look_service() { # NAME MINOR DISK MOUNT ADDRESS INTERFACE UNIT...: "-" for what
 	done
 }
 
+look_volumes() { # NAME: the logical volumes on this device. A thin one stands on its pool
+	for upper in "/sys/class/block/$1"/holders/*; do
+		[ -r "$upper/dm/name" ] && read -r called <"$upper/dm/name" || continue
+		printf 'volume %s\n' "$called"
+		look_volumes "${upper##*/}"
+	done
+}
+
 look_mount() { # MINOR DISK MOUNT
 	there=no
-	while read -r what where type _; do
-		[ "$where" = "$3" ] && printf 'mounted %s %s\n' "$type" "$what" && there=$what
+	while read -r what where type how _; do
+		[ "$where" = "$3" ] && printf 'mounted %s %s %s\n' "$type" "$what" "$how" && there=$what
 	done </proc/mounts
-	[ "$there" != "/dev/drbd$1" ] || return 0
+	case $there in "/dev/drbd$1" | /dev/mapper/*) return 0 ;; esac
 	if is_suspended "$1"; then printf 'suspended\n'; return; fi
 	resolve "$2"
 	if is_primary "$1"; then

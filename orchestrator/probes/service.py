@@ -17,11 +17,14 @@ SCRIPT = Path(__file__).with_name("look_service.sh").read_text("utf-8")
 UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG, Layer.STARTING, Layer.UNKNOWN
 MOVING = {"activating": STARTING, "reloading": UP, "deactivating": Layer.STOPPING}
 """States of a unit between `active` and `inactive`."""
+GAVE_UP = frozenset({"ro", "emergency_ro", "shutdown"})
+"""Options by which /proc/mounts shows a file system that takes no more writes. The last two are ext4's, since Linux 6.15."""
 
 
 @frozen
 class ExpectedService:
-    """A service as it is to be on one node. `address`: without its prefix. `units`: as systemd's files are called."""
+    """A service as it is to be on one node. `address`: without its prefix. `units`: as systemd's files are called. `group`: the volume
+    group on DRBD's device; `volume`: the device of the volume that is mounted. `writes`: it is not to be mounted read-only."""
 
     name: str
     minor: int
@@ -30,11 +33,14 @@ class ExpectedService:
     address: str
     interface: str
     units: tuple[str, ...]
+    group: str = ""
+    volume: str = ""
+    writes: bool = True
 
     @property
     def device(self) -> str:
         """What is mounted."""
-        return f"/dev/drbd{self.minor}"
+        return self.volume or f"/dev/drbd{self.minor}"
 
 
 def service_layer(kind: str, sections: Sections, one: ExpectedService) -> Fact:
@@ -100,8 +106,20 @@ def _formatted(text: str, one: ExpectedService) -> Fact:
     return FAILED, f"{one.device} holds {f'no file system, but {found[1]}' if found else 'data without a file system'}"
 
 
+def _group(text: str, one: ExpectedService) -> Fact:
+    active = re.findall(rf"^volume ({re.escape(one.group.replace('-', '--'))}-[^-\s]\S*)", text, re.MULTILINE)
+    if not active:
+        return DOWN, f"no volume of {one.group} is active"
+    if one.volume and one.volume.rpartition("/")[2] not in active:
+        return FAILED, f"{one.group} is active without {one.volume}"
+    return UP, f"{one.group} is active"
+
+
 def _mount(text: str, one: ExpectedService) -> Fact:
     kind, device = _mounted(text, one)
+    options = re.findall(r"^mounted \S+ \S+ (\S+)", text, re.MULTILINE)
+    if device == one.device and one.writes and options and GAVE_UP & set(options[-1].split(",")):
+        return FAILED, f"{one.mount} is read-only, as {kind} becomes after an error of its device"
     return (UP, f"{kind} on {one.mount}") if device == one.device else (DOWN, f"nothing is mounted on {one.mount}")
 
 
@@ -137,5 +155,5 @@ def _address(text: str, one: ExpectedService) -> Fact:
 
 
 READERS: dict[str, Callable[[str, ExpectedService], Fact]] = {
-    "packages": _packages, "formatted": _formatted, "mount": _mount, "units": _units_layer, "address": _address,
+    "packages": _packages, "formatted": _formatted, "group": _group, "mount": _mount, "units": _units_layer, "address": _address,
 }

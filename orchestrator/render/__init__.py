@@ -19,7 +19,7 @@ from states.advice.copies import diagnose_worst, links_of
 from states.advice.finding import Finding, Weight
 from states.advice.quorum import quorum_in_words, tie_in_words
 from states.advice.served import Answer, served
-from states.advice.services import TAKE_OVER
+from states.advice.services import TAKE_OVER, stopped_by
 from states.amounts import size_words
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.stuck import until_off
@@ -177,13 +177,14 @@ def _stack_table(stack: Stack, facts: ClusterFacts) -> Table:
 
 def _fencing_words(config: Config, facts: ClusterFacts) -> tuple[str, str]:
     """How lost nodes are dealt with, and the style of that. It is said every time, so that nobody relies on fencing that is not there."""
+    how = stopped_by(config.goal(Direction.UP)) if config.service else config.fencing
     words = (TAKE_OVER if config.service else {
         "agent": "Fencing: by agent.", "none": "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
         "manual": "Fencing: by hand. If the nodes lose contact, both stop until you switch one off and type `orchestrate fence-ack NODE`.",
-    })[config.fencing]
+    })[how]
     if facts.off:
         words += f" Known to be off: {', '.join(sorted(facts.off))}."
-    return words, "" if config.fencing == "agent" else "bold yellow"
+    return words, "" if how in ("agent", "quorum") else "bold yellow"
 
 
 def _waits_for_fencing(node: NodeFacts, fencing: FencingFact) -> str:

@@ -7,8 +7,21 @@ make_file_system() { # MINOR TYPE: only over nothing
 	"mkfs.$2" -q "/dev/drbd$1"
 }
 
-mount_service() { # MINOR MOUNT OPTIONS
-	at_primary "$1" && mkdir -p "$2" && detached 200 mount -o "$3" "/dev/drbd$1" "$2"
+activate_group() { # MINOR VG DEVICE: all its volumes. DEVICE has to be there afterwards
+	at_primary "$1" && change_group "$1" -ay "$2" || return
+	[ -e "$3" ] || { printf 'volume group %s is active, and there is no %s\n' "$2" "$3"; return 1; }
+}
+deactivate_group() { change_group "$1" -an "$2"; } # MINOR VG: LVM names the volume that is in use
+
+change_group() { # MINOR OPTION VG: LVM sees only DRBD's device, and never the same group on the disk below it
+	said=$(vgchange --devices "/dev/drbd$1" "$2" "$3" 2>&1) && return
+	[ $? = 3 ] || { printf '%s\n' "$said"; return 1; } # 3: a wrong command line. Before 2.03.12 it knows no --devices
+	only="[ \"a|^/dev/drbd$1\$|\", \"r|.*|\" ]"
+	vgchange --config "devices { filter = $only global_filter = $only }" "$2" "$3"
+}
+
+mount_service() { # MINOR MOUNT OPTIONS DEVICE
+	at_primary "$1" && mkdir -p "$2" && detached 200 mount -o "$3" "$4" "$2"
 }
 
 unmount_service() { # MOUNT: what was just stopped may need a moment to let go
@@ -40,8 +53,8 @@ nobody_in() { # MOUNT: before anything is stopped: a person who uses the file sy
 	[ -z "$words" ] || { printf 'somebody who is logged in uses %s, so nothing was stopped: %s\n' "$1" "${words#; }"; return 1; }
 }
 
-start_units() { # MINOR MOUNT UNIT...: each has started before the next one begins
-	[ "$2" = - ] || grep -q "^/dev/drbd$1 $2 " /proc/mounts || { printf '%s is not mounted on %s\n' "/dev/drbd$1" "$2"; return 76; }
+start_units() { # DEVICE MOUNT UNIT...: each has started before the next one begins
+	[ "$2" = - ] || grep -q "^$1 $2 " /proc/mounts || { printf '%s is not mounted on %s\n' "$1" "$2"; return 76; }
 	shift 2
 	for unit; do service start "$unit" || return; done
 }

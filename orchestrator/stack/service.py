@@ -26,14 +26,16 @@ def expected(config: Config, node: str, stack: Stack) -> ExpectedStack:
     """What a look at one node is compared with."""
     layers = tuple(placed.name for placed in stack.layers if node in placed.nodes)
     files = tuple(ExpectedFile(file.path, file.text, file.secret, file.ours, file.earlier) for file in fence_files(config))
-    moving = tuple(_expected(config, node, name, section) for name, section in config.service.items())
+    moving = tuple(_expected(config, node, name, section) for name, section in config.service.items() if node in config.storage)
     watched = tuple(unit.removesuffix(".service") for one in moving for unit in one.units if unit.endswith(".service"))
     return ExpectedStack(layers, watched, (), files, (), config.cluster.name, moving=moving)
 
 
 def _expected(config: Config, node: str, name: str, section: ServiceSection) -> ExpectedService:
-    return ExpectedService(name, config.minor_of(section.resource, node), config.disk_of(section.resource, node), section.mount,
-                           section.address.partition("/")[0], section.interface, tuple(map(unit_name, section.units)))
+    minor = config.minor_of(section.resource, node)
+    return ExpectedService(name, minor, config.disk_of(section.resource, node), section.mount, section.address.partition("/")[0],
+                           section.interface, tuple(map(unit_name, section.units)), section.vg, section.device(minor) if section.lv else "",
+                           writes="ro" not in section.options.split(","))
 
 
 def look_calls(expected: ExpectedStack) -> str:
@@ -53,13 +55,16 @@ def words(step: Step, sender: Sender) -> list[str]:
     if kind == "files":
         return ["write_files", *(word for file in fence_files(sender.config) for word in (file.path, file.mode, file.text))]
     section = sender.config.service[name]
-    minor = str(sender.config.minor_of(section.resource, step.node))
+    number = sender.config.minor_of(section.resource, step.node)
+    minor, device = str(number), section.device(number)
     units, mount = list(map(unit_name, section.units)), section.mount or NONE
     calls: dict[tuple[Do, str], list[str]] = {
         (Do.START_LAYER, "formatted"): ["make_file_system", minor, section.type],
-        (Do.START_LAYER, "mount"): ["mount_service", minor, mount, section.options or "defaults"],
-        (Do.START_LAYER, "units"): ["start_units", minor, mount, *units],
+        (Do.START_LAYER, "group"): ["activate_group", minor, section.vg, device],
+        (Do.START_LAYER, "mount"): ["mount_service", minor, mount, section.options or "defaults", device],
+        (Do.START_LAYER, "units"): ["start_units", device, mount, *units],
         (Do.START_LAYER, "address"): ["add_address", section.address, section.interface or NONE, *units],
+        (Do.STOP_LAYER, "group"): ["deactivate_group", minor, section.vg],
         (Do.STOP_LAYER, "mount"): ["unmount_service", mount],
         (Do.STOP_LAYER, "units"): ["stop_units", mount, *units],
         (Do.STOP_LAYER, "address"): ["remove_address", section.address.partition("/")[0], mount],

@@ -9,7 +9,7 @@ from states.advice.access import access_findings
 from states.advice.boot import BootFacts
 from states.advice.boot_order import order_findings
 from states.advice.finding import Finding, Weight
-from states.advice.services import TAKE_OVER
+from states.advice.services import TAKE_OVER, stopped_by
 from states.diagnosis.stuck import trouble
 from states.evolve import evolve
 from states.facts import ClusterFacts, Generation, NodeFacts, Side
@@ -194,7 +194,7 @@ def _fencing(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                               f"write primaries = 1, or configure a [filesystem.NAME] and fencing{unused}")
         return
     if stack.profile == "service":
-        if stack.fencing != "agent":
+        if stopped_by(goal) == "manual":
             yield Finding(Weight.NOTE, "fencing", "if the node that serves fails, the service waits for you", TAKE_OVER["manual"],
                           "for an automatic take-over, write a [node.NAME.fence] with an agent for each node")
         return

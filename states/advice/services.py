@@ -6,14 +6,23 @@ from attrs import frozen
 
 from states.facts import ClusterFacts
 from states.goal import Goal
+from states.machines.quorum import IO_ERROR
 from states.machines.standing import home, serving
 from states.vocabulary import Layer
 
 TAKE_OVER = {
     "agent": "If a node is lost, `orchestrate supervise` switches it off, and the other one takes over.",
+    "quorum": "If a node is lost, it has no quorum and cannot write. `orchestrate supervise` then has the other one take over.",
     "manual": "If a node is lost, make sure that it has no power. Then type `orchestrate fence-ack NODE`, and `orchestrate up --degraded`.",
 }
-"""What follows on the loss of a node, by how it is switched off."""
+"""What follows on the loss of a node, by what keeps it from writing."""
+
+
+def stopped_by(goal: Goal) -> str:
+    """The key of TAKE_OVER for this cluster."""
+    if goal.stack is not None and goal.stack.fencing == "agent":
+        return "agent"
+    return "quorum" if all(one.tie_breaker and one.on_no_quorum == IO_ERROR for one in goal.resources) else "manual"
 
 
 @frozen

@@ -27,3 +27,9 @@ def has_majority(side: Side) -> bool:
 def unconfirmed(side: Side) -> bool:
     """Whatever it has marked as changed was reported as failed: it lacks quorum, and its writes end with an error."""
     return lacks_quorum(side) and side.on_no_quorum == IO_ERROR and side.out_of_sync is not None
+
+
+def outvotes(side: Side) -> bool:
+    """It has the majority, and the other node's writes fail at once. With suspend-io the other node may confirm a write later that no
+    copy keeps, so that is not enough for a service."""
+    return has_majority(side) and side.on_no_quorum == IO_ERROR

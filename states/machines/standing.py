@@ -5,6 +5,7 @@ from __future__ import annotations
 from states.facts import ClusterFacts, LayerFact, Side
 from states.goal import Direction, Goal, Ledger, Wanted
 from states.machines.pair import Pair
+from states.machines.quorum import outvotes, unconfirmed
 from states.machines.resource import classify
 from states.stacks import NO_STACK, Placed, Stack
 from states.vocabulary import DiskState, Layer, Resource, Role
@@ -14,12 +15,18 @@ SERVES = (Resource.PRIMARY, Resource.DUAL_PRIMARY, Resource.SYNCING, Resource.SY
 
 
 def home(goal: Goal, facts: ClusterFacts, wanted: Wanted) -> str:
-    """The node that serves what moves with a resource, or is to: the one that was asked for, else the Primary. A node that cannot be seen
-    may be the Primary."""
+    """The node that serves what moves with a resource, or is to: the one that was asked for, else the Primary, unless it is outvoted. A
+    node that cannot be seen may be the Primary."""
     there = goal.acting(wanted.nodes, facts) or wanted.nodes
     primary = next((name for name in there if facts.node(name).side(wanted.name).role is Role.PRIMARY), "")
     dark = next((name for name in there if not facts.node(name).reachable), "")
-    return wanted.to or primary or dark or there[0]
+    return wanted.to or successor(facts, wanted) or primary or dark or there[0]
+
+
+def successor(facts: ClusterFacts, wanted: Wanted) -> str:
+    """The node that has the quorum which a Primary has lost; "" if there is none."""
+    sides = facts.sides(wanted.name, wanted.nodes) if wanted.tie_breaker else ()
+    return next((side.node for side in sides if outvotes(side)), "") if any(map(unconfirmed, sides)) else ""
 
 
 def serving(goal: Goal, facts: ClusterFacts) -> Stack:

@@ -11,8 +11,8 @@ from attrs import evolve
 
 from states.facts import LayerFact
 from states.goal import Decision, Direction, Do, Kind, Look, Refused, Run, Step, Steps, Waiting, Wanted
-from states.machines.quorum import lacks_quorum
-from states.machines.standing import home, is_down, stack_stands_on
+from states.machines.quorum import lacks_quorum, outvotes
+from states.machines.standing import home, is_down, stack_stands_on, successor
 from states.planning.alone import last_good_copy
 from states.planning.expect import after_step
 from states.planning.stack import decide_stack
@@ -51,6 +51,8 @@ def take_over(run: Run, wanted: Wanted) -> Decision | None:
     if facts.node(other).side(wanted.name).identifiers is None and not facts.node(other).fresh:
         return Look((other,), "its generation identifiers have to be read before it may take over", urgent=True)
     said = dict(run.ledger.failed).get(step.key)
+    if said is not None and outvotes(facts.node(other).side(wanted.name)):
+        return None  # its power switch may have failed with it, and the quorum is enough
     if said is not None:
         return Refused("step-failed", step.words, said, f"switch {lost[0]} off by hand; then: orchestrate fence-ack {lost[0]}", Kind.FAILED)
     violation = judge(facts, step, wanted, goal, ledger=run.ledger)
@@ -125,13 +127,16 @@ def leave_others(run: Run, wanted: Wanted) -> Decision | None:
         return None
     own = tuple(one for one in goal.stack.on(wanted.name) if one.spec.single)
     to = home(goal, facts, wanted) if own else ""
+    outvoted = bool(own) and successor(facts, wanted) == to
+    goal = evolve(goal, still=False) if outvoted else goal  # the resource itself cannot go on before they have stopped
     for node in goal.acting(wanted.nodes, facts) if own else ():
         running = [one for one in own if one.spec.stop and not goal.leaves(one.name, node)
                    and not is_down(facts.node(node).layer(one.name))]
         side = facts.node(node).side(wanted.name)
-        if node == to or not running or (side.role is Role.PRIMARY and not side.connected and not wanted.to):
+        serves = side.role is Role.PRIMARY and not outvoted
+        if node == to or not running or (serves and not side.connected and not wanted.to):
             continue  # two that served without each other are split: people decide what stays
-        if side.role is Role.PRIMARY and not run.ledger.in_flight:
+        if serves and not run.ledger.in_flight:
             unfit = unfit_to_serve(run, wanted, to)
             if unfit is not None:
                 return unfit

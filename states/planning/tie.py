@@ -9,7 +9,8 @@ from __future__ import annotations
 from states.evolve import evolve
 from states.facts import PeerLink, Side
 from states.goal import Decision, Direction, Do, Kind, Look, Reached, Refused, Run, Step, Steps, Waiting, Wanted
-from states.machines.quorum import has_majority
+from states.machines.quorum import has_majority, outvotes
+from states.machines.standing import successor
 from states.planning.below import layer_steps, rules_of_layer
 from states.rules.asked import REPAIR
 from states.rules.config import UNFIT
@@ -66,6 +67,8 @@ def _lacks(run: Run, wanted: Wanted) -> Decision:
     own = node.side(wanted.name)
     if own.defined is not None and own.defined.rule in UNFIT:
         return Refused(own.defined.rule, f"up {wanted.name} on {name}", own.defined.seen, own.defined.remedy)
+    if (new := successor(facts, wanted)) and facts.node(new).side(wanted.name).role is Role.PRIMARY:
+        return Reached()  # DRBD lets the older Primary in only after it has stepped down
     steps = layer_steps(run, wanted, (name,), LAYERS)
     there = all(node.layer_for(layer, wanted.name).state is Layer.UP for layer in ("config", "module"))
     if there and (not own.configured or len(own.links) < len(wanted.nodes) or any(link.connection in IDLE for link in own.links)):
@@ -121,12 +124,13 @@ def _by_majority(run: Run, wanted: Wanted) -> Decision | None:
     if run.goal.direction is Direction.DOWN or not wanted.primaries or len(seen) != 1:
         return None
     side = seen[0]
-    if not has_majority(side):
+    service = run.goal.stack is not None and run.goal.stack.profile == "service" and run.goal.stack.on(wanted.name)
+    if not (outvotes(side) if service else has_majority(side)):
         return None
     if side.role is Role.PRIMARY:  # nothing more can be done, and a supervisor has not failed
         return Reached((f"{wanted.name} is served by {side.node} alone",)) if run.goal.unasked else None
     if side.identifiers is None and not run.facts.node(side.node).fresh:
-        return Look((side.node,), "the generation identifiers have to be read")
+        return Look((side.node,), "the generation identifiers have to be read", urgent=True)
     expect = str(side.identifiers) if side.identifiers else ""
     step = Step(Do.PROMOTE_ALONE, side.node, wanted.name, because=_ALONE, event="take_over", expect=expect, replaces=True)
     if step.key in run.ledger.in_flight:

@@ -20,7 +20,7 @@ from states.rules.recovery import LVM_UNDER_DRBD, let_go
 from states.rules.repair import not_trusted
 from states.rules.unasked import unasked
 from states.stacks import MEMBERSHIPS, Placed, Stack
-from states.vocabulary import DiskState, Layer, Role
+from states.vocabulary import ConnectionState, DiskState, Layer, Role
 
 
 @frozen
@@ -126,10 +126,19 @@ def serves_already(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) -
     return any(one.spec.name == "mount" and facts.node(node).layer(one.name).state is Layer.UP for one in goal.stack.below(placed.name))
 
 
+def _needs_nobody(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) -> bool:
+    """This layer of a service may start although the other node cannot be seen: it serves already, or DRBD's quorum is with this node and
+    lets each write of the other one fail."""
+    side = facts.node(node).side(placed.resource)
+    voted = side.tie is not None and side.tie.connection is ConnectionState.CONNECTED and side.on_no_quorum == "io-error"
+    majority = voted and side.role is Role.PRIMARY and not side.connected and all(one.quorum for one in side.each)
+    return (placed.spec.single and majority) or serves_already(goal, facts, placed, node)
+
+
 def elsewhere(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) -> LayerFact | None:
     """This layer on another node, if it runs there or may. `placed` may be where it is to be; all its nodes are asked."""
     nodes = goal.stack.placed(placed.name).nodes if goal.stack is not None and placed.spec.stop else ()
-    away = goal.gone(facts) | {one.name for one in facts.nodes if not one.reachable and serves_already(goal, facts, placed, node)}
+    away = goal.gone(facts) | {one.name for one in facts.nodes if not one.reachable and _needs_nobody(goal, facts, placed, node)}
     others = (facts.node(other).layer(placed.name) for other in nodes if other != node and other not in away)
     return next((fact for fact in others if fact.state is not Layer.DOWN), None)
 
@@ -265,7 +274,7 @@ def _config_drift(asked: LayerAsked) -> Found:
 
 def _everyone_seen(asked: LayerAsked) -> Found:
     """What is shared is not touched while a node that may be using it cannot be seen."""
-    if serves_already(asked.goal, asked.facts, asked.placed, asked.step.node):
+    if _needs_nobody(asked.goal, asked.facts, asked.placed, asked.step.node):
         return None
     for node in asked.stack.nodes:
         if node in asked.stack.voters:  # it has nothing that is shared

@@ -136,7 +136,7 @@ async def serves(scene: Bare, name: str, limit: float = 60) -> float:
 def test_the_primary_loses_power() -> None:
     async def act(scene: Bare, watchman: Watchman) -> None:
         scene.world.power_off(0)
-        assert await serves(scene, NAMES[1]) < 13, "ten seconds of silence, and nobody waits for the lost node once more"
+        assert await serves(scene, NAMES[1]) < 6, "three seconds of silence, and nobody waits for the lost node once more"
         scene.write(1)
         await anyio.sleep(10)
         assert "repair-failed" not in "".join(watchman.told.lines)

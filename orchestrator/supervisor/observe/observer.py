@@ -169,7 +169,7 @@ class Observer:
     def _wish(self, node: str) -> Wish:
         services = self.remote.services(node)
         taken_over = bool(self.remote.config.service) and self.remote.config.fencing == "agent"
-        beat = QUICK_BEAT if taken_over else BEAT
+        beat = QUICK_BEAT if taken_over or any(one.on_no_quorum for one in self.goal.resources) else BEAT
         return Wish(self.holder, self.remote.config.supervise.sweep, services, services, beat, self.remote.who)
 
     # -- the loop ----------------------------------------------------------------------------------------------------------
@@ -369,10 +369,9 @@ class Observer:
     def _doubt_peer(self, node: str, resource: str) -> None:
         """The node's DRBD may have lost its peer. Then that one has to show soon that it runs."""
         wanted = next((one for one in self.goal.resources if one.name == resource), None)
-        if wanted is not None and not self.facts.node(node).side(resource).connected:
-            for peer in wanted.nodes:
-                if peer != node and peer in self._followers:
-                    self._followers[peer].doubt()
+        for peer in wanted.nodes if wanted is not None else ():
+            if peer != node and peer in self._followers and not self.facts.node(node).side(resource).towards((peer,)).connected:
+                self._followers[peer].doubt()
 
     # -- looking -----------------------------------------------------------------------------------------------------------
 
