@@ -41,8 +41,14 @@ def rejoined(facts: ClusterFacts, view: ClusterFacts, link: Wanted) -> ClusterFa
         node, side = facts.node(name), view.node(name).side(link.name)
         if node.knows(link.name):
             links = _links(node.side(link.name), side, link.peer_of(name)) if side.configured else ()
-            facts = facts.replace(node.with_side(link.name, evolve(side, links=links, tie=None)))
+            facts = facts.replace(node.with_side(link.name, evolve(side, links=links, tie=None, bitmaps=_kept(node.side(link.name)))))
     return _told(facts, link.name)
+
+
+def _kept(before: Side) -> tuple[tuple[str, int], ...]:
+    """What its disk has for each peer, also when DRBD is down."""
+    known = {one.peer: one.identifiers.bitmap for one in before.links if one.identifiers is not None}
+    return tuple((dict(before.bitmaps) | known).items())
 
 
 def _links(before: Side, side: Side, peer: str) -> tuple[PeerLink, ...]:

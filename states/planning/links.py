@@ -69,8 +69,7 @@ def _not_before_its_resync(run: Run, link: Wanted, answer: Decision) -> Decision
     """A node that has missed the end of a resync begins it once more, although both have the same data. DRBD refuses that connection for
     good if the target has become Primary meanwhile (seen on 9.2.18)."""
     early = [step.node for step in answer.steps if step.do is Do.PROMOTE_ALONE] if isinstance(answer, Steps) else []
-    source = Pair.of(run.facts, link, run.ledger).prediction.source if early else None
-    if source is None or link.nodes[source] in early:
+    if not early or Pair.of(run.facts, link, run.ledger).prediction.rules[link.nodes.index(early[0])] != "sync-target-peer-missed-finish":
         return answer
     return Waiting("peer_found", "both sides look for each other", link.connect_deadline, link.name, link.nodes)
 

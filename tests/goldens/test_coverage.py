@@ -26,7 +26,7 @@ ROWS_NEVER_TAKEN = {
     "take_down_stand_alone", "take_down_split_brain", "take_down_diverged", "take_down_unrelated", "take_down_unconfigured",
     "take_down_inconsistent",
 }
-RULES_NEVER_REFUSED: set[str] = set()
+RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests/recovery/test_three_copies.py
 STEPS_NEVER_PLANNED = {
     Do.VERIFY, Do.POWER_CYCLE,  # a command's own: no goal leads there
     Do.OUTDATE,  # a supervisor's own

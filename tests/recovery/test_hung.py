@@ -51,7 +51,7 @@ def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
         return await recover._files(None, GOAL, seen, (found,), quiet=True)
 
     reports = anyio.run(files, facts)
-    (why,) = reports["r0"].unmapped
+    (why,) = reports[found.token].unmapped
     assert why == f"mount opt hangs on {NAMES[1]}. Which files differ can be seen after a power cycle"
     with pytest.raises(ExceptionGroup):  # else it is asked
         anyio.run(files, torn())

@@ -143,3 +143,14 @@ def test_up_killed_anywhere_is_finished_by_the_next(seed: int) -> None:
     assert runs[0].code == KILLED
     assert not scene.oracles.harms
     assert not scene.unknown()
+
+
+def test_an_smbd_that_lets_no_client_in_is_not_up() -> None:
+    async def act(scene: Scene) -> None:
+        await scene.brought_up()
+        scene.stack.services.deaf.add(1)
+        assert "does not listen on port 445" in str(await scene.up())
+        scene.stack.services.deaf.clear()
+        assert (await scene.up()).code == 0
+
+    play(1, act)

@@ -42,6 +42,17 @@ def survey_of(name, dump, **more):
     return Survey(name, name, "8.4.11", defined=read_definitions((CAPTURES / f"dump/{dump}").read_text()), **more)
 
 
+def test_logical_volumes_on_drbd_are_one_service():
+    found = list(surveys().values())
+    config, _ = described({ONE: Typed("fs1"), OTHER: Typed("fs2")}, found)
+    mounts = (("/dev/mapper/our-root", "/", "ext4"), ("/dev/mapper/our--data-files", "/srv/files", "xfs"),
+              ("/dev/mapper/our--data-mail", "/srv/mail", "ext4"))
+    below = f"drbd{config.minor_of(next(iter(config.resource)), ONE)}"
+    lines = "\n".join(service_lines(config, [evolve(found[0], mounts=mounts, volumes=((below, "our--data-pool_tdata"),))], ""))
+    assert lines.count("[service.") == 1
+    assert '#vg = "our-data"\n#lv = "files"\n#mount = "/srv/files"\n# /srv/mail is mounted' in lines
+
+
 def test_what_runs_on_the_primary_is_proposed_as_a_service(tmp_path):
     found = list(surveys().values())
     config, _ = described({ONE: Typed("fs1"), OTHER: Typed("fs2")}, found)

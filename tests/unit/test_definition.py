@@ -223,3 +223,10 @@ def test_nine_takes_a_name_without_its_domain_and_in_capitals(tmp_path: Path, na
     for utils, state in (("9", Layer.UP), ("84", Layer.FAILED)):
         dump = (RECORDED / f"own.{utils}.txt").read_text().replace(": not ignored", ": ignored" if utils == "84" else ": not ignored")
         assert read(configured(tmp_path, text), dump).defined.state is state
+
+
+@pytest.mark.parametrize(("as_found", "state"), [(True, Layer.UP), (False, Layer.FAILED)])
+def test_a_file_of_ours_stays_as_it_is_once_cluster_toml_leaves_it_to_the_nodes(tmp_path, as_found, state):
+    wanted = resource_file(configured(tmp_path, ONE), "r0", Generation.V84)
+    there = wanted.replace("c-plan-ahead 20", "c-plan-ahead 0")
+    assert read_definition("fs1", "r0", Told(there, "", there, {}), wanted, frozenset(), as_found=as_found).defined.state is state

@@ -6,6 +6,7 @@ import json
 import subprocess
 
 import pytest
+from attrs import evolve
 
 from fixtures.situations import NAMES
 from orchestrator.cli import run
@@ -40,6 +41,9 @@ UP, DOWN, FAILED, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.
     ("192.0.2.50/24", "10.99.0.11/24", f"node {ONE} has 10.99.0.11 for itself"),
     ('"smbd"', '"smbd; reboot"', "the name of a systemd unit"),
     ('"smbd"', '"nfs-server.service"', "each unit once"),
+    ("[service.files]", "[service.files]\nvg = \"data\"", "`lv` was expected, too"),
+    ("[service.files]", "[service.files]\nlv = \"files\"", "these two keys were expected"),
+    ("[service.files]", "[service.files]\nvg = \"-a\"\nlv = \"files\"", "a name as `vgs` prints it"),
     ("minor = 1", "minor = 1\nprimaries = 2", "primaries = 1 was expected"),
     ("[service.files]", "[service.files]\nprefer = \"fs9\"", "no node 'fs9'"),
     ("[service.files]", "[service.files]\ntype = \"gfs2\"", "ext4, xfs, btrfs was expected"),
@@ -98,6 +102,26 @@ def test_status_says_where_it_runs_and_why_it_does_not(tmp_path):
 
 def layer(kind, text, one=FILES):
     return service_layer(kind, Sections.cut(f"\n==service files\n{text}\n==end 1.00\n"), one)
+
+
+@pytest.mark.parametrize(("text", "state"), [
+    ("", DOWN), ("volume our--data-files", UP), ("volume our--data-mail", FAILED), ("volume our--data--old-files", DOWN),
+])
+def test_a_volume_group_is_up_with_the_volume_that_is_mounted(text, state):
+    assert layer("group", text, evolve(FILES, group="our-data", volume="/dev/mapper/our--data-files"))[0] is state
+
+
+@pytest.mark.parametrize(("options", "writes", "state"), [
+    ("rw,errors=remount-ro", True, UP), ("ro,relatime", True, FAILED), ("rw,emergency_ro", True, FAILED), ("ro", False, UP),
+])
+def test_a_file_system_that_has_become_read_only_does_not_serve(options, writes, state):
+    assert layer("mount", f"mounted ext4 /dev/drbd1 {options}", evolve(FILES, writes=writes))[0] is state
+
+
+def test_a_volume_group_lies_between_drbd_and_the_mount_and_nothing_is_formatted(tmp_path):
+    config = loaded(tmp_path, SERVICE.replace("[service.files]", '[service.files]\nvg = "our-data"\nlv = "files"'))
+    assert [one.name for one in config.stack().below("mount files")] == ["packages files", "group files"]
+    assert config.service["files"].device(1) == "/dev/mapper/our--data-files"
 
 
 def units(*states):
