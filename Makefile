@@ -60,12 +60,13 @@ SERVICES += promtool:prometheus
 SEEDS ?=
 STATE ?=
 LAB ?=
+SERVICE ?=
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
 
-demo: $(INSTALLED) ## two real kernels, blank disks, and `orchestrate up` on them (kept in ./lab)
-	$(PY) -m orchestrator demo
+demo: $(INSTALLED) ## two real kernels, blank disks, and `orchestrate up` on them (kept in ./lab); SERVICE=1: one of them serves
+	$(PY) -m orchestrator demo $(if $(SERVICE),--service)
 
 # Each part of the tests collects only its own: all of them take half a minute of processor time.
 ON_KERNELS := tests/lab tests/conformance/test_lab.py
@@ -120,7 +121,7 @@ BENCHES := fixtures.bench fixtures.bench_pairs fixtures.bench_events fixtures.be
 	fixtures.bench_storm fixtures.bench_page fixtures.bench_day tests.bench.at_rest tests.bench.recovery tests.bench \
 	tests.bench.service tests.bench.file_server
 
-bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory (25 minutes); each of its parts has options for a longer run
+bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an hour); RUNS=10: each fault so often
 	@trap 'exit 130' INT
 	missed=() number=0
 	for part in $(BENCHES); do

@@ -9,20 +9,34 @@ from __future__ import annotations
 import re
 
 BLOCK_KIB = 4
-MARKED = re.compile(r": (?:self|peer) [0-9A-F:]+ bits:(\d+)")
+EXTENT_BLOCKS = 1024
+"""The activity log marks 4 MiB at a time."""
+CRASHED_PRIMARY, RECONNECT, LOST_QUORUM = 0x2, 0x100, 0x400
+"""Flags of a side in a handshake (drbd_protocol.h). RECONNECT: it has been up since the two were last connected."""
+MARKED = re.compile(r": (?:self|peer) ([0-9A-F]+)[0-9A-F:]* bits:(\d+)(?: flags:([0-9A-F]+))?")
 ANSWER = re.compile(r"uuid_compare\(\)=([\w-]+)")
 
 
 def forgotten(log: str) -> int:
     """KiB that may differ unseen, from the kernel's lines about one volume; 0 after a verify that came to its end."""
-    marks, lost = 0, 0
+    sides, lost = list[tuple[int, int, int]](), 0
     for line in log.splitlines():
         found, answer = MARKED.search(line), ANSWER.search(line)
         if found is not None:
-            marks = max(marks, int(found[1]))
+            sides.append((int(found[2]), int(found[1], 16), int(found[3] or "0", 16)))
         elif answer is not None:
-            lost += marks * BLOCK_KIB if answer[1] == "no-sync" and "just-created" not in line else 0  # two new disks are copied next
-            marks = 0
+            if sides and answer[1] == "no-sync" and "just-created" not in line:  # two new disks are copied next
+                lost += _doubtful(min(sides), max(sides)) * BLOCK_KIB
+            sides = []
         elif "Online verify done" in line and "skipped" not in line:
             lost = 0
     return lost
+
+
+def _doubtful(fewer: tuple[int, int, int], more: tuple[int, int, int]) -> int:
+    """Blocks that may differ. Each side: its marked blocks, its current identifier (odd on a Primary), and its flags.
+
+    A Secondary that lost its power marks its activity log. That means nothing if the Primary stayed up and has marked no write for it."""
+    idle_primary = fewer[0] == 0 and fewer[1] & 1 and fewer[2] & RECONNECT
+    booted_secondary = more[0] % EXTENT_BLOCKS == 0 and not more[2] & (CRASHED_PRIMARY | RECONNECT | LOST_QUORUM)
+    return 0 if idle_primary and booted_secondary else more[0]

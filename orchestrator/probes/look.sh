@@ -109,7 +109,7 @@ look_resource() { # NAME[/VOLUME] MINOR DISK PORT ZEROS
 	yes*on-no-quorum*yes) ;;
 	yes*on-no-quorum*)
 		say marks "$1"
-		dmesg | grep -E "drbd $resource/.*drbd$2 .*(bits:[1-9]|uuid_compare|Online verify done)" | tail -n 80 ;;
+		dmesg | grep -E "drbd $resource/.*drbd$2 .*(bits:|uuid_compare|Online verify done)" | tail -n 240 ;;
 	esac
 	say disk "$1"
 	if [ $attached = yes ]; then

@@ -228,3 +228,19 @@ def test_what_drbd_forgot_is_found_in_its_log(config: Config, log: str, kib: int
     pair = Pair.of(facts, config.wanted("r0"), Ledger())
     assert classify(pair) is (Resource.SUSPECT if kib else Resource.PRIMARY)
     assert diagnose(pair, facts).type_next.startswith("orchestrate verify r0") is bool(kib)
+
+
+SECONDARY_IS_BACK = """
+drbd r0/0 drbd1 linux-nas02: self EB111C9A145EE032:0000000000000000:8E7F2ED5335DF760:0000000000000000 bits:2048 flags:20
+drbd r0/0 drbd1 linux-nas02: peer EB111C9A145EE033:0000000000000000:A7731929DFCEA356:8E7F2ED5335DF760 bits:0 flags:1120
+drbd r0/0 drbd1 linux-nas02: uuid_compare()=no-sync by rule=lost-quorum
+"""
+"""Recorded on 9.2.18 after a power cut. Both disks were the same."""
+
+
+@pytest.mark.parametrize(("old", "new", "kib"), [
+    ("", "", 0), ("bits:0", "bits:1", 8192), ("bits:2048", "bits:2049", 8196), ("flags:20", "flags:22", 8192),
+    ("flags:20", "flags:120", 8192), ("flags:1120", "flags:1020", 8192), ("EE033", "EE032", 8192),
+])
+def test_the_activity_log_of_a_secondary_beside_an_idle_primary_is_no_difference(old, new, kib):
+    assert forgotten(SECONDARY_IS_BACK.replace(old, new)) == kib
