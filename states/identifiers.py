@@ -89,6 +89,8 @@ class Identifiers:
 
 
 ALONE = Identifiers(SERVED_ALONE, 0, (0, 0), frozenset())
+NOTHING_OF_ITS_OWN = Identifiers(JUST_CREATED, 0, (0, 0), frozenset())
+"""Takes the place of ALONE once its peer has caught up, until its identifiers are read."""
 
 
 def same(one: int, other: int) -> bool:

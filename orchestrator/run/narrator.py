@@ -9,16 +9,16 @@ from enum import Enum
 import anyio
 
 from states.evolve import evolve
-from states.facts import ClusterFacts, Generation, NodeFacts
+from states.facts import ClusterFacts, Generation, NodeFacts, Side
 from states.goal import Goal, Ledger, Run, Wanted
-from states.identifiers import ALONE, Identifiers
+from states.identifiers import ALONE, NOTHING_OF_ITS_OWN, Identifiers
 from states.links import between
 from states.machines.live import Machines, Moved
 from states.machines.pair import Pair
 from states.machines.quorum import lacks_quorum
 from states.machines.recovery import case_of, stage
 from states.machines.resource import HEALTHY, OPEN, classify
-from states.vocabulary import ConnectionState, Layer, Node, ReplicationState, Resource, Role
+from states.vocabulary import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
 from states.watch.progress import Progress
 
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})
@@ -102,10 +102,12 @@ class Narrator:
                 node, side = facts.node(name), facts.node(name).side(wanted.name)
                 linked = side.connected or any(one.connection is ConnectionState.CONNECTED and not one.client for one in side.links)
                 alone = node.reachable and side.role is Role.PRIMARY and not linked and not lacks_quorum(side)  # so it may write
-                for one in side.each if node.fresh or alone else ():
+                for one in side.each:
                     unread = alone and (not node.fresh or node.generation is Generation.V9)
                     label = f"{wanted.name}/{one.volume}" if side.volumes else wanted.name
-                    found = ALONE if unread else one.identifiers
+                    found = ALONE if unread else one.identifiers if node.fresh else None
+                    if found is None and self._known.get((label, name)) == ALONE and _shared(one):
+                        found = NOTHING_OF_ITS_OWN  # it may be lost before the next look
                     if found is not None and str(self._known.get((label, name))) != str(found):
                         self._known[label, name] = found
                         self._write(kind="known", resource=label, node=name, identifiers=str(found))
@@ -130,6 +132,12 @@ class Narrator:
             if progress.still_for(now) > wanted.stall_after:
                 stalled.add(wanted.name)
         return frozenset(stalled)
+
+
+def _shared(side: Side) -> bool:
+    """Its DRBD says that every other copy has all of its data."""
+    links = [side.towards((link.peer,)) for link in side.links if not link.client] or [side]
+    return all(one.connected and one.replication is ReplicationState.ESTABLISHED and one.peer_disk is DiskState.UP_TO_DATE for one in links)
 
 
 def node_state(node: NodeFacts, facts: ClusterFacts) -> Node:

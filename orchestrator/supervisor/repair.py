@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import Enum
 
+import anyio
 from attrs import define, frozen
 
 from orchestrator.errors import LeaseHeldError, OrchestrateError
@@ -15,7 +16,9 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.watch import Silent
 from states.facts import NodeFacts
 from states.goal import Do, Ledger, Step
+from states.vocabulary import Role
 from states.watch.flap import steps_of
+from states.watch.picture import Picture
 from states.watch.supervise import Repair
 
 LEAVE = 0.7
@@ -47,6 +50,12 @@ def came_to_nothing(key: str, code: int) -> bool:
     return code == UNFIT or (code != 0 and key.startswith(Do.FENCE_PEER.value))
 
 
+def primary_lost(before: Picture, now: Picture) -> bool:
+    """The only Primary of a resource has just become unreachable."""
+    lost = [node for node in before.facts.nodes if node.reachable and not now.facts.node(node.name).reachable]
+    return any(one.primaries == 1 and node.side(one.name).role is Role.PRIMARY for node in lost for one in now.goal.resources)
+
+
 @define
 class Telling(Silent):
     """Reports the current step to `tell`, and keeps a list of all steps."""
@@ -71,17 +80,20 @@ class Telling(Silent):
 
 async def carry_out(
     repair: Repair, remote: Remote, journal: Journal, ledger: Ledger, holder: str, run_id: str, tell: Callable[[str], None],
-    dead: Callable[[str], bool] = is_dead, unseen: tuple[NodeFacts, ...] = (),
+    dead: Callable[[str], bool] = is_dead, unseen: tuple[NodeFacts, ...] = (), scope: anyio.CancelScope | None = None,
 ) -> Came:
     """Take the lease, send the steps, and give the lease back. Never raises for what a node, a rule or a command
-    does. `unseen`: nodes that do not answer."""
+    does. `unseen`: nodes that do not answer. `scope`: cancelled if a node is lost meanwhile."""
     watch = Telling(tell, [])
     engine = Engine(remote, journal, repair.goal, holder, run_id, watch, Ledger(newest=ledger.newest), dead,
                     leave_within=LEAVE, unseen=unseen)
+    said = "broken off, because a node was lost"
     try:
-        reached = await engine.run({"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)})
+        with scope or anyio.CancelScope():
+            reached = await engine.run({"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)})
+            said = "; ".join(reached.warnings)
     except LeaseHeldError as error:
         return Came(End.YIELDED, str(error), steps_of(tuple(watch.steps)))
     except OrchestrateError as error:
         return Came(End.FAILED, str(error), steps_of(tuple(watch.steps)))
-    return Came(End.DONE, "; ".join(reached.warnings), steps_of(tuple(watch.steps)))
+    return Came(End.DONE, said, steps_of(tuple(watch.steps)))

@@ -20,7 +20,7 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR, is_dead, yields
 from orchestrator.node.remote import Remote
 from orchestrator.run.journal import Journal, Record
-from orchestrator.supervisor.repair import Came, End, came_to_nothing, carry_out
+from orchestrator.supervisor.repair import Came, End, came_to_nothing, carry_out, primary_lost
 from orchestrator.supervisor.tell.compared import VerifyAlarms
 from orchestrator.supervisor.tell.listener import Complains, Listener
 from states.alarm import Alarm, Severity
@@ -92,6 +92,7 @@ class Supervisor:
     _verdict: Verdict = field(factory=Verdict)
     _doing: str = ""
     _repairing: Repair | None = None
+    _scope: anyio.CancelScope | None = None
     _wanted: anyio.Event = field(factory=anyio.Event)
     _busy: str = ""
     _epoch: float = 0.0
@@ -144,6 +145,8 @@ class Supervisor:
         await self.observer.run(self._see)
 
     def _see(self, picture: Picture) -> None:
+        if self._scope is not None and self._picture is not None and primary_lost(self._picture, picture):
+            self._scope.cancel()  # the repair would wait half a minute for its answer, and the take-over for the repair
         self._picture = picture
         self._news.set()
 
@@ -298,8 +301,9 @@ class Supervisor:
     async def _repair(self, repair: Repair, run_id: str) -> None:
         unseen = unreached(self._picture, repair, anyio.current_time()) if self._picture is not None else ()
         self.observer.hold()
+        self._scope = anyio.CancelScope()
         came = await carry_out(repair, self.remote, self.journal, self.observer.ledger, self.holder + SUPERVISOR,
-                               run_id, self._now_doing, self.is_dead, unseen)
+                               run_id, self._now_doing, self.is_dead, unseen, self._scope)
         self._ended(came)
         self.observer.hold(0)
         self.observer.look()  # what came of it is seen, not said

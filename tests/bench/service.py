@@ -166,7 +166,7 @@ def of_orchestrate(pair: ServicePair, rounds: Rounds) -> None:
             raise SystemExit(f"move: {said.err}")
 
     with pair.supervised():
-        product = Product(ORCHESTRATE, pair, move, pair.watched)
+        product = Product(ORCHESTRATE, pair, move, pair.idle)
         rounds.play(ORCHESTRATE, partial(happen, product))
         mend(product)
 

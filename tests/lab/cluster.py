@@ -201,6 +201,10 @@ class Cluster:
         """A supervisor watches both nodes."""
         return all("yes" in said for said in self.both(WATCHED).values())
 
+    def idle(self) -> bool:
+        """A supervisor watches, and repairs nothing."""
+        return self.watched() and all(" - - 0" in said for said in self.both("cat /var/lib/orchestrate/lease").values())
+
     def state(self) -> dict[str, Any]:
         """`orchestrate status --json` of r0."""
         resource: dict[str, Any] = self.run("status", "--json").json()["resources"]["r0"]
