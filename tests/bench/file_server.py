@@ -18,7 +18,7 @@ from orchestrator.config import load
 from orchestrator.written import FENCE_PATH
 from tests.bench.rounds import MONITOR_SECONDS, ORCHESTRATE, PACEMAKER, Rounds, at_any_moment, command
 from tests.lab import cib
-from tests.lab.cluster import N1, N2
+from tests.lab.cluster import N1, N2, UNLEASED
 from tests.lab.smb_client import SmbClient, writing_to
 from tests.lab.stack_cluster import DEVICE, MOUNT, NAME, VG, StackCluster
 
@@ -89,7 +89,7 @@ def measure(lab: Lab, folder: Path, rounds: Rounds) -> None:
     pair = StackCluster(lab, folder, SETTINGS)
     pair.up()
     if rounds.left(ORCHESTRATE):
-        ours = Watched(pair, "until grep -q ' - - 0' /var/lib/orchestrate/lease; do sleep 1; done")
+        ours = Watched(pair, f"until {UNLEASED}; do sleep 1; done")
         with pair.supervisor():
             rounds.play(ORCHESTRATE, ours.happen)
             ours.whole()

@@ -37,6 +37,7 @@ dmesg -C; sync /etc/drbd.d; rmmod drbd 2>/dev/null
 ! [ -e /proc/drbd ]
 """
 """A node as it comes from the shop. Sent to both at once."""
+UNLEASED = "read -r _ _ _ end </var/lib/orchestrate/lease; read -r now _ </proc/uptime; [ $end -le ${now%.*} ]"
 WATCHED = "[ ! -e /run/orchestrate/watching ] || flock -n /run/orchestrate/watching true || echo yes"
 
 
@@ -203,7 +204,7 @@ class Cluster:
 
     def idle(self) -> bool:
         """A supervisor watches, and repairs nothing."""
-        return self.watched() and all(" - - 0" in said for said in self.both("cat /var/lib/orchestrate/lease").values())
+        return self.watched() and all("yes" in said for said in self.both(f"{UNLEASED} && echo yes").values())
 
     def state(self) -> dict[str, Any]:
         """`orchestrate status --json` of r0."""
