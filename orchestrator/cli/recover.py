@@ -30,7 +30,7 @@ from orchestrator.recovery.files import FileReport
 from orchestrator.recovery.power import Power, hanging
 from orchestrator.recovery.request import Sides
 from orchestrator.recovery.run import Saving
-from orchestrator.recovery.seen import as_pairs, every_choice
+from orchestrator.recovery.seen import every_choice, meant
 from orchestrator.recovery.withdraw import withdraw
 from orchestrator.render.assessment import draw_assessment
 from orchestrator.render.screen import Screen
@@ -85,8 +85,7 @@ def recover_splitbrain(
         found = every_choice(whole, facts, names, config.agents)
         files = anyio.run(partial(_files, config, whole, facts, found, quiet=quiet))
         return _show(config, whole, facts, found, files, as_json=as_json)
-    goal = as_pairs(whole, facts, names, victim, shown)
-    found = every_choice(goal, facts, names, config.agents)
+    goal, found = meant(whole, facts, names, config.agents, victim, shown)
     with opened(obj, config, quiet=quiet) as (journal, screen):
         reports = Reports(journal, (archive or journal_path(config).parent / "archives").absolute(), screen)
         late = reports.late(goal, facts, found)
@@ -96,8 +95,7 @@ def recover_splitbrain(
             consents = consents_for(goal, facts, found, said, one=not every)
         except RefusedError:  # the nodes are not looked at in the same moment: the sides may have connected in between
             whole, facts = look()
-            goal = as_pairs(whole, facts, names, victim, shown)
-            found = every_choice(goal, facts, names, config.agents)
+            goal, found = meant(whole, facts, names, config.agents, victim, shown)
             consents = consents_for(goal, facts, found, said, one=not every)
         if not consents:
             screen.note("Nothing to repair: no resource has a split brain." if not late else f"{' and '.join(late)}: repaired already.")
@@ -105,7 +103,6 @@ def recover_splitbrain(
                 tell(config, Reached(), facts, 0, as_json=True, quiet=quiet)
             return 0
         _write_consents(journal, found, consents)
-        goal = evolve(goal, consents=consents)
         saves = partial(Saving, config, folder=reports.folder, consents=consents, watch=screen, waived=no_save, image=not no_image)
         outcome = anyio.run(_recover, config, evolve(whole, consents=consents), journal, screen, saves)
         for consent in consents:

@@ -16,8 +16,11 @@ def every_choice(goal: Goal, facts: ClusterFacts, names: tuple[str, ...], agents
                  for wanted in goal.resources if wanted.name in names for link in to_recover(goal, facts, wanted))
 
 
-def as_pairs(goal: Goal, facts: ClusterFacts, names: tuple[str, ...], victim: str | None, token: str | None) -> Goal:
-    """The goal in which each of these resources has only the two nodes that the operator means. Raises RefusedError if that is unclear."""
+def meant(
+    goal: Goal, facts: ClusterFacts, names: tuple[str, ...], agents: frozenset[str], victim: str | None, token: str | None,
+) -> tuple[Goal, tuple[Assessment, ...]]:
+    """The goal in which each of these resources has only the two nodes that the operator means, and their assessments. Raises
+    RefusedError if it is not clear which two."""
     for wanted in [one for one in goal.resources if one.name in names]:
         links = chosen(goal, facts, wanted, victim, token)
         if len(links) != 1:
@@ -27,4 +30,4 @@ def as_pairs(goal: Goal, facts: ClusterFacts, names: tuple[str, ...], victim: st
             raise RefusedError(Refused("no-discard-without-consent", f"recover {wanted.name}", seen,
                                        f"to see each choice, with its command: {AGAIN.format(wanted.name)}"))
         goal = on_link(goal, links[0])
-    return goal
+    return goal, every_choice(goal, facts, names, agents)

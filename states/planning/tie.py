@@ -10,6 +10,7 @@ from states.evolve import evolve
 from states.facts import PeerLink, Side
 from states.goal import Decision, Direction, Do, Kind, Look, Reached, Refused, Run, Step, Steps, Waiting, Wanted
 from states.machines.quorum import has_majority, outvotes
+from states.machines.recovery import BEFORE_THE_MEETING, case_of, stage
 from states.machines.standing import successor
 from states.planning.below import layer_steps, rules_of_layer
 from states.rules.asked import REPAIR
@@ -35,6 +36,9 @@ def with_tie_breaker(run: Run, wanted: Wanted, answer: Decision) -> Decision:
     left = not name or (goal.unasked and run.facts.node(name).maintenance != "") or isinstance(answer, Look)
     if left or (isinstance(answer, Refused) and answer.kind is Kind.RULE):
         return answer
+    case = case_of(run, wanted)
+    if case is not None and stage(case) in BEFORE_THE_MEETING:
+        return answer  # the victim is taken down, and DRBD would not let it in before it has the other side's data
     lacks = _lacks(run, wanted) if goal.direction is Direction.UP else _stops(run, wanted, answer)
     if not isinstance(lacks, Steps):
         return lacks if isinstance(answer, Reached) and not isinstance(lacks, Reached) else _warned(answer, lacks)

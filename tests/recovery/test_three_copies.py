@@ -9,7 +9,7 @@ from orchestrator.drbd.steps import call
 from orchestrator.errors import RefusedError
 from orchestrator.probes.disk import read_disk
 from orchestrator.recovery.run import request_of
-from orchestrator.recovery.seen import as_pairs, every_choice
+from orchestrator.recovery.seen import every_choice, meant
 from orchestrator.stack.sender import Sender
 from states.facts import Side
 from states.goal import Direction, Do, Ledger, Step
@@ -45,7 +45,7 @@ def test_a_primary_stands_for_the_node_that_gets_its_writes(config, facts):
     assert [(choice.victim, choice.refused) for choice in found.choices] == [(ONE, None), (TWO, None)]
     assert (found.third, found.twin) == (THREE, TWO)
     with pytest.raises(RefusedError, match=f"between {ONE} and {TWO}"):
-        as_pairs(goal, facts, ("r0",), THREE, None)
+        meant(goal, facts, ("r0",), frozenset(), THREE, None)
 
 
 @pytest.mark.parametrize(("victim", "survivor"), [(ONE, THREE), (THREE, ONE)])
