@@ -42,7 +42,7 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 	esac
 	printf 'gi %s\n' "$found"
 	[ $code != 0 ] || for copy in ${copies:-}; do # NAME=NODE-ID of each of several peers: the metadata has a bitmap for each
-		printf 'for %s %s\n' "${copy%=*}" "$(peer_id=${copy##*=}; gi_of_disk "$2" "$disk" 2>&1)"
+		printf 'for %s %s\n' "${copy%=*}" "$(gi_of_disk "$2" "$disk" "${copy##*=}" 2>&1)"
 	done
 	[ "$3" != - ] || return 0
 	if [ "$code$index" = 0internal ]; then look_contents "$disk" 0 "$sys" head; else look_contents "$disk" "$3" "$sys"; fi # new metadata may lie over data
@@ -113,10 +113,10 @@ metadata_of() { # MINOR DISK: into $where and $index, as drbdmeta wants them. $m
 	case ${metas:-} in *" $1="*) where=${metas##*" $1="} where=${where%% *} index=${where##*,} where=${where%,*} ;; esac
 }
 
-gi_of_disk() { # MINOR DISK: "-": a minor would load the module, and so does drbdadm, which also exits 1 for a resource that no file defines
+gi_of_disk() { # MINOR DISK [NODE-ID]: "-": a minor would load the module, and so does drbdadm, which also exits 1 for a resource that no file defines
 	metadata_of "$@"
 	case $generation$old in
-	9*) drbdmeta - v09 "$where" "$index" get-gi --node-id "${peer_id:-0}" ;;
+	9*) drbdmeta - v09 "$where" "$index" get-gi --node-id "${3:-${peer_id:-0}}" ;;
 	*yes) drbdmeta "$1" v08 "$where" "$index" get-gi ;; # 8.3 knows no "-", and loads nothing
 	*) drbdmeta - v08 "$where" "$index" get-gi ;;
 	esac

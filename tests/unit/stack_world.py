@@ -70,6 +70,8 @@ class World:
     def _daemons(self) -> None:
         for unit, pids in re.findall(r"^(\w[\w-]*)\.service cgroup\.events: .*procs: ([\d ]+)$", self.text("units"), re.MULTILINE):
             self.write(f"/sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs", pids.strip().replace(" ", "\n") + "\n")
+        listening = re.findall(r"^tcp (\S+)$", self.text("units"), re.MULTILINE)
+        self.write("/proc/net/tcp", "".join(f"{at:4}: {place} 00000000:0000 0A 00000000:00000000\n" for at, place in enumerate(listening)))
 
     def _programs(self) -> None:
         for call, probe in TOOLS.items():

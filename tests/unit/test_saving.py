@@ -296,7 +296,7 @@ class EndsAtVolume1(Machines):
     @asynccontextmanager
     async def pull(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
         last = command.argv[-1].splitlines()
-        if last[-2:-1] == ["about r0/1"] and last[-1].startswith("read_view"):
+        if last[-2:-1] == ["about r0/1 ''"] and last[-1].startswith("read_view"):
             raise ConnectionResetError
         async with Machines.pull(self, command, most) as pulled:
             yield pulled

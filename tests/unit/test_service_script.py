@@ -123,8 +123,8 @@ def test_a_file_system_is_made_once_mounted_and_let_go_by_whoever_uses_it(tmp_pa
         call(f"make_file_system {minor} ext4")
         assert {"TYPE=ext4", "USAGE=filesystem"} <= set(call(look).split())
         assert "no longer blank" in call(f"make_file_system {minor} ext4", code=76)
-        assert "is not mounted" in call(f"start_units {minor} {where} web", code=76)
-        mounted = f"mount_service {minor} {where} noatime && "
+        assert "is not mounted" in call(f"start_units /dev/drbd{minor} {where} web", code=76)
+        mounted = f"mount_service {minor} {where} noatime /dev/drbd{minor} && "
         assert f"mounted ext4 {device}" in call(f"{mounted}{look}")
         busy = f"cd {where} && {{ sleep 20 & cd /; }}; unmount_service {where}; code=$?; kill $!; exit $code"
         assert f"(sleep) uses {where}" in call(f"{mounted}{busy}", code=1)

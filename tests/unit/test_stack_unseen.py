@@ -86,4 +86,6 @@ def test_smbd_runs_under_either_name_of_its_unit(tmp_path: Path, config: Config)
     world, _ = seen(tmp_path, config, "nothing", OTHER)
     assert facts(world, expected(config, OTHER))["samba"][0] is L.DOWN
     world.write("/sys/fs/cgroup/system.slice/smb.service/cgroup.procs", "812\n")  # Fedora's
+    assert facts(world, expected(config, OTHER))["samba"] == (L.STARTING, "smbd runs, and does not listen on port 445")
+    world.write("/proc/net/tcp", "   0: 00000000:01BD 00000000:0000 0A 00000000:00000000\n")
     assert facts(world, expected(config, OTHER))["samba"][0] is L.UP
