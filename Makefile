@@ -71,6 +71,7 @@ demo: $(INSTALLED) ## two real kernels, blank disks, and `orchestrate up` on the
 # Each part of the tests collects only its own: all of them take half a minute of processor time.
 ON_KERNELS := tests/lab tests/conformance/test_lab.py
 SECOND := $(wildcard tests/lab/test_stack*.py) tests/lab/test_service.py tests/lab/test_page.py tests/lab/test_debian_12.py # the two lab parts take as long
+SIMULATED := tests/sim
 
 CHECKS := tests/unit/test_architecture.py tests/unit/test_rooms.py tests/unit/test_shell_scripts.py
 CHECK = $(PY) -m ruff check . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
@@ -78,11 +79,12 @@ CHECK = $(PY) -m ruff check . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
 test: $(TOOLS) ## check, and every test, the lab's real kernels included (told at the end: they run beside the others)
 	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(SECOND)) $(ON_KERNELS) >.venv/pairs.txt 2>&1 & pairs=$$!
 	$(PYTEST) --durations=12 -m 'not long' $(SECOND) >.venv/stack.txt 2>&1 & stack=$$! # mostly waiting, as pairs do
-	trap 'kill $$pairs $$stack' INT TERM
+	$(PYTEST) --durations=12 -m 'not long' $(SIMULATED) >.venv/simulated.txt 2>&1 & simulated=$$!
+	trap 'kill $$pairs $$stack $$simulated' INT TERM
 	code=0
 	$(CHECK) || { code=$$?; wrong='make: the tests go on, but check failed: see above'; }
-	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(ON_KERNELS) $(CHECKS)) || code=$$?
-	for part in pairs stack; do
+	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(ON_KERNELS) $(SIMULATED) $(CHECKS)) || code=$$?
+	for part in simulated pairs stack; do
 		wait $${!part} || code=$$?
 		cat .venv/$$part.txt
 	done
