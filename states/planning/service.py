@@ -128,9 +128,9 @@ def leave_others(run: Run, wanted: Wanted) -> Decision | None:
     own = tuple(one for one in goal.stack.on(wanted.name) if one.spec.single)
     to = home(goal, facts, wanted) if own else ""
     outvoted = bool(own) and successor(facts, wanted) == to
-    goal = evolve(goal, still=False) if outvoted else goal  # the resource itself cannot go on before they have stopped
+    leaves = (evolve(goal, still=False) if outvoted else goal).leaves  # the resource itself cannot go on before they have stopped
     for node in goal.acting(wanted.nodes, facts) if own else ():
-        running = [one for one in own if one.spec.stop and not goal.leaves(one.name, node)
+        running = [one for one in own if one.spec.stop and not leaves(one.name, node)
                    and not is_down(facts.node(node).layer(one.name))]
         side = facts.node(node).side(wanted.name)
         serves = side.role is Role.PRIMARY and not outvoted
