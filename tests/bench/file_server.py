@@ -90,7 +90,7 @@ def measure(lab: Lab, folder: Path, rounds: Rounds) -> None:
     pair.up()
     if rounds.left(ORCHESTRATE):
         ours = Watched(pair, f"until {UNLEASED}; do sleep 1; done")
-        with pair.supervisor():
+        with pair.supervisor(flaps=100):  # it would give up a node that fails three times in ten minutes
             rounds.play(ORCHESTRATE, ours.happen)
             ours.whole()
     if rounds.left(PACEMAKER):

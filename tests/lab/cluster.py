@@ -187,9 +187,9 @@ class Cluster:
         return said
 
     @contextmanager
-    def supervisor(self) -> Iterator[None]:
+    def supervisor(self, flaps: int = 3) -> Iterator[None]:
         """`orchestrate supervise` watches meanwhile. Its log is a file, because a pipe would be full after some minutes."""
-        self.changes["[ssh]"] = '[supervise]\nlisten = ""\n\n[ssh]'
+        self.changes["[ssh]"] = f'[supervise]\nlisten = ""\nflaps = {flaps}\n\n[ssh]'
         argv = [*self.program, "-c", str(self.config()), "supervise"]
         with (self.folder / "supervise.log").open("a") as log, subprocess.Popen(argv, stdout=log, stderr=log) as process:
             try:
