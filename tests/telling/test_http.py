@@ -40,6 +40,7 @@ class Serving:
     pages: Pages
     board: Board
     show: Callable[[Picture], None]
+    said: StringIO
     now: float = START
 
     @property
@@ -55,10 +56,10 @@ class Serving:
 @asynccontextmanager
 async def serving(folder: Path, listen: str = "127.0.0.1:0") -> AsyncIterator[Serving]:
     config = cluster(folder)
-    board = Board()
-    with Told(StringIO(), Form.JSON) as told:
+    board, said = Board(), StringIO()
+    with Told(said, Form.JSON) as told:
         pages = Pages(listen, board, lambda: server.now, told.log)
-        server = Serving(pages, board, Metrics(board, config).picture)
+        server = Serving(pages, board, Metrics(board, config).picture, said)
         async with anyio.create_task_group() as group:
             group.start_soon(pages.run)
             await until(lambda: pages.address is not None)
@@ -220,6 +221,7 @@ async def test_no_descriptor_for_a_client_ends_nothing(tmp_path: Path, monkeypat
     """Whoever asks for metrics while the process has no file left to open: the server goes on when there are some again."""
     monkeypatch.setattr(http, "AGAIN", (0.05,))
     async with serving(tmp_path) as server:
+        address = server.address
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         most = max(int(one.name) for one in Path("/proc/self/fd").iterdir()) + 20  # noqa: ASYNC240 - in memory
         with socket.socket() as client:
@@ -232,10 +234,10 @@ async def test_no_descriptor_for_a_client_ends_nothing(tmp_path: Path, monkeypat
                         full.append(os.open("/dev/null", os.O_RDONLY))
                 with suppress(BlockingIOError):
                     client.connect(server.address)
-                await anyio.sleep(0.2)  # it is to go through its trouble: nothing tells that it has
+                await until(lambda: "not_accepting" in server.said.getvalue())
             finally:
                 resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
                 for one in full:
                     os.close(one)
-        await until(lambda: server.pages.address is not None)
         assert (await server.get("/healthz")).status_code == 200
+        assert server.address == address

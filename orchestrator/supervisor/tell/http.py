@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 import anyio
 import h11
 from anyio import to_thread
-from anyio.abc import ByteStream, SocketAttribute, SocketStream, TaskStatus
+from anyio.abc import ByteStream, Listener, SocketAttribute, SocketStream, TaskStatus
 from anyio.streams.tls import TLSStream
 from attrs import Factory, frozen
 
@@ -31,7 +31,7 @@ PATIENCE = 10.0
 KEPT = 1.0
 """Seconds for which a page of metrics is reused."""
 AGAIN = (0.5, 1.0, 2.0, 5.0)
-"""Seconds until an address that is in use is tried again."""
+"""Seconds until an address that is in use is tried again; the last one also after a client could not be accepted."""
 TEXT = b"text/plain; version=0.0.4; charset=utf-8"
 PLAIN = b"text/plain; charset=utf-8"
 EVENTS = b"text/event-stream"
@@ -117,14 +117,25 @@ class Pages:
                     if not told:
                         told = True
                         task_status.started(self.address)
-                    await listener.serve(self._connected)
-            except (OSError, ExceptionGroup) as error:
+                    await self._serve(listener)
+            except OSError as error:
                 self.address = None
                 pause = AGAIN[min(failures, len(AGAIN) - 1)]
                 if not failures:
                     self._log.warning("not_listening", address=self.listen, seen=str(error), remedy="it is tried again; [supervise] listen")
                 failures += 1
                 await anyio.sleep(pause)
+
+    async def _serve(self, listener: Listener[SocketStream]) -> None:
+        """Accept clients. If the process has no descriptor left for one, the address and the open pages stay."""
+        async with anyio.create_task_group() as clients:
+            while True:
+                try:
+                    await listener.serve(self._connected, clients)
+                except* (OSError, anyio.BrokenResourceError) as errors:  # trio tells it by the second
+                    error = errors.exceptions[0]
+                    self._log.warning("not_accepting", address=self.listen, seen=str(error.__cause__ or error), remedy="it is tried again")
+                await anyio.sleep(AGAIN[-1])
 
     async def _connected(self, stream: SocketStream) -> None:
         async with stream:
