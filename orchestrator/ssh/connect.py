@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import anyio
 import asyncssh
 from attrs import evolve
@@ -155,7 +157,7 @@ class Connector:
         self, target: Target, owner: _Owner, **more: object
     ) -> Connection:
         timing = self._timing
-        options: dict[str, object] = {**(LEGACY if target.legacy else MODERN), **more}
+        options: dict[str, Any] = {**(LEGACY if target.legacy else MODERN), **more}
         owner.has_socket = True  # from here on asyncssh closes it; twice could hit another socket of the same number
         with anyio.fail_after(timing.login + 1):
             return await asyncssh.connect(
