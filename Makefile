@@ -9,19 +9,20 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE # the tests start the program thousands of times: it is compiled once
 export PATH := $(PATH):/usr/local/sbin:/usr/sbin:/sbin
 
-PYTHON ?= python3
+# Debian's Python, if it is new enough: the tests take a quarter less time than with one that pyenv has built.
+PYTHON ?= $(shell /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo /usr/bin/python3 || echo python3)
 PY := .venv/bin/python
 PYTEST := $(PY) -m pytest $(PYTEST_ARGS)
 INSTALLED := .venv/installed
 TOOLS := .venv/tools
 # .venv works only in this folder and with this Python: it is made again if the folder was moved or Debian was upgraded.
-ifneq ($(file <$(INSTALLED)),$(CURDIR) $(shell $(PY) -V 2>&1))
+ifneq ($(file <$(INSTALLED)),$(CURDIR) $(shell $(PY) -V 2>/dev/null || true))
 .PHONY: $(INSTALLED)
 endif
 
 # program:package+package ... that the tests run; the lab itself installs what it lacks (`orchestrate lab up`).
 PROGRAMS := sshd:openssh-server ssh:openssh-client gcc:gcc+libc6-dev ip:iproute2 mke2fs:e2fsprogs \
-	mmdebstrap:mmdebstrap+debian-archive-keyring linux.uml:user-mode-linux named:bind9 shellcheck:shellcheck \
+	mmdebstrap:mmdebstrap+debian-archive-keyring named:bind9 shellcheck:shellcheck \
 	ping:iputils-ping sudo:sudo smbclient:smbclient
 # program:service that its package starts: the tests start servers of their own.
 SERVICES := sshd:ssh named:named
@@ -168,7 +169,7 @@ $(INSTALLED): pyproject.toml
 	$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || {
 		echo "make: Python 3.11 or newer is needed, $(PYTHON) is $$($(PYTHON) -V 2>&1); name another: make PYTHON=python3.11" >&2; exit 2; }
 	echo "make: installing into .venv"
-	$(PYTHON) -m venv .venv
+	$(PYTHON) -m venv --clear .venv
 	$(PY) -m pip install -q -e '.[lab,test,dev]' </dev/null
 	echo "$$(pwd -P) $$($(PY) -V)" >$@
 
