@@ -240,10 +240,8 @@ def test_every_flavour_can_boot_and_run_drbd() -> None:
 
 def test_the_image_key_follows_its_content() -> None:
     drbd, full = image.flavour("drbd"), image.flavour("full")
-    keys = {image.key(drbd, "6.1.1"), image.key(full, "6.1.1"), image.key(drbd, "6.1.2")}
-    assert len(keys) == 3
-    assert image.key(drbd, "6.1.1") in keys
-    assert len({image.key(image.flavour("drbd", suite), "6.1.1") for suite in apt.SUITES}) == len(apt.SUITES)
+    assert image.key(drbd) == image.key(image.flavour("drbd")) != image.key(full)
+    assert len({image.key(image.flavour("drbd", suite)) for suite in apt.SUITES}) == len(apt.SUITES)
 
 
 def test_a_package_has_the_name_of_its_release() -> None:

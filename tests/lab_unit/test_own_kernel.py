@@ -14,6 +14,7 @@ from fixtures.lab.errors import LabError
 from fixtures.lab.layout import LabSpec, Layout
 
 CONFIG = "".join(f"CONFIG_{name}=y\n" for name in kernel.NEEDED)
+NO_IMAGE = Path("/nowhere/base.img")
 
 
 def _folder(place: Path, *, program: str = "linux", version: str = "6.9.1", config: str = CONFIG, code: int = 0) -> Path:
@@ -35,7 +36,7 @@ def _modules(folder: Path) -> Path:
 
 
 def _refusal(given: Path) -> str:
-    with pytest.raises(LabError) as refused, kernel.own(given):
+    with pytest.raises(LabError) as refused, kernel.chosen(NO_IMAGE, given):
         pass
     what, seen, advice = str(refused.value).splitlines()
     assert str(given) in what
@@ -45,7 +46,7 @@ def _refusal(given: Path) -> str:
 
 def test_a_folder_as_it_was_built(tmp_path: Path) -> None:
     modules = _modules(_folder(tmp_path) / "modules/6.9.1")
-    with kernel.own(tmp_path) as found:
+    with kernel.chosen(NO_IMAGE, tmp_path) as found:
         assert found == kernel.Kernel(tmp_path / "linux", modules, "6.9.1")
 
 
@@ -56,9 +57,28 @@ def test_a_debian_package(tmp_path: Path) -> None:
     (tree / "DEBIAN/control").write_text("Package: uml-next\nVersion: 1\nArchitecture: amd64\nMaintainer: a\nDescription: a\n")
     package = tmp_path / "uml-next.deb"
     subprocess.run(["dpkg-deb", "--root-owner-group", "-b", tree, package], check=True, capture_output=True)
-    with kernel.own(package) as found:
+    with kernel.chosen(NO_IMAGE, package) as found:
         assert (found.version, (found.modules / "dm.ko").read_bytes()) == ("6.9.1", b"module")
     assert not found.program.exists(), "what was unpacked is gone"
+
+
+def test_a_kernel_that_needs_a_newer_c_library_gets_that_of_the_image(tmp_path: Path) -> None:
+    """The image has this machine's C library, and the kernel asks for a version of it that only a copy with other names has."""
+    root, folder, here = tmp_path / "root", tmp_path / "image", Path("/usr/lib/x86_64-linux-gnu")
+    for place in (folder, root / "usr/bin", root / "usr/lib/uml/modules/6.9.1", root / here.relative_to("/")):
+        place.mkdir(parents=True)
+    source = '#include <stdio.h>\nint main(void) { return puts("6.9.1") < 0; }'
+    subprocess.run(["gcc", "-xc", "-o", tmp_path / "built", "-"], input=source, text=True, check=True)
+    files = {root / "usr/bin/linux.uml": tmp_path / "built"} | {
+        root / here.relative_to("/") / Path(name).name: here / Path(name).name for name in kernel.BORROWED}
+    for target, file in files.items():
+        target.write_bytes(file.read_bytes().replace(b"GLIBC_2.34\0", b"GLIBC_9.99\0"))
+        target.chmod(0o755)
+    assert b"GLIBC_9.99" in subprocess.run([root / "usr/bin/linux.uml"], capture_output=True).stderr
+    assert kernel.take_out(root, folder) == "6.9.1"
+    assert (root / "usr/lib/modules/6.9.1").is_dir()
+    with kernel.chosen(folder / "base.img") as found:
+        assert (found.version, found.modules) == ("6.9.1", None)
 
 
 def test_what_does_not_fit_is_refused_with_what_was_seen(tmp_path: Path) -> None:

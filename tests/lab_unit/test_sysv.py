@@ -52,7 +52,7 @@ def test_names_lead_where_cman_goes() -> None:
 
 
 def test_the_image_is_one_of_its_own() -> None:
-    keys = {name: image.key(one, "6.1") for name, one in image.flavours().items()}
+    keys = {name: image.key(one) for name, one in image.flavours().items()}
     assert len(set(keys.values())) == len(keys)
 
 
