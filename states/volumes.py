@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from states.facts import ClusterFacts, Side, joined
+from states.facts import ClusterFacts, NodeFacts, Side, joined
 from states.identifiers import Identifiers
 
 
@@ -38,13 +38,17 @@ def by_volume(facts: ClusterFacts, resource: str) -> tuple[ClusterFacts, ...]:
         return facts.views[resource]
     numbers = numbers_of(facts, resource)
     if numbers:
-        facts.views[resource] = tuple(_view(facts, resource, number) for number in numbers)
+        each = zip(*(_views(node, resource, numbers) for node in facts.nodes), strict=True)
+        facts.views[resource] = tuple(map(ClusterFacts, each))
     return facts.views.get(resource, (facts,))
 
 
-def _view(facts: ClusterFacts, resource: str, number: int) -> ClusterFacts:
-    return ClusterFacts(tuple(
-        node.with_side(resource, node.side(resource).of_volume(number)) if node.knows(resource) else node for node in facts.nodes))
+def _views(node: NodeFacts, resource: str, numbers: tuple[int, ...]) -> list[NodeFacts]:
+    if not node.knows(resource):
+        return [node] * len(numbers)
+    side = node.side(resource)
+    known = {one.volume: one for one in side.volumes}
+    return [node.with_side(resource, known.get(number) or side.of_volume(number)) for number in numbers]
 
 
 def merged(views: tuple[ClusterFacts, ...], resource: str) -> ClusterFacts:

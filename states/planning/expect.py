@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
+from itertools import groupby
 
 from states.consent import Record
 from states.evolve import evolve
@@ -180,14 +181,30 @@ def after_step(facts: ClusterFacts, step: Step, wanted: Wanted | None, stack: St
         return facts.replace(node.with_side(wanted.name, of_each(node.side(wanted.name), lambda one: tied(one, step, wanted))))
     if step.do is Do.DISCARD:
         node = evolve(node, claims=(*node.claims, ClaimFact(f"expected-{step.says}", step.do.value, step.resource, 0, running=False)))
-    return _moved_links(facts.replace(node), step, wanted) if wanted.links else _moved_volumes(facts.replace(node), step, wanted)
+    return _moved_links(facts.replace(node), step, wanted) if wanted.links else _moved_volumes(facts.replace(node), [step], wanted)
 
 
-def _moved_volumes(facts: ClusterFacts, step: Step, wanted: Wanted) -> ClusterFacts:
-    """The step changes every volume, or the one that it is about."""
-    numbers = numbers_of(facts, wanted.name) or (None,)
-    return merged(tuple([_moved(view, step, wanted) if step.volume in (None, number) else view
-                         for number, view in zip(numbers, by_volume(facts, wanted.name), strict=True)]), wanted.name)
+def after_steps(facts: ClusterFacts, steps: Iterable[Step], wanted: Mapping[str, Wanted], stack: Stack | None) -> ClusterFacts:
+    """The facts after one step and the next. Steps of single volumes share the work of taking their resource apart."""
+    def of_volumes(step: Step) -> str:
+        return step.resource if step.volume is not None and step.do is not Do.RELEASE and not wanted[step.resource].links else ""
+
+    for resource, some in groupby(steps, of_volumes):
+        if resource:
+            facts = _moved_volumes(facts, some, wanted[resource])
+            continue
+        for step in some:
+            facts = after_step(facts, step, wanted.get(step.resource), stack)
+    return facts
+
+
+def _moved_volumes(facts: ClusterFacts, steps: Iterable[Step], wanted: Wanted) -> ClusterFacts:
+    """Each step changes every volume, or the one that it is about."""
+    views = dict(zip(numbers_of(facts, wanted.name) or (None,), by_volume(facts, wanted.name), strict=True))
+    for step in steps:
+        for number in views.keys() if step.volume is None else views.keys() & {step.volume}:
+            views[number] = _moved(views[number], step, wanted)
+    return merged(tuple(views.values()), wanted.name)
 
 
 def _moved(facts: ClusterFacts, step: Step, wanted: Wanted) -> ClusterFacts:

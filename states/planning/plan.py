@@ -16,7 +16,7 @@ from states.goal import Do, Goal, Kind, Ledger, Look, Reached, Refused, Step, St
 from states.machines import recovery
 from states.machines import resource as resources
 from states.machines.pair import Pair
-from states.planning.expect import after_event, after_step
+from states.planning.expect import after_event, after_steps
 from states.planning.stack import carries_role
 from states.stacks import spec
 from states.table import On
@@ -125,8 +125,7 @@ def plan(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> Plan:
         if isinstance(answer, Steps):
             steps = (*answer.steps, *answer.later)
             draft.add(_planned(step, draft, goal, wanted) for step in steps)
-            for step in steps:
-                facts = after_step(facts, step, wanted.get(step.resource), goal.stack)
+            facts = after_steps(facts, steps, wanted, goal.stack)
             ledger = _remember(ledger, steps)
 
 

@@ -20,7 +20,7 @@ from itertools import count, islice
 from pathlib import Path
 
 import click
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.config import load
 from orchestrator.probes.sections import Sections
@@ -29,7 +29,8 @@ from orchestrator.recovery.files import Side, join
 from orchestrator.recovery.lvm import Segment
 from orchestrator.recovery.tree import Place, read_walk
 from orchestrator.run.journal import Journal, backwards, unfinished
-from states.goal import Ledger
+from states.facts import ClusterFacts, joined
+from states.goal import Goal, Ledger
 from states.planning.decide import decide
 from states.planning.plan import plan
 from states.watch.flap import History
@@ -70,6 +71,25 @@ def decided(size: int) -> Work:
     """What follows from each new look or event of a run."""
     goal, facts = cluster("healthy", size, served=True)
     return lambda: decide(goal, facts, Ledger())
+
+
+def of_volumes(like: str, size: int) -> tuple[Goal, ClusterFacts]:
+    """One resource with so many volumes, all in one condition."""
+    goal, facts = cluster(like, 1, served=False)
+    sides = [joined(tuple(evolve(node.side("r0"), volume=number) for number in range(size))) for node in facts.nodes]
+    return goal, ClusterFacts(tuple(node.with_side("r0", side) for node, side in zip(facts.nodes, sides, strict=True)))
+
+
+def volumes_planned(size: int) -> Work:
+    """A plan from blank disks to two Primaries."""
+    goal, facts = of_volumes("blank", size)
+    return lambda: plan(goal, ClusterFacts(facts.nodes))
+
+
+def volumes_judged(size: int) -> Work:
+    """What a supervisor makes of a new picture. The facts are new, too, because they keep what was worked out from them."""
+    goal, facts = of_volumes("healthy", size)
+    return lambda: judge(Policies(), goal, ClusterFacts(facts.nodes), Ledger(), History(), 1e9)
 
 
 def judged(size: int) -> Work:
@@ -164,6 +184,8 @@ ROWS = {
     "plan": Row("`plan`: blank resources, each with a file system and a share", 3, planned),
     "decide": Row("one decision of `up`: the same resources, healthy", 3, decided),
     "judge": Row("one judgement of `supervise`: the same, each with an alarm", 3, judged),
+    "volumes": Row("`plan`: blank volumes of one resource", 2, volumes_planned),
+    "watched": Row("one judgement of `supervise`: healthy volumes of one resource", 2, volumes_judged),
     "config": Row("cluster.toml: resources", 3, configured),
     "sections": Row("a node's answer: lines", 10_000, cut),
     "journal": Row("start of any command: records in the journal", 10_000, opened),
