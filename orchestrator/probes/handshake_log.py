@@ -1,7 +1,7 @@
 """Reads the kernel's log of its handshakes: the compared identifiers, the rule, and the result. Pure.
 
-Both dialects: 8.4 (`block drbd1: uuid_compare()=100 by rule 90`) and 9 (`drbd r0/0 drbd1 PEER:
-uuid_compare()=no-sync by rule=reconnected`). Sources: captures of 8.4.11, 9.2.18, 9.3.3; the format strings of
+Both dialects: 8.4 (`block drbd1: uuid_compare()=100 by rule 90`; Linux 6.12 begins it with `drbd r0/0 drbd1:`) and 9
+(`drbd r0/0 drbd1 PEER: uuid_compare()=no-sync by rule=reconnected`). Sources: captures of 8.4.11, 9.2.18, 9.3.3; the format strings of
 both `drbd_receiver.c`. The log is a ring buffer, so a missing line does not mean that nothing happened.
 """
 
@@ -80,7 +80,7 @@ class Handshake:
 
 
 _STAMP = r"^(?:<\d+>)?(?:\[\s*[\d.]+\]\s*)?"
-_LINE = re.compile(_STAMP + r"(?P<device>block drbd\d+|drbd \S+/\d+ drbd\d+ [^:\s]+): (?P<text>.*)$")
+_LINE = re.compile(_STAMP + r"(?P<device>block drbd\d+|drbd \S+/\d+ drbd\d+(?: [^:\s]+)?): (?P<text>.*)$")
 _DUMP = re.compile("(self|peer) " + ":".join(["([0-9A-F]{16})"] * 4) + r" bits:(\d+) flags:([0-9A-F]+)")
 _ANSWER = re.compile(r"uuid_compare\(\)=(\S+) by rule[ =](\S+)")
 _BECOMES = re.compile(r"-> (?:WFBitMap([ST])|Sync(Source|Target)) \)|Began resync as Sync(Source|Target)")
@@ -108,7 +108,7 @@ def handshakes(log: bytes) -> tuple[Handshake, ...]:
             sides = dumps.pop(device, {})
             latest[device] = len(done)
             done.append(Handshake(
-                "8.4" if device.startswith("block") else "9", device, sides.get("self"), sides.get("peer"),
+                "9" if len(device.split()) == 4 else "8.4", device, sides.get("self"), sides.get("peer"),
                 answer[1], answer[2],
             ))
         elif _CONNECTED.search(text):

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from fixtures.handshake.cases import HERE
 from orchestrator.probes.handshake_log import Outcome, handshakes, incompatible_settings
@@ -39,6 +41,15 @@ def test_a_captured_log_says_what_came_of_it(case: dict[str, Any], index: int) -
         assert outcomes == SHOWS[verdict]
     if seen.becomes:
         assert seen.becomes == ("source" if case.get("source") == index + 1 else "target")
+
+
+def test_the_lines_of_a_newer_linux_say_the_same() -> None:
+    logs = [log for case in CAPTURED if case["generation"] == "8.4" for log in case["logs"]]
+    assert logs
+    for log in logs:
+        (old,), (new,) = handshakes(log.encode()), handshakes(re.sub(r"block (drbd\d+):", r"drbd r0/0 \1:", log).encode())
+        assert new.device != old.device
+        assert evolve(new, device=old.device) == old
 
 
 def test_both_logs_of_a_handshake_show_the_same_identifiers() -> None:
