@@ -87,7 +87,7 @@ ls -R /var/lib/orchestrate /var/lib/drbd 2>&1; cat /proc/mounts
 UNMAKE = """
 [ -d /root/kept ] || exit 0
 umount /srv/*; drbdadm secondary all; drbdadm disconnect all; drbdadm detach all; drbdadm down all; vgremove -qff -y vg0; rm -rf /srv/*
-rm -rf /etc/drbd.d /etc/drbd.conf; cp -a /root/kept/drbd.conf /root/kept/drbd.d /etc/; rm -r /root/kept
+rm -rf /etc/drbd.d /etc/drbd.conf; cp -a /root/kept/drbd.conf /root/kept/drbd.d /etc/; rm -r /root/kept; sync
 """
 
 

@@ -9,10 +9,9 @@ import subprocess
 
 import pytest
 
-from fixtures.lab import Lab
-from fixtures.lab.layout import NETWORKS
 from fixtures.lab.notes import writing
 from tests.lab.cluster import N1, N2
+from tests.lab.service_events import EVENTS, happen, other, supervised
 from tests.lab.service_pair import MEND_DISK, RESET, ServicePair
 
 pytestmark = pytest.mark.timeout(1200)  # a busy machine takes minutes for the first copy alone
@@ -87,25 +86,15 @@ def test_by_hand_after_a_power_cut(pair):
     assert pair.serves() == [N2], "it never moves back by itself"
 
 
-def no_network(lab, node):
-    """Both of its cables are pulled: clients, its peer and the supervisor lose it."""
-    for network in NETWORKS:
-        lab.cut(node, network)
+def test_a_supervisor_keeps_it_served_through_one_fault_after_the_other(pair):
+    """Each failed node comes back by itself, and is the one that takes over next."""
+    with supervised(pair) as product:
+        for event in (event for event in EVENTS if event.lost or event.alone):
+            print(f"\n{event.name}: the client waited for {happen(product, event):.1f} s at most")
+            assert pair.serves() == [pair.serving()]
+            assert not pair.lab.is_on(other(pair.serving()))
 
 
-@pytest.mark.parametrize("event", [
-    Lab.power_off, pytest.param(Lab.hang, marks=pytest.mark.long), pytest.param(no_network, marks=pytest.mark.long),
-], ids=["power-cut", "hanging-kernel", "no-network"])
-def test_a_supervisor_has_the_other_node_take_over(pair, event):
-    with pair.supervised() as asked, writing(pair.lab, 120) as writer:
-        event(pair.lab, N1)
-        pair.until(lambda: pair.serves_alone(N2), "the other node serves", 240)
-    assert f"off {N1}" in asked
-    assert not pair.lab.is_on(N1)
-    nothing_lost(pair, writer, N2, event.__name__.replace("_", " "))
-
-
-@pytest.mark.long
 def test_a_service_leaves_a_node_that_has_lost_its_disk(pair):
     """Clients do not notice the disk, and wait for the move only."""
     with writing(pair.lab) as writer:

@@ -8,8 +8,8 @@ from fixtures.lab import Lab
 from fixtures.lab.notes import install, writing
 from fixtures.lab.system import wait_until
 from tests.lab.cluster import N1, N2
+from tests.lab.service_events import no_network
 from tests.lab.service_pair import ServicePair
-from tests.lab.test_service import no_network
 from tests.lab.three_nodes import Three
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
