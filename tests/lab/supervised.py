@@ -163,7 +163,7 @@ def supervising(nodes: Cluster, folder: Path) -> Iterator[Supervised]:
         port = free.getsockname()[1]
     taker = json.dumps(["sh", "-c", f"cat >>{folder}/alerts && echo >>{folder}/alerts"])
     section = f'[supervise]\nlisten = "127.0.0.1:{port}"\n\n[supervise.alerts]\ncommand = {taker}\n\n'
-    nodes.changes = {"[ssh]\n": f"{section}[ssh]\n"}
+    nodes.changes["[ssh]\n"] = f"{section}[ssh]\n"
     journal = nodes.folder / f"{nodes.machine}.jsonl"
     before = len(list(read(journal))) if journal.exists() else 0
     argv = [sys.executable, "-m", "orchestrator", "-c", str(nodes.config()), "supervise", "--log-format", "json"]

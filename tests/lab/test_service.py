@@ -28,6 +28,7 @@ def pair(lab, tmp_path):
     made.up()
     assert made.serves() == [N1]
     yield made
+    lab.heal()
     for node in (N1, N2):
         lab.power_on(node)
     made.both(RESET)  # the next test of this lab takes DRBD down

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import os
 import time
+from pathlib import Path
 
 import pytest
 
 from tests.lab.cluster import N1, N2
 from tests.lab.stack_cluster import WATCHER, StackCluster
+from tests.lab.supervised import supervising
 from tests.lab.survivor import AGAIN, assert_nothing_lost, cut_cable, until, writing
 
 pytestmark = pytest.mark.timeout(1500)
@@ -23,6 +25,25 @@ CUTS = int(os.environ.get("STACK_CUTS", "1"))
 def test_a_cut_cable_fences_one_and_the_other_goes_on(serving: StackCluster, number: int) -> None:
     cut = cut_cable(serving, (N2, N1)[number % 2])
     print(f"\ncut {number}: {cut.line()}")
+
+
+def test_a_fenced_node_is_switched_on_again_and_comes_back_by_itself(serving: StackCluster, tmp_path: Path) -> None:
+    serving.changes['agent = "fence_ipmilan"'] = 'agent = "fence_ipmilan"\naction = "reboot"'
+    serving.up("-q", "--apply-config")
+    boot = "cat /proc/sys/kernel/random/boot_id"
+    before = serving.both(boot)
+    with supervising(serving, tmp_path) as supervisor:
+        with writing(serving) as writers:
+            serving.lab.hang(N2)
+            put = serving.put(N1, "meanwhile", 8)
+        acked = {node: writer.last for node, writer in writers.items()}
+        supervisor.until_alarmed("degraded:r0")
+        supervisor.until_whole()
+        supervisor.assert_harmless()
+    after = serving.both(boot)
+    assert [after[node] == before[node] for node in (N1, N2)] == [True, False]
+    assert serving.get(N2, "meanwhile") == put
+    assert_nothing_lost(serving, acked)
 
 
 def test_a_node_without_power_and_the_survivor_serves(serving: StackCluster) -> None:
