@@ -14,7 +14,7 @@ from tests.lab.cluster import N1, N2, booted, write_ssh_config
 from tests.lab.pacemaker_service import PacemakerService
 from tests.lab.power_switch import INSTALL, power_switch
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 NOTICEABLE = 5.0
 """Seconds that a client may wait on nodes that share a busy core."""
 STARTED = "systemctl show -p InvocationID notes"
