@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 
+from states.machines.pair import EXTENT_KIB
+
 BLOCK_KIB = 4
-EXTENT_BLOCKS = 1024
-"""The activity log marks 4 MiB at a time."""
+EXTENT_BLOCKS = EXTENT_KIB // BLOCK_KIB
 CRASHED_PRIMARY, RECONNECT, LOST_QUORUM = 0x2, 0x100, 0x400
 """Flags of a side in a handshake (drbd_protocol.h). RECONNECT: it has been up since the two were last connected."""
 MARKED = re.compile(r": (?:self|peer) ([0-9A-F]+)[0-9A-F:]* bits:(\d+)(?: flags:([0-9A-F]+))?")

@@ -19,7 +19,7 @@ from states.diagnosis.words import unlike
 from states.facts import ClusterFacts, Generation, NodeFacts, Side
 from states.handshake import Prediction, Refusal, Verdict
 from states.identifiers import same
-from states.machines.pair import AT_REST, Pair, blank_pair, contender, identifiers_differ, older_primary, terms
+from states.machines.pair import AT_REST, Pair, blank_pair, contender, identifiers_differ, older_primary, only_activity_log, terms
 from states.machines.quorum import lacks_quorum
 from states.settings import AGREED
 from states.vocabulary import AfterSplit, ConnectionState, Contents, DiskState, Ending, Layer, Metadata, ReplicationState, Role
@@ -271,7 +271,7 @@ def _stuck(case: Case) -> bool:
 
 
 def _marked(case: Case) -> bool:
-    return case.relation.verdict is Verdict.IN_SYNC and any(side.out_of_sync for side in case.sides)
+    return case.relation.verdict is Verdict.IN_SYNC and any(side.out_of_sync for side in case.sides) and not only_activity_log(case.sides)
 
 
 def _behind(case: Case) -> bool:

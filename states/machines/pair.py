@@ -156,6 +156,19 @@ def crashed(side: Side) -> bool:
             or (Flag.PRIMARY in flags and not side.attached))
 
 
+EXTENT_KIB = 4096
+"""What DRBD's activity log marks at a time."""
+
+
+def only_activity_log(sides: tuple[Side, Side]) -> bool:
+    """What is marked is no difference. A Secondary that lost its power marks whole extents. The Primary has run since they parted, and
+    would have marked every write that the Secondary may lack."""
+    primary, other = sides if sides[0].role is Role.PRIMARY else sides[::-1]
+    stayed = primary.role is Role.PRIMARY and primary.link is not None and primary.link.parted_at is not None
+    booted = other.role is Role.SECONDARY and (other.link is None or other.link.parted_at is None)
+    return stayed and booted and not crashed(other) and primary.out_of_sync == 0 and (other.out_of_sync or 0) % EXTENT_KIB == 0
+
+
 TOO_HIGH = " (too high after a crash)"
 """Stands behind an amount of changes wherever it is shown, where a crash has made it more than was written."""
 

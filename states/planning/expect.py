@@ -12,7 +12,8 @@ from states.goal import Do, Ledger, Step, Waiting, Wanted
 from states.handshake import Verdict
 from states.identifiers import JUST_CREATED, Flag, Identifiers
 from states.links import between, rejoined
-from states.machines.pair import Pair
+from states.logged import LinkLog
+from states.machines.pair import Pair, only_activity_log
 from states.machines.quorum import lacks_quorum
 from states.planning.tie import FOUND, found, tied
 from states.stacks import Stack, spec
@@ -43,7 +44,8 @@ def _attached(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
 
 
 def _connecting(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
-    return evolve(side, connection=ConnectionState.CONNECTING, running=_terms(side, wanted), trouble=None, link=None), peer
+    link = LinkLog(parted_at=side.link.parted_at) if side.link is not None else None
+    return evolve(side, connection=ConnectionState.CONNECTING, running=_terms(side, wanted), trouble=None, link=link), peer
 
 
 def _forced(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
@@ -311,9 +313,10 @@ def _met(side: Side, peer: Side, pair: Pair, at: int) -> Side:
     if source is None and pair.prediction.verdict in COPIES:
         source = 0  # chance decides, and it does not matter
     replication = {None: ReplicationState.ESTABLISHED, at: ReplicationState.SYNC_SOURCE}.get(source, ReplicationState.SYNC_TARGET)
+    left = 0 if source is None and side.out_of_sync and only_activity_log(pair.sides) else side.out_of_sync
     return evolve(
-        side, connection=ConnectionState.CONNECTED, replication=replication, peer_role=peer.role, link=None,
-            running=_terms(side, pair.wanted), quorum=True, suspended=side.suspended and not lacks_quorum(side),
+        side, connection=ConnectionState.CONNECTED, replication=replication, peer_role=peer.role, link=None, out_of_sync=left,
+        running=_terms(side, pair.wanted), quorum=True, suspended=side.suspended and not lacks_quorum(side),
         disk=_disk_after(side, source, at), peer_disk=_disk_after(peer, source, 1 - at),
     )
 

@@ -6,7 +6,7 @@ from states.amounts import size_words
 from states.facts import Generation, Side
 from states.goal import Do
 from states.handshake import Verdict, discards_nothing
-from states.machines.pair import blank_pair
+from states.machines.pair import blank_pair, only_activity_log
 from states.rules import recovery as losses
 from states.rules.asked import Asked, Rule, rule
 from states.rules.repair import not_trusted, peer_has_all, releasable
@@ -110,7 +110,7 @@ def _look_before_connect(asked: Asked) -> tuple[str, str] | None:
         return f"{target.node} would be overwritten: {_may_hold_data(target)}", "orchestrate explain 'both inconsistent'"
     marked = sum(side.out_of_sync or 0 for side in pair.sides)
     nine = any(asked.facts.node(name).generation is Generation.V9 for name in asked.wanted.nodes)
-    if nine and marked and prediction.verdict is Verdict.IN_SYNC:
+    if nine and marked and prediction.verdict is Verdict.IN_SYNC and not only_activity_log(pair.sides):
         seen = f"{size_words(marked)} are marked as out of sync, and DRBD 9 would forget the marks when it connects"
         whole = any(side.disk is not DiskState.INCONSISTENT for side in pair.sides)
         return seen, f"""orchestrate explain {"suspect" if whole else "'both inconsistent'"}"""

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from fixtures.situations import situations
 from orchestrator.cli.status import as_document
 from orchestrator.config import Config, load
 from orchestrator.drbd.files import resource_file
@@ -19,6 +20,7 @@ from states.diagnosis import diagnose
 from states.evolve import evolve
 from states.facts import ClusterFacts, Generation, NodeFacts
 from states.goal import Decision, Direction, Do, Kind, Ledger, Reached, Refused, Step, Steps, Waiting
+from states.logged import LinkLog
 from states.machines.pair import Pair
 from states.machines.resource import classify
 from states.planning.decide import decide
@@ -244,3 +246,14 @@ drbd r0/0 drbd1 linux-nas02: uuid_compare()=no-sync by rule=lost-quorum
 ])
 def test_the_activity_log_of_a_secondary_beside_an_idle_primary_is_no_difference(old, new, kib):
     assert forgotten(SECONDARY_IS_BACK.replace(old, new)) == kib
+
+
+@pytest.mark.parametrize(("node", "changes"), [
+    (0, {"out_of_sync": 4096}), (0, {"link": None}), (1, {"out_of_sync": 8196}), (1, {"link": LinkLog(parted_at=3.0)}),
+])
+def test_only_an_activity_log_beside_an_idle_primary_may_be_forgotten(node, changes):
+    (case,) = (one for one in situations() if one.name == "v9-activity-log-beside-an-idle-primary")
+    assert plan(case.goal, case.facts).refused is None
+    seen = case.facts.nodes[node]
+    refused = plan(case.goal, case.facts.replace(seen.with_side("r0", evolve(seen.side("r0"), **changes)))).refused
+    assert "would forget the marks" in refused.evidence
