@@ -134,8 +134,9 @@ bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an
 	done
 	if [ $${#missed[@]} -gt 0 ]; then echo; echo "make bench: failed, or slower than its goal: $${missed[*]}" >&2; exit 1; fi
 
-growth: $(INSTALLED) ## how time and memory grow with resources, journal and files: at the usual size, 10 and 100 times it
+growth: $(INSTALLED) ## how time and memory grow with resources, journal, files and clusters: at the usual size, 10 and 100 times it
 	$(PY) -m tests.bench.growth
+	for pairs in 4 40 400; do $(PY) -m fixtures.bench_watchers --pairs $$pairs --rest 10; done
 
 rooms: $(INSTALLED) ## which folder of the code imports which others
 	$(PY) -m tests.unit.test_rooms
