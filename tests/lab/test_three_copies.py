@@ -1,9 +1,10 @@
-"""Split brains of three nodes on a real DRBD 9: any side can lose, and what it had comes back from its archive byte for byte."""
+"""Three nodes on a real DRBD 9. Any side of a split brain can lose, and what it had comes back from its archive byte for byte."""
 
 from __future__ import annotations
 
 import pytest
 
+from fixtures.lab import LabError
 from tests.lab.cluster import N1, N2
 from tests.lab.three_nodes import ALL, N3, Three
 
@@ -28,8 +29,7 @@ def copies(voted):
 
 def all_have(copies, image):
     assert [copies.image(node) == image for node in ALL] == [True] * 3
-    said = copies.run("status")
-    assert said.code == 0, said.out
+    assert copies.whole(), copies.run("status").out
 
 
 @pytest.mark.parametrize("down", [False, True], ids=["running", "all-down"])
@@ -80,6 +80,34 @@ def test_the_third_node_is_off(copies):
     copies.lab.power_on(N3)
     copies.up()
     all_have(copies, kept)
+
+
+def test_a_supervisor_has_another_copy_serve_and_the_lost_one_catch_up(copies):
+    with copies.supervisor():
+        copies.lab.power_off(N1)
+        copies.until(lambda: "Primary" in copies.sh(N2, "drbdadm role r0"), "the second node is Primary")
+        copies.write(N2, 3, "took over")
+        kept = copies.image(N2)
+        copies.lab.power_on(N1)
+        copies.until(copies.whole, "all three are whole", 120)
+    all_have(copies, kept)
+
+
+def test_a_write_that_failed_without_quorum_is_found(voted):
+    """It is on the Primary's disk alone, and DRBD calls both copies equal."""
+    voted.resource('verify_alg = "crc32c"')
+    voted.up()
+    voted.write(N1, 1, "common")
+    voted.lab.cut(N1)
+    with pytest.raises(LabError, match="Input/output error"):
+        voted.write(N1, 2, "under way")
+    voted.lab.heal()
+    voted.until(lambda: voted.sh(N1, "drbdadm status").count("disk:UpToDate") == 2, "DRBD calls them equal")
+    assert voted.image(N1) != voted.image(N2)
+    assert voted.state()["state"] == "Suspect"
+    assert "orchestrate verify r0" in voted.run("status").out
+    found = voted.run("verify", "r0", "--json")
+    assert (found.code, found.json()["runs"]) == (10, [[1026, 1]]), found
 
 
 def test_the_survivor_keeps_the_vote_of_its_tie_breaker(voted):

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+from pathlib import Path
 
 from attrs import define
 
@@ -15,6 +17,11 @@ BLANK = f"""
 drbdsetup down r0
 rm -rf /var/lib/orchestrate /run/orchestrate /etc/drbd.d/r0.res*; blkdiscard -z {DISK} && dmesg -C && echo blank
 """
+
+
+def digest(disk: Path) -> str:
+    """Without DRBD's metadata at the end. pytest would take minutes to show how two disks differ."""
+    return hashlib.sha256(disk.read_bytes()[:-(1 << 20)]).hexdigest()
 
 
 @define
@@ -43,9 +50,13 @@ class Three(Cluster):
         """Write one block of 4 KiB through DRBD, behind the file system."""
         self.do(node, f"echo {text} | dd of=/dev/drbd1 bs=4096 seek={1024 + block} conv=sync,fsync oflag=direct")
 
-    def image(self, node: str) -> bytes:
-        """What is on a node's disk, without DRBD's metadata at its end."""
-        return (self.lab.layout.node(node) / "disk1.img").read_bytes()[:-(1 << 20)]
+    def image(self, node: str) -> str:
+        """The digest of what is on a node's disk."""
+        return digest(self.lab.layout.node(node) / "disk1.img")
+
+    def whole(self) -> bool:
+        """`status` says that one node serves, and that every copy is good."""
+        return self.state()["state"] == "Primary"
 
     def force_alone(self, node: str) -> None:
         """Cut a node off, and make it Primary against the quorum."""
@@ -75,11 +86,11 @@ class Three(Cluster):
         said = self.run("recover-splitbrain", "r0", "--victim", victim, "--shown", tokens[frozenset((victim, survivor))])
         assert said.code == code, said.err
 
-    def restored(self, victim: str, survivor: str) -> bytes:
-        """The victim's disk as it was, from its archive and the survivor's disk."""
+    def restored(self, victim: str, survivor: str) -> str:
+        """The digest of the victim's disk as it was, from its archive and the survivor's disk."""
         (archive,) = (self.folder / "archives").glob(f"*{victim}*/")
         copy = self.folder / "copy.img"
         copy.write_bytes((self.lab.layout.node(survivor) / "disk1.img").read_bytes())
         said = self.run("splitbrain", "restore", str(archive), "--to", str(copy))
         assert said.code == 0, said.err
-        return copy.read_bytes()[:-(1 << 20)]
+        return digest(copy)
