@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import importlib
+import io
 import json
 import os
 import shutil
@@ -164,6 +165,8 @@ def main(argv: list[str] | None = None) -> None:
     if sys.stdout is None:  # closed by the program that started us
         _say("stdout is closed, so nothing can be printed")
         sys.exit(74)
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")  # as stderr does with a letter that the locale lacks
     cli.as_json = False
     try:
         code: Any = cli.main(args=argv, standalone_mode=False)
