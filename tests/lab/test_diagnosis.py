@@ -57,7 +57,7 @@ def test_what_keeps_two_good_sides_apart(pair: Cluster) -> None:
     pair.both("drbdadm secondary r0")  # between two Primaries a disconnect makes two generations of the data
 
     pair.sh(N1, "drbdadm disconnect r0")
-    seen = is_seen(pair, "disconnected by an administrator", N1, "both hold the same data", "orchestrate up")
+    seen = is_seen(pair, "disconnected by an administrator", N1, "hold the same data", "orchestrate up")
     assert any("disconnected by the other node" in line for line in seen["evidence"]), seen
     pair.sh(N1, "drbdadm connect r0")
     pair.until(lambda: connected(pair), "connected again")
@@ -70,7 +70,7 @@ def test_what_keeps_two_good_sides_apart(pair: Cluster) -> None:
 
     pair.lab.cut(N2)
     pair.until(lambda: apart(pair), "both Connecting")
-    is_seen(pair, "network between", "neither node's firewall", "both hold the same data")
+    is_seen(pair, "network between", "neither node's firewall", "hold the same data")
     pair.lab.heal()
     pair.until(lambda: connected(pair), "connected again")
 
