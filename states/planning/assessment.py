@@ -247,6 +247,8 @@ def _view(side: Side, goal: Goal, facts: ClusterFacts, pair: Pair) -> SideView:
 
 def recovered(goal: Goal, facts: ClusterFacts, resource: str) -> bool:
     """Both sides are connected and hold the same data, and no node has a record of the recovery any more."""
+    if not facts.nodes:  # the run has ended before its first look, as one does that gets no lease
+        return False
     pair = _pair(goal, facts, resource)
     alike = all(map(recovery.same_data, recovery.pairs(facts, pair)))
     return alike and not any(facts.node(side.node).record(resource) for side in pair.sides)

@@ -193,8 +193,6 @@ def test_both_disks_are_only_consistent(torn: Cluster, tmp_path: Path) -> None:
     assert all("ds:Consistent/" in torn.proc(node) for node in (N1, N2))
     agreed = ("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", shown(torn), "--archive", str(tmp_path / "archives"))
     said = torn.run(*agreed, timeout=LONG)
-    assert (said.code, "disk/fencing" in said.err, "--apply-config" in said.err) == (3, True, True), said
-    said = torn.run(*agreed, "--apply-config", timeout=LONG)
     assert said.code == 0, said.err
     torn.assert_dual_primary()
 

@@ -6,9 +6,9 @@ from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, NET, load
 from orchestrator.errors import RefusedError
-from states.facts import Generation
+from states.facts import ClusterFacts, Generation
 from states.identifiers import Identifiers
-from states.planning.assessment import assess
+from states.planning.assessment import assess, recovered
 from states.vocabulary import ReplicationState
 from tests.recovery.simulated import on_stage
 
@@ -23,6 +23,10 @@ def two_split():
     nodes = (evolve(node, sides=tuple((name, evolve(side, out_of_sync=80)) for name, side in torn.node(node.name).sides))
              for node in case.facts.nodes)
     return evolve(case, facts=type(case.facts)(tuple(nodes)))
+
+
+def test_a_run_that_got_no_lease_has_recovered_nothing():
+    assert recovered(two_split().goal, ClusterFacts(), "r0") is False
 
 
 def test_of_two_split_resources_the_one_that_was_named_is_recovered(tmp_path):
