@@ -31,7 +31,7 @@ AGAIN = 2.0
 
 def hanging(goal: Goal, facts: ClusterFacts) -> Consent | None:
     """The agreed recovery whose victim hangs."""
-    return next((one for one in goal.consents if hung_layers(goal, facts.node(one.victim))), None)
+    return next((one for one in goal.consents if facts.nodes and hung_layers(goal, facts.node(one.victim))), None)
 
 
 @frozen
