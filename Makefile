@@ -16,6 +16,7 @@ PYTEST := $(PY) -m pytest $(PYTEST_ARGS)
 INSTALLED := .venv/installed
 TOOLS := .venv/tools
 # .venv works only in this folder and with this Python: it is made again if the folder was moved or Debian was upgraded.
+# Before the first run there is no Python in it, which is no error: the empty answer has .venv made.
 ifneq ($(file <$(INSTALLED)),$(CURDIR) $(shell $(PY) -V 2>/dev/null || true))
 .PHONY: $(INSTALLED)
 endif
