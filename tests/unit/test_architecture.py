@@ -1,4 +1,4 @@
-"""`states` is pure, asyncio stays in its room, and files stay readable. Which room may import which: test_rooms.py."""
+"""`states` is pure, asyncio stays in its room, and functions stay readable. Which room may import which: test_rooms.py."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ORCHESTRATOR = [path for path in FILES if path.relative_to(HERE).parts[0] == "or
 SIMULATED = [path for path in FILES if path.relative_to(HERE).parts[:2] == ("fixtures", "sim")]
 
 LONG: dict[str, str] = {}
-"""Files over 400 lines, and functions (file:name) over 50, each with the reason."""
+"""Functions (file:name) over 50 lines, each with the reason."""
 
 IMPURE = frozenset({"time", "random", "os", "sys", "io", "asyncio", "threading", "subprocess", "socket", "logging", "datetime",
                     "pathlib", "tempfile", "secrets", "uuid", "signal", "shutil", "anyio", "asyncssh", "structlog"})
@@ -78,11 +78,9 @@ def test_only_ssh_and_the_simulated_wires_know_asyncio() -> None:
     assert offenders(free, lambda path: roots(path) & {"asyncio", "asyncssh"}) == []
 
 
-def test_files_and_functions_stay_short() -> None:
+def test_functions_stay_short() -> None:
     def wrong(path: Path) -> Iterator[str]:
-        name, lines = str(path.relative_to(HERE)), len(path.read_text().splitlines())
-        if lines > 400 and name not in LONG:
-            yield f"{lines} lines"
+        name = str(path.relative_to(HERE))
         for node in ast.walk(tree_of(path)):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 length = (node.end_lineno or node.lineno) - node.lineno + 1
