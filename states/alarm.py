@@ -6,6 +6,8 @@ from enum import Enum
 
 from attrs import field, frozen
 
+from states.remedy import Advice, as_advice
+
 
 class Severity(Enum):
     """How soon somebody has to come."""
@@ -21,22 +23,27 @@ AGAIN = "run the same command again"
 """How rules say it."""
 
 
-def _for_a_reader(remedy: str) -> str:
+def _for_a_reader(remedy: str | Advice) -> Advice:
     """A rule's remedy speaks to somebody who has just typed a command. Whoever reads an alarm has not."""
-    return remedy.replace(AGAIN, "orchestrate up")
+    return as_advice(remedy) if AGAIN not in str(remedy) else Advice(str(remedy).replace(AGAIN, "orchestrate up"))
 
 
 @frozen
 class Alarm:
     """`name`: its kind, as docs/alarms.md lists them. `about`: a resource, a node, or "LAYER on NODE". `what` is one
-    sentence, `evidence` what was seen, `remedy` what to type (or that nothing need be typed)."""
+    sentence, `evidence` what was seen, `advice` what to type (or that nothing need be typed)."""
 
     name: str
     about: str
     severity: Severity
     what: str
     evidence: str = ""
-    remedy: str = field(default="", converter=_for_a_reader)
+    advice: Advice = field(default=Advice(), alias="remedy", converter=_for_a_reader)
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
 
     @property
     def key(self) -> str:

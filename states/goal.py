@@ -12,6 +12,7 @@ from states.consent import Consent
 from states.facts import ClusterFacts, Settings
 from states.identifiers import Identifiers
 from states.named import Named
+from states.remedy import Advice, as_advice
 from states.stacks import Stack, spec
 
 
@@ -341,9 +342,14 @@ class Refused:
     rule: str
     what: str
     evidence: str
-    remedy: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
     kind: Kind = Kind.RULE
     machine: str = ""
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
 
     def __str__(self) -> str:
         return f"refused: {self.what}: {self.evidence} (rule {self.rule}); {self.remedy}"

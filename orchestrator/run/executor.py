@@ -101,7 +101,7 @@ class Executor:
         violation = judge(facts, step, wanted, self._goal, ledger=ledger) if wanted is not None else judge_layer(facts, step, self._goal)
         if violation is not None:
             what = step.words
-            raise RefusedError(Refused(violation.rule, what, violation.evidence, violation.remedy))
+            raise RefusedError(Refused(violation.rule, what, violation.evidence, violation.advice))
 
     def _intent(self, step: Step, op: str) -> dict[str, Any]:
         return {

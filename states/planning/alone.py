@@ -86,7 +86,7 @@ def _judged(run: Run, wanted: Wanted, step: Step) -> Refused | None:
     what = step.words
     violation = judge(run.facts, step, wanted, run.goal, ledger=run.ledger)
     if violation is not None:
-        return Refused(violation.rule, what, violation.evidence, violation.remedy)
+        return Refused(violation.rule, what, violation.evidence, violation.advice)
     layers = (run.facts.node(step.node).layer(name) for name in BOOT if name in wanted.layers)
     lacking = next((fact for fact in layers if fact.state is not Layer.UP), None)
     if step.do is not Do.ATTACH or lacking is None:

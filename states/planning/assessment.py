@@ -210,7 +210,7 @@ def _planned(goal: Goal, facts: ClusterFacts, pair: Pair, victim: str, *, has_ag
     step = Step(Do.POWER_CYCLE, shooter, name, because=f"{why}; its fence agent does that", event="fenced", says=victim)
     broken = judge(found.after, step, pair.wanted, goal)
     if broken is not None:
-        return evolve(found, refused=Refused(broken.rule, f"switch {victim} off and on", broken.evidence, broken.remedy))
+        return evolve(found, refused=Refused(broken.rule, f"switch {victim} off and on", broken.evidence, broken.advice))
     rest = plan(goal, after_power_cycle(found.after, victim))
     item = Item(step.key, f"switch {victim} off and on, if it still hangs then", shooter, name, step.because,
                 tuple(one.key for one in found.items), step)

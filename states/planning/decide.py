@@ -222,7 +222,7 @@ def _reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
         return Reached()
     violation = standing(facts, wanted, goal)
     if violation is not None:
-        return Refused(violation.rule, f"up {wanted.name}", violation.evidence, violation.remedy)
+        return Refused(violation.rule, f"up {wanted.name}", violation.evidence, violation.advice)
     unread = tuple(side.node for side in pair.sides if side.identifiers is None)
     stale = tuple(name for name in unread if not facts.node(name).fresh)
     if stale:

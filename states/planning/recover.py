@@ -89,7 +89,7 @@ def _send(case: Case, row: Row, ledger: Ledger) -> Decision:
             return Refused("step-failed", what, failed, REPAIR, Kind.FAILED)
         violation = judge(case.facts, step, case.pair.wanted, case.goal, row.rules, ledger)
         if violation is not None:
-            return Refused(violation.rule, what, violation.evidence, violation.remedy)
+            return Refused(violation.rule, what, violation.evidence, violation.advice)
         steps.append(step)
     return Steps(tuple(steps))
 

@@ -236,7 +236,7 @@ class _Way:
             return Refused("step-failed", what, seen, repair_there(self.facts.node(step.node)), Kind.FAILED, f"{step.layer} on {step.node}")
         violation = judge_layer(self.facts, step, self.goal, rules)
         if violation is not None:
-            return Refused(violation.rule, what, violation.evidence, violation.remedy, violation.kind, f"{step.layer} on {step.node}")
+            return Refused(violation.rule, what, violation.evidence, violation.advice, violation.kind, f"{step.layer} on {step.node}")
         return [step]
 
     def _stuck(self, placed: Placed, node: str, fact: LayerFact) -> Decision:

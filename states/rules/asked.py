@@ -9,6 +9,7 @@ from attrs import field, frozen
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Do, Goal, Ledger, Refused, Step, Wanted
 from states.machines.pair import Pair
+from states.remedy import Advice, as_advice
 from states.rules.recovery import Loss
 
 REPAIR = "remove the cause that this message names; then run the same command again"
@@ -28,11 +29,16 @@ class Violation:
 
     rule: str
     evidence: str
-    remedy: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
 
     def refuses(self, step: Step) -> Refused:
         """The answer to whoever wants that step."""
-        return Refused(self.rule, step.words, self.evidence, self.remedy)
+        return Refused(self.rule, step.words, self.evidence, self.advice)
 
 
 @frozen
@@ -68,7 +74,7 @@ class Asked:
         return Pair.of(self.facts, self.wanted, Ledger())
 
 
-Check = Callable[[Asked], tuple[str, str] | None]
+Check = Callable[[Asked], tuple[str, str | Advice] | None]
 
 
 @frozen

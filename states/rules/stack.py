@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from attrs import frozen
+from attrs import field, frozen
 
 from states.facts import ClusterFacts, LayerFact
 from states.goal import Direction, Do, Goal, Kind, Step
+from states.remedy import Advice, as_advice
 from states.rules.asked import KEEP_DATA
 from states.rules.config import APPLY
 from states.rules.managers import other_manager
@@ -29,8 +30,13 @@ class LayerViolation:
 
     rule: str
     evidence: str
-    remedy: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
     kind: Kind = Kind.RULE
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
 
 
 @frozen

@@ -132,12 +132,12 @@ def _explained(alarms: tuple[Alarm, ...], refused: Mapping[str, Refused]) -> tup
             found.append(alarm)
             continue
         why = "" if no.evidence in alarm.evidence else f"; not repaired: {no.what}: {no.evidence}"
-        found.append(evolve(alarm, evidence=f"{alarm.evidence}{why} (rule {no.rule})", remedy=no.remedy))
+        found.append(evolve(alarm, evidence=f"{alarm.evidence}{why} (rule {no.rule})", remedy=no.advice))
     about = {alarm.about for alarm in alarms}
     for machine, no in refused.items():
         if machine not in about and no.kind is not Kind.UNREACHABLE and no.rule != OTHER_MANAGER:  # that alone is no trouble
             found.append(Alarm("refused", machine, Severity.WARNING, f"{machine} is not repaired: {no.what}",
-                               f"{no.evidence} (rule {no.rule})", no.remedy))
+                               f"{no.evidence} (rule {no.rule})", no.advice))
     return tuple(found)
 
 

@@ -1,0 +1,78 @@
+"""What to do next, as a value: the machine, the command, the reason, and what it may cost."""
+
+from __future__ import annotations
+
+import shlex
+from enum import Enum
+
+from attrs import frozen
+
+PROGRAM = "orchestrate"
+
+
+class ByHand(Enum):
+    """Kinds of work that no command of ours can do."""
+
+    __hash__ = object.__hash__  # as in `Word`
+
+    SWITCH_OFF = "switch-off"
+    SWITCH_ON = "switch-on"
+    MAKE_REACHABLE = "make-reachable"
+    REPAIR_NETWORK = "repair-network"
+    REPLACE_DISK = "replace-disk"
+    REPAIR_NODE = "repair-node"
+    EDIT_CONFIG = "edit-config"
+    DECIDE = "decide"
+    WAIT = "wait"
+
+
+@frozen
+class Task:
+    """Work for a person. `words`: an instruction without its full stop. `node`: the one that it is about, "" if there is none."""
+
+    kind: ByHand
+    words: str
+    node: str = ""
+
+
+@frozen
+class Advice:
+    """One next step.
+
+    `reason`: what the command is for ("to serve without nas01"). `command`: its words, without `-c FILE`, which whoever prints it adds.
+    `machine`: the node to type it on; "" for the machine that has cluster.toml. `cost`: a sentence about what may be lost or interrupted,
+    "" if nothing can. `first`: what a person has to do before the command, or in place of one.
+    """
+
+    reason: str = ""
+    command: tuple[str, ...] = ()
+    machine: str = ""
+    cost: str = ""
+    first: Task | None = None
+
+    def __str__(self) -> str:
+        """The sentences for people. The command is last, so that it can be copied."""
+        lead = self.reason or ("then" if self.first is not None and self.command else "")
+        if self.command and self.machine:
+            lead = f"{lead}, type on {self.machine}" if lead else f"type on {self.machine}"
+        typed = ": ".join(part for part in (lead, shlex.join(self.command)) if part)
+        first, *later = [part for part in (self.first.words if self.first is not None else "", self.cost, typed) if part] or [""]
+        return ". ".join([first, *(_as_sentence(part, self) for part in later)])
+
+
+def _as_sentence(words: str, advice: Advice) -> str:
+    """Words that follow a full stop. A name or a command keeps its small letter."""
+    if words == shlex.join(advice.command):
+        return f"Type: {words}"
+    opening = words.split()[0].rstrip(":,")
+    return words[0].upper() + words[1:] if opening in ("to", "then", "type", "if") else words
+
+
+def ours(*words: str) -> tuple[str, ...]:
+    """The words of a command of this program."""
+    return (PROGRAM, *words)
+
+
+def as_advice(remedy: str | Advice) -> Advice:
+    """Plain words are advice that has no command for a script."""
+    return remedy if isinstance(remedy, Advice) else Advice(remedy)
