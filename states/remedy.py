@@ -64,7 +64,7 @@ def _as_sentence(words: str, advice: Advice) -> str:
     """Words that follow a full stop. A name or a command keeps its small letter."""
     if words == shlex.join(advice.command):
         return f"Type: {words}"
-    opening = words.split()[0].rstrip(":,")
+    opening = words.split(maxsplit=1)[0].rstrip(":,")
     return words[0].upper() + words[1:] if opening in ("to", "then", "type", "if") else words
 
 
