@@ -15,7 +15,7 @@ from typing import Any
 
 import anyio
 from anyio import to_thread
-from attrs import asdict, evolve, frozen
+from attrs import evolve, frozen
 
 from orchestrator.durable import write_whole
 from states.alarm import Alarm, Severity
@@ -59,7 +59,7 @@ class Message:
     def body(self) -> bytes:
         """The JSON document that docs/alarms.md describes."""
         told = [{"id": alert_id(self.cluster, one), "status": one.phase.value, "since": iso(one.since), "at": iso(one.at),
-                 **asdict(one.alarm, value_serializer=lambda _, __, value: value.value if isinstance(value, Severity) else value)}
+                 **_words(one.alarm)}
                 for one in self.alerts]
         document = {"version": 1, "cluster": self.cluster, "message": self.number, "sent": iso(self.sent), "alerts": told,
                     "dropped": self.dropped}
@@ -314,7 +314,8 @@ def _known(found: dict[str, Any]) -> dict[str, Any]:
 
 
 def _words(alarm: Alarm) -> dict[str, str]:
-    return {**asdict(alarm), "severity": alarm.severity.value}
+    return {"name": alarm.name, "about": alarm.about, "severity": alarm.severity.value, "what": alarm.what, "evidence": alarm.evidence,
+            "remedy": alarm.remedy}
 
 
 def _alert(phase: str, since: float, at: float, severity: str, **words: str) -> Alert:
