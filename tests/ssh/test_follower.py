@@ -22,6 +22,7 @@ from orchestrator.ssh import SshTransport, Timing
 from orchestrator.ssh.transport import Lines
 from orchestrator.supervisor.observe.follower import BEST_SHELL, SCRIPT, Follower, Wish
 from orchestrator.supervisor.observe.intake import Intake
+from orchestrator.supervisor.observe.probes import Probe
 from orchestrator.supervisor.observe.said import DrbdSeen, Following, Gap, Leased, Marked, NeedsLook, Said, WatchedBy
 from tests.ssh.helpers import PATIENT, QUICK, transport, until
 from tests.ssh.relay import Relay
@@ -170,6 +171,18 @@ async def test_it_says_what_it_knows_and_then_what_changes(sshd: Sshd, place: Pl
         unit.mkdir(parents=True)
         (unit / "cgroup.procs").write_text("4711\n4712\n")
         await heard.until(lambda said: said == NeedsLook("a", "units", "smbd=4711"))
+
+
+async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_nothing_up(sshd: Sshd, place: Place) -> None:
+    sign, runs = place.folder / "sign", place.folder / "runs"
+    sign.write_text("mounted *\nwritable\n")
+    probes = (Probe("slow", "sleep 3", 1), Probe("files", f"echo >>{runs}; cat {sign}", 1))
+    async with transport(sshd) as nodes, following(nodes, place, Wish("-", 0.2, probes=probes)) as heard:
+        await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 mounted * writable"))
+        await until(lambda: len(runs.read_text()) >= 3, "it ran again")
+        sign.write_text("gone\n")
+        await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 gone"))
+        assert sum(isinstance(said, NeedsLook) and said.text.startswith("files") for said in heard.said) == 2
 
 
 async def test_a_lease_that_has_run_out_is_nobodys(sshd: Sshd, place: Place) -> None:

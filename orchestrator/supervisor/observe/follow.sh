@@ -1,6 +1,7 @@
 # One long-lived shell on a node that says what happens there, until nobody listens any more. Behind sweep.sh in one script.
 # What begins with "==" is ours; DRBD's events begin with a time or with what happened, lines of logs with "[".
-# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO [UNIT...]. HOLDER "-": somebody who only looks; OVER names one that is dead.
+# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES [NAME SECONDS SCRIPT]...
+# HOLDER "-": somebody who only looks; OVER names one that is dead. The last three are a probe (probes.py).
 trap '' PIPE # a write that fails tells us; children get it back
 events='' kernel='' journal=''
 alive() { # PID: it is a child of ours (numbers come again), runs, and is not only waiting to be buried
@@ -53,6 +54,31 @@ follow_logs() { # UNIT...: the kernel's errors, and what systemd and the cluster
 	fi
 }
 
+run_probes() { # [NAME SECONDS SCRIPT]...: starts those that are due. Each runs beside this shell, because it may hang
+	now=${uptime%.*} number=0
+	[ "$held" = - ] && free=$now
+	[ "$held" = - ] || [ $((now - free)) -ge 30 ] || return 0 # a probe in a mount would be in the way of a run that unmounts it
+	while [ $# -ge 3 ]; do
+		number=$((number + 1)) job='' began=0
+		eval "job=\${job_$number:-} began=\${began_$number:--1000}"
+		if [ $((now - began)) -lt "$2" ]; then :
+		elif ! alive "$job"; then probe "$1" "$3" & eval "job_$number=$! began_$number=$now"
+		elif [ $((now - began)) -gt 12 ]; then told probe "$1" hangs # in the kernel, where no signal ends it
+		fi
+		shift 3
+	done
+}
+
+probe() { # NAME SCRIPT: its exit code and its output, in one line that is short enough to be written at once
+	exec 8>&- 9>&-
+	said=$(trap - PIPE; exec timeout -s KILL 10 sh -c "$2" </dev/null 2>&1)
+	code=$?
+	set -f
+	# shellcheck disable=SC2086 # split, so that line ends become blanks
+	set -- "$1" $code $said
+	printf '==probe %.2000s\n' "$*"
+}
+
 have() { command -v "$1" >/dev/null 2>&1; }
 
 if [ -n "${BASH_VERSION:-}" ]; then # a pipe in which nothing ever comes is a clock that needs no process
@@ -66,19 +92,22 @@ fi
 
 bound='' quiet=0 cores=0 busy=''
 have setpriv && setpriv --pdeathsig KILL true 2>/dev/null && bound='setpriv --pdeathsig KILL'
-holder=$1 over=$2 every=$3 beat=$4 services=$5 us=$6
-shift 6
+holder=$1 over=$2 every=$3 beat=$4 services=$5 us=$6 logged=$7 places=$8
+shift 8
 watching "$holder" "$over" "$us"
 read -r boot_id </proc/sys/kernel/random/boot_id
 read -r uptime _ </proc/uptime
 while read -r word _; do case $word in cpu[0-9]*) cores=$((cores + 1)) ;; esac; done </proc/stat
 told following "$uptime" "$boot_id" "$cores"
 forget
-follow_logs "$@"
+# shellcheck disable=SC2086 # one word for each unit
+follow_logs $logged
+free=${uptime%.*}
 while :; do
 	busy=''
 	sweep
 	follow_events
 	heartbeat "$beat"
+	run_probes "$@"
 	if [ -n "$busy" ] && [ $quiet -gt 0 ]; then rest $hurry; else rest "$every"; fi
 done

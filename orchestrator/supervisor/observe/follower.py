@@ -19,7 +19,8 @@ from orchestrator.commands import Command
 from orchestrator.node.lease import is_dead
 from orchestrator.probes.units import UNIT_NAMES
 from orchestrator.supervisor.observe.intake import Intake
-from orchestrator.supervisor.observe.said import Following, Gap, Logged, WatchedBy, put_off, read_line
+from orchestrator.supervisor.observe.probes import Probe
+from orchestrator.supervisor.observe.said import PROBE, Following, Gap, Logged, NeedsLook, WatchedBy, put_off, read_line
 from orchestrator.transport import NotSent, Transport, Why
 
 SWEEP = f"{UNIT_NAMES}\n{Path(__file__).with_name('sweep.sh').read_text('utf-8')}"
@@ -46,7 +47,7 @@ NOBODY = "-"
 class Wish:
     """What a follower has to report. `holder`: the name for the lock, or NOBODY. `services`: systemd units whose
     processes are compared every `sweep` seconds. `units`: those whose lines in the journal are passed on. `beat`: seconds
-    between two signs of life."""
+    between two signs of life. `places`: where services are mounted."""
 
     holder: str = NOBODY
     sweep: float = 1.0
@@ -54,10 +55,13 @@ class Wish:
     units: tuple[str, ...] = ()
     beat: int = BEAT
     who: str = ""
+    places: tuple[str, ...] = ()
+    probes: tuple[Probe, ...] = ()
 
     def command(self, node: str, over: str = NOBODY) -> Command:
         """The command that starts the follower. `over`: a holder whose process is known to have ended."""
-        words = (self.holder, over, f"{self.sweep:g}", str(self.beat), " ".join(self.services), self.who, *self.units)
+        words = (self.holder, over, f"{self.sweep:g}", str(self.beat), " ".join(self.services), self.who, " ".join(self.units),
+                 " ".join(self.places), *(word for one in self.probes for word in (one.name, str(one.every), one.script)))
         return Command(node, ("sh", "-c", BEST_SHELL, "sh", SCRIPT, "follow", *words))
 
 
@@ -76,6 +80,7 @@ class Follower:
     _began_at: float = math.inf
     _heard_at: float = -math.inf
     _patience: anyio.CancelScope = field(factory=anyio.CancelScope)
+    _probed: dict[str, str] = field(factory=dict)
 
     async def run(self) -> None:
         """Follow the node until this is cancelled."""
@@ -117,6 +122,11 @@ class Follower:
         said = put_off(self.node, line) or read_line(self.node, line)
         if isinstance(said, Following):
             self._began_at, self._over = anyio.current_time(), NOBODY
+        elif isinstance(said, NeedsLook) and said.what == PROBE:
+            name, _, output = said.text.partition(" ")
+            if self._probed.get(name) == output or all(one.name != name for one in self.wish.probes):
+                return True
+            self._probed[name] = output
         elif isinstance(said, WatchedBy) and self.is_dead(said.holder):
             self._over = said.holder
             return True  # the next attempt takes over from it

@@ -28,6 +28,7 @@ from orchestrator.supervisor.observe.history import MoveHistory
 from orchestrator.supervisor.observe.intake import Glanced, Intake, Looked
 from orchestrator.supervisor.observe.logged import Heard
 from orchestrator.supervisor.observe.looks import Looks
+from orchestrator.supervisor.observe.probes import mounts_of, probes_of
 from orchestrator.supervisor.observe.pushed import DrbdEventFolder
 from orchestrator.supervisor.observe.said import (
     UNREADABLE,
@@ -170,7 +171,9 @@ class Observer:
         services = self.remote.services(node)
         taken_over = bool(self.remote.config.service) and self.remote.config.fencing == "agent"
         beat = QUICK_BEAT if taken_over or any(one.on_no_quorum for one in self.goal.resources) else BEAT
-        return Wish(self.holder, self.remote.config.supervise.sweep, services, services, beat, self.remote.who)
+        config = self.remote.config
+        return Wish(self.holder, config.supervise.sweep, services, services, beat, self.remote.who, mounts_of(config),
+                    probes_of(config, node))
 
     # -- the loop ----------------------------------------------------------------------------------------------------------
 

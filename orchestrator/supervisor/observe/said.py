@@ -73,7 +73,7 @@ class DrbdSeen:
 
 @frozen
 class NeedsLook:
-    """Something outside DRBD has changed, and only a look shows what. `what`: units, mounts, locks, fence, or UNREADABLE."""
+    """Something outside DRBD has changed, and only a look shows what. `what`: units, mounts, locks, fence, PROBE or UNREADABLE."""
 
     node: str
     what: str
@@ -112,7 +112,8 @@ KEPT = 200
 """Characters of such a line that are kept."""
 LONGEST = 4096
 """Characters of a line of DRBD that are parsed later. Real ones have some 200."""
-STIRRERS = ("units", "mounts", "locks", "fence", "events-ended")
+PROBE = "probe"
+STIRRERS = ("units", "mounts", "locks", "fence", "events-ended", PROBE)
 
 
 def put_off(node: str, line: str) -> Unread | None:

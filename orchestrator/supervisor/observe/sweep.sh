@@ -1,6 +1,6 @@
 # What announces nothing, compared again and again with builtins alone: nothing in here forks. Each line that is said begins
 # with "==", and is said when it is not what was said last. Arguments of `sweep`: none; $services are systemd's units, or where
-# there is no systemd the names of processes.
+# there is no systemd the names of processes; $places are where services are mounted.
 STATE=/var/lib/orchestrate
 told() { printf '==%s\n' "$*" || exit 0; } # whoever listened has gone
 
@@ -9,7 +9,7 @@ sweep() {
 	lease_now; [ "$lease" = "$lease_was" ] || { lease_was=$lease; told lease "$lease"; }
 	mark_now; [ "$mark" = "$mark_was" ] || { mark_was=$mark; told maintenance "$mark"; }
 	drbd_now; [ "$drbd" = "$drbd_was" ] || { drbd_was=$drbd; busy=yes; say_drbd; }
-	[ -n "$services" ] || return 0
+	[ -n "$services$places" ] || return 0
 	units_now; [ "$units" = "$units_was" ] || { units_was=$units; told units "$units"; }
 	mounts_now; [ "$mounts" = "$mounts_was" ] || { mounts_was=$mounts; told mounts "$mounts"; }
 	locks_now; [ "$locks" = "$locks_was" ] || { locks_was=$locks; told locks "$locks"; }
@@ -87,10 +87,11 @@ is_named() { # PID NAME: it has that name and is not only waiting to be buried
 	case $line in *"($2) Z "*) return 1 ;; *"($2) "*) ;; *) return 1 ;; esac
 }
 
-mounts_now() {
+mounts_now() { # into $mounts: where GFS2 is mounted, and what is mounted at a service's place, with its options
 	mounts=''
-	while read -r _ where type _; do
+	while read -r what where type how _; do
 		[ "$type" = gfs2 ] && mounts="$mounts $where"
+		case " $places " in *" $where "*) mounts="$mounts $where=$what,$how" ;; esac
 	done </proc/mounts
 	return 0
 }

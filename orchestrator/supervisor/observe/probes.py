@@ -1,0 +1,35 @@
+"""Small scripts that a follower runs again and again, for changes that nothing announces and that need a program to be seen.
+
+A probe decides nothing. When its output changes, or it stops answering, the node gets a look, and the look changes the state.
+So a probe prints only what matters: "nearly-full", not a number of blocks that differs every time.
+"""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from orchestrator.config import Config
+
+PROBE_LIMIT_SECONDS = 10
+"""A probe is ended after this time. follow.sh has the same number."""
+
+
+@frozen
+class Probe:
+    """`name`: one word, unique on its node. `script`: a whole script for `sh -c`, with every function that it calls. `every`:
+    seconds between two runs. It runs beside the follower, so it may hang; it pauses while a run has just taken the lease."""
+
+    name: str
+    script: str
+    every: int = 3
+
+
+def probes_of(config: Config, node: str) -> tuple[Probe, ...]:
+    """All probes of one node."""
+    found: list[Probe] = []
+    return tuple(found)
+
+
+def mounts_of(config: Config) -> tuple[str, ...]:
+    """The places whose lines in /proc/mounts a follower compares, beside those of GFS2."""
+    return tuple(section.mount for section in config.service.values() if section.mount)
