@@ -6,7 +6,9 @@ from enum import Enum
 
 from attrs import field, frozen
 
-from states.remedy import Advice, as_advice
+from states.remedy import AGAIN, Advice, for_a_reader
+
+__all__ = ["AGAIN", "Alarm", "Severity"]
 
 
 class Severity(Enum):
@@ -19,15 +21,6 @@ class Severity(Enum):
     CRITICAL = "critical"  # it does not serve, or data is in danger
 
 
-AGAIN = "run the same command again"
-"""How rules say it."""
-
-
-def _for_a_reader(remedy: str | Advice) -> Advice:
-    """A rule's remedy speaks to somebody who has just typed a command. Whoever reads an alarm has not."""
-    return as_advice(remedy) if AGAIN not in str(remedy) else Advice(str(remedy).replace(AGAIN, "orchestrate up"))
-
-
 @frozen
 class Alarm:
     """`name`: its kind, as docs/alarms.md lists them. `about`: a resource, a node, or "LAYER on NODE". `what` is one
@@ -38,7 +31,7 @@ class Alarm:
     severity: Severity
     what: str
     evidence: str = ""
-    advice: Advice = field(default=Advice(), alias="remedy", converter=_for_a_reader)
+    advice: Advice = field(default=Advice(), alias="remedy", converter=for_a_reader)
 
     @property
     def remedy(self) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from enum import Enum
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 PROGRAM = "orchestrate"
 
@@ -65,7 +65,7 @@ def _as_sentence(words: str, advice: Advice) -> str:
     if words == shlex.join(advice.command):
         return f"Type: {words}"
     opening = words.split(maxsplit=1)[0].rstrip(":,")
-    return words[0].upper() + words[1:] if opening in ("to", "then", "type", "if") else words
+    return words[0].upper() + words[1:] if opening in ("to", "then", "type", "if", "when") else words
 
 
 def ours(*words: str) -> tuple[str, ...]:
@@ -76,3 +76,21 @@ def ours(*words: str) -> tuple[str, ...]:
 def as_advice(remedy: str | Advice) -> Advice:
     """Plain words are advice that has no command for a script."""
     return remedy if isinstance(remedy, Advice) else Advice(remedy)
+
+
+UP, STATUS = ours("up"), ours("status")
+AGAIN = "run the same command again"
+"""What a refusal says to somebody who has just typed a command."""
+
+
+def for_a_reader(remedy: str | Advice) -> Advice:
+    """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
+    advice = as_advice(remedy)
+    if advice.reason == f"then {AGAIN}" and not advice.command:
+        return evolve(advice, reason="", command=UP)
+    return evolve(advice, reason=advice.reason.replace(AGAIN, shlex.join(UP))) if AGAIN in advice.reason else advice
+
+
+def then_again(task: Task, cost: str = "") -> Advice:
+    """Work for a person, after which the command that was refused can be repeated."""
+    return Advice(f"then {AGAIN}", cost=cost, first=task)

@@ -1,0 +1,53 @@
+"""Advice as it leaves the program: each command names the cluster's file, in sentences and in JSON."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from contextvars import ContextVar
+from pathlib import Path
+
+from states.remedy import PROGRAM, Advice
+
+READ_THE_FILE = (
+    "check", "plan", "up", "down", "restart", "move", "fence-ack", "fence", "recover-splitbrain", "verify", "supervise", "maintenance",
+    "status", "watch", "splitbrain", "journal",
+)
+"""Commands that are about the cluster of one file."""
+ASK_FIRST = ("fence", "fence-ack")
+"""Commands that ask a question, which a script answers with --yes."""
+TYPED_FILE: ContextVar[Path | None] = ContextVar("typed_file", default=None)
+"""The file that -c or ORCHESTRATE_CONFIG named for this command. None if the command uses ./cluster.toml."""
+
+_COMMAND = re.compile(rf"(?<![\w/.-]){PROGRAM} (?=(?:{'|'.join(READ_THE_FILE)})(?![\w-])(?! -c ))")
+
+
+def with_file(text: str, path: Path | None) -> str:
+    """The text with `-c FILE` in each of our commands. None leaves it as it is."""
+    return text if path is None else _COMMAND.sub(lambda _: f"{PROGRAM} -c {shlex.quote(str(path))} ", text)
+
+
+def as_typed(text: str) -> str:
+    """The text with the file that the running command was given."""
+    return with_file(text, TYPED_FILE.get())
+
+
+def argv_of(advice: Advice, path: Path | None) -> list[str]:
+    """The command for a script: it works in any folder, and asks nothing."""
+    if advice.command[:1] != (PROGRAM,) or advice.command[1] not in READ_THE_FILE:
+        return list(advice.command)
+    file = ["-c", str(path.absolute())] if path is not None else []
+    return [PROGRAM, *file, *advice.command[1:], *(["--yes"] if advice.command[1] in ASK_FIRST else [])]
+
+
+def advice_document(advice: Advice | None, path: Path | None) -> dict[str, object] | None:
+    """For --json. null: there is none. docs/commands.md describes the keys."""
+    if advice is None or advice == Advice():
+        return None
+    task = advice.first
+    return {
+        "text": with_file(str(advice), path and path.absolute()),
+        "task": None if task is None else {"kind": task.kind.value, "words": task.words, "node": task.node or None},
+        "machine": advice.machine or None, "argv": argv_of(advice, path) or None,
+        "reason": advice.reason or None, "cost": advice.cost or None,
+    }

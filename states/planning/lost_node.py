@@ -1,0 +1,82 @@
+"""What to do next while a node that has a copy of the data cannot be reached.
+
+A node is switched off, or declared to be off, only if the other one could then serve. Otherwise the way leads through the lost node.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.facts import ClusterFacts, NodeFacts
+from states.goal import Do, Goal, Ledger
+from states.machines.quorum import lacks_quorum
+from states.planning.plan import Plan, plan
+from states.planning.purpose import purpose
+from states.remedy import STATUS, UP, Advice, ByHand, Task, ours
+from states.rules.reach import fencing, heard_of
+from states.vocabulary import Role
+
+
+def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
+    """The next step. At least one node of a resource is not reachable."""
+    storage = list(dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes))
+    dark = [name for name in storage if not facts.node(name).reachable]
+    lost = dark[0]
+    heard = heard_of(facts, lost)
+    if heard:
+        return Advice(command=STATUS, first=Task(ByHand.MAKE_REACHABLE, f"repair SSH to {lost}, which is running: {heard}", lost))
+    if len(dark) == len(storage):
+        return _bring_back(facts, lost)
+    now = plan(goal, facts, ledger)
+    if _has_steps(now):
+        return Advice(purpose(now), UP)
+    if lost in facts.off:
+        alone = plan(evolve(goal, degraded=True), facts, ledger)
+        return _serve_alone(alone, lost) if _has_steps(alone) else _bring_back(facts, lost, alone)
+    if fencing(goal) == "none":
+        return _bring_back(facts, lost)
+    alone = plan(evolve(goal, degraded=True), _as_if_off(facts, lost), ledger)
+    if _waits_for_fencing(facts) or (_has_steps(alone) and alone.refused is None):
+        return _switch_off(goal, lost)
+    return _bring_back(facts, lost, alone)
+
+
+def _has_steps(found: Plan) -> bool:
+    return any(item.step is not None for item in found.items)
+
+
+def _waits_for_fencing(facts: ClusterFacts) -> bool:
+    return any(node.fencing or any(side.suspended and not lacks_quorum(side) for _, side in node.sides) for node in facts.nodes)
+
+
+def _as_if_off(facts: ClusterFacts, lost: str) -> ClusterFacts:
+    """What the other nodes would show after `fence` or `fence-ack`."""
+    def told(node: NodeFacts) -> NodeFacts:
+        return evolve(node, off=(*node.off, lost), fencing=()) if node.reachable else node
+
+    return ClusterFacts(tuple(map(told, facts.nodes)))
+
+
+def _switch_off(goal: Goal, lost: str) -> Advice:
+    if fencing(goal) == "agent":
+        return Advice(f"to switch {lost} off, so that the other node can continue", ours("fence", lost))
+    return Advice(command=ours("fence-ack", lost), cost=f"If {lost} is still running, both nodes will write, and data will be lost",
+                  first=Task(ByHand.SWITCH_OFF, f"make sure that {lost} has no power", lost))
+
+
+def _serve_alone(alone: Plan, lost: str) -> Advice:
+    promotes = any(item.step is not None and item.step.do is Do.PROMOTE_ALONE for item in alone.items)
+    cost = f"If {lost} went on alone before it failed, what it wrote then is missing here" if promotes else ""
+    return Advice(purpose(alone), ours("up", "--degraded"), cost=cost)
+
+
+def _bring_back(facts: ClusterFacts, lost: str, alone: Plan | None = None) -> Advice:
+    """`alone`: the plan without that node, if there can be one."""
+    if lost in facts.off:
+        task = Task(ByHand.SWITCH_ON, f"switch {lost} on", lost)
+    else:
+        task = Task(ByHand.MAKE_REACHABLE, f"switch {lost} on, or repair the network to it", lost)
+    serves = any(side.role is Role.PRIMARY for node in facts.nodes for _, side in node.sides)
+    if alone is not None and alone.refused is not None and not serves:
+        task = evolve(task, words=f"{task.words}. The other node cannot serve alone: {alone.refused.evidence}")
+    return Advice(command=UP, first=task)

@@ -1,0 +1,76 @@
+"""The one thing to do next. It is read off the plan of `up`, so it cannot promise what `up` will not do."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.diagnosis import Cause, Diagnosis, diagnose
+from states.facts import ClusterFacts
+from states.goal import Goal, Ledger, Refused, Wanted
+from states.links import between
+from states.machines.pair import Pair
+from states.planning.lost_node import without_a_node
+from states.planning.plan import Plan, plan
+from states.planning.purpose import purpose
+from states.remedy import UP, Advice, ByHand, Task, as_advice, for_a_reader, ours
+from states.rules.managers import RULE as OTHER_MANAGER
+from states.vocabulary import Role
+
+NOT_BY_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
+"""`up` would wait for an event that these causes keep from coming."""
+
+
+def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> Advice | None:
+    """What to do next; None if everything runs. `goal`: that of a plain `up`."""
+    ledger = ledger or Ledger()
+    if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
+        return for_a_reader(without_a_node(goal, facts, ledger))
+    found = plan(goal, facts, ledger)
+    troubles = _troubles(goal, facts)
+    if any(item.step is not None for item in found.items):
+        return Advice(purpose(found), UP)
+    if found.items:
+        return _while_waiting(found, troubles)
+    if found.refused is not None and not _only_managed(found.refused, troubles):
+        return for_a_reader(found.refused.advice)
+    return for_a_reader(_advice_of(troubles[0])) if troubles else _unused(goal, facts)
+
+
+def _troubles(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
+    """What is wrong between any two copies."""
+    links = [link for wanted in goal.resources if wanted.name not in goal.leave for link in wanted.links or (wanted,)]
+    found = (diagnose(Pair.of(between(facts, link) if link.is_link else facts, link, Ledger()), facts) for link in links)
+    return [one for one in found if one.kind is not Cause.HEALTHY]
+
+
+def _advice_of(found: Diagnosis) -> Advice:
+    return as_advice(getattr(found, "advice", found.type_next))
+
+
+def _only_managed(refused: Refused, troubles: list[Diagnosis]) -> bool:
+    """Another program is in charge, and nothing is wrong."""
+    return refused.rule == OTHER_MANAGER and not troubles
+
+
+def _while_waiting(found: Plan, troubles: list[Diagnosis]) -> Advice:
+    """`up` has no step to send, and would wait."""
+    stuck = next((one for one in troubles if one.kind in NOT_BY_WAITING), None)
+    if stuck is not None:
+        return for_a_reader(_advice_of(stuck))
+    return Advice(command=ours("status"), first=Task(ByHand.WAIT, found.items[0].what))
+
+
+def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    """`up` has nothing to do, because cluster.toml asks for no Primary, and so the data cannot be used."""
+    wanted = next((one for one in goal.resources if _no_primary(one, facts)), None)
+    if wanted is None:
+        return None
+    task = Task(ByHand.EDIT_CONFIG, f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml")
+    promoted = plan(evolve(goal, resources=tuple(evolve(one, primaries=1) if one is wanted else one for one in goal.resources)), facts)
+    if not promoted.items and promoted.refused is not None:
+        return None if promoted.refused.rule == OTHER_MANAGER else for_a_reader(promoted.refused.advice)
+    return Advice(f"then, {purpose(promoted)}", UP, first=task)
+
+
+def _no_primary(wanted: Wanted, facts: ClusterFacts) -> bool:
+    return not wanted.primaries and all(side.role is not Role.PRIMARY for side in facts.sides(wanted.name, wanted.nodes))

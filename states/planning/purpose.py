@@ -1,0 +1,46 @@
+"""What a plan is for, in the few words that stand before `orchestrate up` in a piece of advice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from states.diagnosis.words import both
+from states.goal import Do, Step
+from states.planning.plan import Plan
+
+PROMOTES = frozenset({Do.PROMOTE, Do.PROMOTE_ALONE})
+SHOWN = 3
+"""Names in one list. More are counted."""
+
+
+def purpose(found: Plan) -> str:
+    """The furthest that a plan with steps gets. One that ends before its goal says so."""
+    steps = [item.step for item in found.items if item.step is not None]
+    said = _furthest(steps)
+    return f"to {said}" if found.refused is None else f"to {said}, and to learn what is needed after that"
+
+
+def _furthest(steps: list[Step]) -> str:
+    promoted = [step for step in steps if step.do in PROMOTES]
+    started = [step for step in steps if step.do is Do.START_LAYER and not step.resource]
+    connected = [step for step in steps if step.do is Do.CONNECT]
+    if promoted:
+        nodes = dict.fromkeys(step.node for step in promoted)
+        each = (f"{_listed([step for step in promoted if step.node == node], _resource)} Primary on {node}" for node in nodes)
+        same = len({(step.resource, step.node) for step in promoted}) == len(nodes) * len({step.resource for step in promoted})
+        roles = f"{_listed(promoted, _resource)} Primary on {both(nodes)}" if same else both(each)
+        return f"make {roles}{', and to start what uses it' if started else ''}"
+    if connected:
+        return f"connect {_listed(connected, _resource)}"
+    if started and len({step.layer for step in started}) > 1:
+        return f"start {_listed(started, lambda step: step.layer)} on {_listed(started, lambda step: step.node)}"
+    return (started or steps)[-1].words
+
+
+def _resource(step: Step) -> str:
+    return step.resource
+
+
+def _listed(steps: list[Step], name: Callable[[Step], str]) -> str:
+    names = list(dict.fromkeys(map(name, steps)))
+    return both(names if len(names) <= SHOWN else [*names[:SHOWN - 1], f"{len(names) - SHOWN + 1} more"])
