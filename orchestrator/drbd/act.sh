@@ -6,6 +6,15 @@ trap '' PIPE HUP # a client that goes away must not stop a step half-way
 
 now() { read -r uptime _ </proc/uptime; }
 
+sync() { # PATH...: these files and folders reach the disk, and nothing else. To write out all file systems would wait for frozen IO
+	[ -n "${sync_help:-}" ] || sync_help=$(env LC_ALL=C sync --help 2>&1)
+	case $sync_help in
+	*--data*gnu.org*) env LC_ALL=C sync "$@" ;;
+	*--data*) env LC_ALL=C sync --data "$@" ;; # Rust's coreutils ignore the files without this option
+	*) for synced; do [ -d "$synced" ] || dd if=/dev/null of="$synced" conv=notrunc,fsync 2>/dev/null || return; done ;; # before 8.24
+	esac
+}
+
 # -- the records below $STATE ------------------------------------------------------------------------------------------
 written_by_newer() { # the file `format` says how they are written. Without it they have format 1, the only one that is known here
 	format=1

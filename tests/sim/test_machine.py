@@ -189,8 +189,8 @@ def stop_at(machine: Machine, step: int, stop: Callable[[Process], None]) -> Pac
 
 
 DESTRUCTIVE = 'lease_take me 600 -; act key me "$epoch" once op1 step r0 effect'
-POWER_CUT_BEFORE = {"sh": [2], "modinfo": [2], "flock": [2], "mv": [2], "flock -n": [2], "mkdir": [2], "sync": [2],
-                    "effect": [], "sync outcome": [1]}
+POWER_CUT_BEFORE = {"sh": [2], "modinfo": [2], "flock": [2], "mv": [2], "flock -n": [2], "mkdir": [2], "env --help": [2],
+                    "sync --help": [2], "env": [2], "sync": [2], "effect": [], "sync outcome": [1]}
 """In which boots the effect happened, when the step is sent again after the cut: once, or not at all when nobody can know."""
 
 
@@ -227,5 +227,5 @@ def test_at_most_once_whatever_the_power_does(machine: Machine, step: int, boots
 @pytest.mark.parametrize("step", range(1, len(POWER_CUT_BEFORE) + 1))
 def test_at_most_once_whatever_is_killed(machine: Machine, step: int) -> None:
     """Without a power cut the claim is seen as soon as it is made: what was killed after `mkdir` is never run again."""
-    claimed = list(POWER_CUT_BEFORE)[step - 1] in ("sync", "effect")
+    claimed = list(POWER_CUT_BEFORE)[step - 1] in ("env --help", "sync --help", "env", "sync", "effect")
     assert effects_after(machine, step, Process.kill) == ([] if claimed else [1])

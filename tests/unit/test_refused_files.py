@@ -15,7 +15,7 @@ from orchestrator.stack.steps import SCRIPT, words
 from states.goal import Do, Step
 from tests.unit.stack_cluster import CTDB, ONE, PLAIN, facts_of, loaded
 
-SYSTEM = ("cat", "chmod", "cmp", "cp", "df", "grep", "mkdir", "mv", "rm", "sed", "sh", "sync", "tail", "timeout")
+SYSTEM = ("cat", "chmod", "cmp", "cp", "df", "env", "grep", "mkdir", "mv", "rm", "sed", "sh", "sync", "tail", "timeout")
 LIMIT = "timeout -k 1 10 "
 COROSYNC, LVM = "/etc/corosync/corosync.conf", "/etc/lvm/lvmlocal.conf"
 SAMBA, SMB_CONF = "/etc/samba/orchestrate.conf", "/etc/samba/smb.conf"
