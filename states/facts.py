@@ -17,6 +17,7 @@ from states.evolve import evolve
 from states.identifiers import Identifiers
 from states.logged import LinkLog, Trouble
 from states.named import Named, Pairs
+from states.remedy import Advice
 from states.vocabulary import ConnectionState, Contents, DiskState, Layer, Metadata, Node, ReplicationState, Role
 
 Settings = tuple[tuple[str, str], ...]
@@ -203,12 +204,15 @@ class LayerFact:
     """One layer of the stack on one node, with what was seen in words (or a diff, for a file that differs).
 
     `since`: the node's uptime in seconds when it began to hang; None where it does not, or nobody on the node knows.
+    `used`: how full a mounted file system is, in percent. `notes`: what `check` warns of although the layer works, each with its advice.
     """
 
     name: str
     state: Layer
     detail: str = ""
     since: float | None = None
+    used: int | None = None
+    notes: tuple[tuple[str, Advice], ...] = ()
 
 
 @frozen

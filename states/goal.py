@@ -201,6 +201,7 @@ class Step:
     volume: int | None = None  # the one of several volumes that it acts on
     follows: str = ""  # the lane of an earlier step that it is sent together with
     peer: str = ""  # the other end of the connection that it is about, where the node has several
+    forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
 
     @property
     def key(self) -> str:
