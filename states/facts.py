@@ -15,6 +15,7 @@ from attrs import field, frozen
 from states.consent import Record
 from states.evolve import evolve
 from states.identifiers import Identifiers
+from states.in_force import InForce, Kept
 from states.logged import LinkLog, Trouble
 from states.named import Named, Pairs
 from states.remedy import Advice
@@ -133,6 +134,7 @@ class Side:
     tie: PeerLink | None = None
     forgotten: int = 0
     bitmaps: tuple[tuple[str, int], ...] = ()
+    in_force: InForce | None = None  # the settings in the kernel; None if they were not seen
 
     @property
     def each(self) -> tuple[Side, ...]:
@@ -303,6 +305,7 @@ class NodeFacts:
     user: str = ""  # who looked at it; "" for root
     ties: Sides = field(default=Sides(), converter=Sides)  # as `sides`, of resources for which this node has no disk and only votes
     to_install: str = ""  # the command that installs what is missing there; "" if nothing is, or its distribution is not known
+    kept: Kept | None = None  # its records of services and of unguarded peers; None if they were not seen
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
 
     @property

@@ -11,6 +11,7 @@ from attrs import Factory, evolve, field, frozen
 from states.consent import Consent
 from states.facts import ClusterFacts, Settings
 from states.identifiers import Identifiers
+from states.in_force import Started
 from states.named import Named
 from states.remedy import Advice, as_advice
 from states.stacks import Stack, spec
@@ -55,6 +56,11 @@ class Do(Enum):
     POWER_CYCLE = "power-cycle"
     TIE = "connect-tie-breaker"
     UNTIE = "stop-tie-breaker"
+    ADJUST = "adjust-settings"
+    LEAVE_ADDRESS = "leave-old-address"
+    NOTE_GUARDS = "note-guards"
+    RECORD_SERVICE = "record-service"
+    RETIRE = "stop-leftovers"
     FENCE_PEER = "fence-peer"
     OUTDATE = "outdate"
 
@@ -156,6 +162,8 @@ class Goal:
     leave: frozenset[str] = field(default=frozenset())
     fences: bool = False
     still: bool = False
+    cluster: str = ""  # its name; "" for a goal that is about a part of it, and says nothing about the rest
+    named: tuple[Started, ...] = ()  # the parts of every service in cluster.toml
 
     def leaves(self, layer: str, node: str) -> bool:
         """That layer is not started there."""
