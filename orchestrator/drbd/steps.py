@@ -18,6 +18,7 @@ from orchestrator.stack import steps as stack
 from orchestrator.stack.sender import Sender
 from states.facts import Side
 from states.goal import OF_A_VOLUME, Do, Step
+from states.machines.quorum import outvotes
 from states.settings import AGREED
 from states.stacks import spec
 from states.vocabulary import DiskState, Role
@@ -174,9 +175,11 @@ def _shared_disk(step: Step, sender: Sender) -> list[str]:
 
 
 def _served_there(step: Step, sender: Sender) -> list[str]:
-    """The addresses of all services that the other node may be serving."""
+    """The addresses of all services that the other node may be serving. A node that is outvoted, or that could not stop its service,
+    serves no client although its kernel answers a ping."""
     node = sender.facts.node(step.node)
-    there = (name for name in sender.config.resource if node.side(name).role is not Role.PRIMARY)
+    there = (name for name in sender.config.resource
+             if node.side(name).role is not Role.PRIMARY and not step.forced and not outvotes(node.side(name)))
     return [address for name in there if (address := moving_address(sender.config, name))]
 
 

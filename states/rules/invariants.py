@@ -18,6 +18,7 @@ from states.rules import config as config_rules
 from states.rules import disk as disk_rules
 from states.rules import recovery as losses
 from states.rules.asked import Asked, Rule, Violation, rule
+from states.rules.last_resort import serves_nobody
 from states.rules.managers import other_manager
 from states.rules.reach import or_alone
 from states.rules.unasked import unasked
@@ -220,6 +221,8 @@ def _lost_for_good(asked: Asked) -> tuple[str, str] | None:
     """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is known."""
     victim, side = asked.peer.node, asked.side
     node, by_hand = asked.facts.node(victim), f"only if you want to switch {victim} off: orchestrate fence {victim}"
+    if serves_nobody(asked):
+        return _no_start_alone_on_stale(evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE)))
     if node.reachable or node.answers:
         return f"{victim} answers", by_hand
     if not side.attached:
