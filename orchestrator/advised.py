@@ -6,8 +6,14 @@ import re
 import shlex
 from contextvars import ContextVar
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from states.remedy import PROGRAM, Advice
+from attrs import asdict
+
+from states.remedy import PROGRAM, Advice, as_advice
+
+if TYPE_CHECKING:
+    from states.advice.finding import Finding
 
 READ_THE_FILE = (
     "check", "plan", "up", "down", "restart", "move", "fence-ack", "fence", "recover-splitbrain", "verify", "supervise", "maintenance",
@@ -51,3 +57,10 @@ def advice_document(advice: Advice | None, path: Path | None) -> dict[str, objec
         "machine": advice.machine or None, "argv": argv_of(advice, path) or None,
         "reason": advice.reason or None, "cost": advice.cost or None,
     }
+
+
+def finding_document(found: Finding, path: Path | None) -> dict[str, object]:
+    """A finding of `check`, for --json."""
+    plain = asdict(found, filter=lambda one, _: one.name != "advice")
+    advice = as_advice(getattr(found, "advice", found.remedy))
+    return {**plain, "weight": found.weight.value, "remedy": with_file(found.remedy, path), "advice": advice_document(advice, path)}

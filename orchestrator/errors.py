@@ -13,17 +13,19 @@ A bug is any other exception: exit 1, the traceback goes to the log and not to t
 from __future__ import annotations
 
 from states.goal import Refused
+from states.remedy import Advice
 
 
 class OrchestrateError(Exception):
     """An error with a message for the user. `code`: the exit code of the process.
 
     `is_list`: the other lines of the message are about what is wrong, not what to type. `in_result`: what the command
-    printed with --json has it already."""
+    printed with --json has it already. `advice`: what the message says to do, as a value."""
 
     code = 1
     is_list = False
     in_result = False
+    advice: Advice | None = None
 
 
 class ConfigError(OrchestrateError):

@@ -83,11 +83,14 @@ AGAIN = "run the same command again"
 """What a refusal says to somebody who has just typed a command."""
 
 
+def repeating(advice: Advice, command: tuple[str, ...]) -> Advice:
+    """Advice of `then_again` with the command that is to be repeated. Any other advice stays as it is."""
+    return evolve(advice, reason="", command=command) if command and advice.reason == f"then {AGAIN}" and not advice.command else advice
+
+
 def for_a_reader(remedy: str | Advice) -> Advice:
     """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
-    advice = as_advice(remedy)
-    if advice.reason == f"then {AGAIN}" and not advice.command:
-        return evolve(advice, reason="", command=UP)
+    advice = repeating(as_advice(remedy), UP)
     return evolve(advice, reason=advice.reason.replace(AGAIN, shlex.join(UP))) if AGAIN in advice.reason else advice
 
 

@@ -9,16 +9,20 @@ import json
 import os
 import shutil
 import sys
+from contextvars import copy_context
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
+from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
 from orchestrator import __version__
+from orchestrator.advised import TYPED_FILE, as_typed
 from orchestrator.cli.group import Group
 from orchestrator.errors import ConfigError, OrchestrateError
 from orchestrator.wrapped import wrapped
+from states.remedy import ours
 
 if TYPE_CHECKING:
     from orchestrator.cli.refusal import Refusal
@@ -74,14 +78,17 @@ class StdoutClosedError(Exception):
 class LazyGroup(Group):
     """A group that imports a command's module when the command is run or asked for help.
 
-    `as_json`: the command was typed with --json."""
+    `as_json`: the command was typed with --json. `typed`: its words without that and without -c. `files`: what each -c named."""
 
     as_json = False
+    typed: tuple[str, ...] = ()
+    files: tuple[str, ...] = ()
     other_names = OTHER_NAMES
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """See Group."""
         self.as_json = "--json" in args and not any(name in args for name in TEST_NODES)
+        self.files = _apart(args)[0]
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
@@ -98,7 +105,13 @@ class LazyGroup(Group):
     def resolve_command(self, ctx: click.Context, args: list[str]) -> tuple[str | None, click.Command | None, list[str]]:
         """See click.Group."""
         self.as_json = "--json" in args and args[0] not in TEST_NODES
-        return super().resolve_command(ctx, args)
+        self.typed = ours(*_apart(args)[1])
+        name, command, rest = super().resolve_command(ctx, args)
+        takes_one = command is not None and name not in TEST_NODES and not any(one.name == "configs" for one in command.params)
+        if takes_one and len(set(self.files)) > 1 and not ctx.resilient_parsing:
+            ignored = ", ".join(one for one in dict.fromkeys(self.files) if one != self.files[-1])
+            _say(f"warning: `{name}` is about one cluster. It uses {self.files[-1]} and ignores {ignored}")
+        return name, command, rest
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """See click.Group."""
@@ -124,10 +137,24 @@ class LazyGroup(Group):
             formatter.write_dl([(name, text) for name, (_, text) in COMMANDS.items()])
 
 
+def _apart(args: list[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """The files that -c names, and the other words except --json."""
+    files, others, words = [], [], iter(args)
+    for word in words:
+        if word in ("-c", "--config"):
+            files.append(next(words, ""))
+        elif word.startswith(("-c", "--config=")):
+            files.append(word.removeprefix("--config=") if word.startswith("--") else word[2:])
+        elif word != "--json":
+            others.append(word)
+    return tuple(files), tuple(others)
+
+
 def _use_config(ctx: click.Context, _: click.Parameter, value: Path | None) -> None:
     """`orchestrate status -c FILE` is `orchestrate -c FILE status`."""
     if value is not None:
         ctx.ensure_object(dict)["config"] = value
+        TYPED_FILE.set(value)
 
 
 @click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
@@ -158,16 +185,21 @@ def cli(ctx: click.Context, config: Path, log: Path | None) -> None:
         raise ConfigError(f"`{ctx.invoked_subcommand}` runs on Linux only\n"
                           "  Install orchestrate on a Linux machine that reaches both servers by SSH, and type it there")
     ctx.obj = {"config": config, "log": log}
+    TYPED_FILE.set(None if ctx.get_parameter_source("config") is ParameterSource.DEFAULT else config)
 
 
 def main(argv: list[str] | None = None) -> None:
     """Run a command, and turn every error into a message and an exit code. The traceback of a bug goes to a file."""
+    copy_context().run(_main, argv)  # so that TYPED_FILE ends with the command
+
+
+def _main(argv: list[str] | None) -> None:
     if sys.stdout is None:  # closed by the program that started us
         _say("stdout is closed, so nothing can be printed")
         sys.exit(74)
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as stderr does with a letter that the locale lacks
-    cli.as_json = False
+    cli.as_json, cli.typed = False, ()
     try:
         code: Any = cli.main(args=argv, standalone_mode=False)
         sys.stdout.flush()
@@ -226,12 +258,12 @@ def _end(refusal: Refusal) -> int:
     """With --json, print why there is no result in its place. Returns the exit code."""
     if cli.as_json:
         try:
-            click.echo(json.dumps({"error": refusal.document()}, indent=2))
+            click.echo(json.dumps({"error": refusal.document(cli.typed)}, indent=2))
         except OSError:
             _give_up_stdout()  # stderr and the exit code say it as well
     return refusal.exit_code
 
 
 def _say(text: str) -> None:
-    text = f"orchestrate: {text}"
+    text = f"orchestrate: {as_typed(text)}"
     click.echo(wrapped(text, shutil.get_terminal_size().columns) if sys.stderr is not None and sys.stderr.isatty() else text, err=True)

@@ -12,21 +12,32 @@ from typing import TYPE_CHECKING
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.config import Config, load
-from orchestrator.errors import ConfigError, NotAgreedError
+from orchestrator.errors import ConfigError, NotAgreedError, RefusedError
 from orchestrator.near import meant
 from orchestrator.node.hiding import HidingTransport, Secrets
 from orchestrator.node.lease import holder, who_we_are
 from orchestrator.node.remote import Remote
 from orchestrator.ssh.values import SudoPassword
 from states.facts import ClusterFacts, NodeFacts
+from states.goal import Direction, Kind
+from states.planning.next_step import next_step
+from states.remedy import UP
 
 if TYPE_CHECKING:
     from orchestrator.transport import Transport
 
 SUDO_PASSWORD = SudoPassword()
 """For every transport of this process, so that a command that makes several asks once."""
+
+NO_FILE = """\
+cluster.toml cannot be read: No such file or directory
+  To write one for a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
+  To only look at such a pair: `orchestrate status NODE NODE`
+  To use another file: orchestrate -c FILE ...
+  To write one for a new pair: `orchestrate explain configuration`"""
 
 OLD = 3.0
 """Seconds after which a look is repeated, because its peer could not be reached meanwhile."""
@@ -35,7 +46,10 @@ OLD = 3.0
 def read_config(obj: dict[str, Path | None]) -> Config:
     """The configuration the command line names. A mistake in the file raises ConfigError before any connection is made. What the file
     leaves to the nodes is read from them: RefusedError if none answers."""
-    config = load(obj["config"] or Path("cluster.toml"))
+    path = obj["config"] or Path("cluster.toml")
+    if path == Path("cluster.toml") and not os.path.lexists(path):
+        raise ConfigError(NO_FILE)
+    config = load(path)
     return anyio.run(with_definitions, config) if config.open else config
 
 
@@ -175,3 +189,13 @@ def journal_path(config: Config) -> Path:
 def wall_clock() -> float:
     """Seconds since the epoch, for people who read the journal."""
     return time.time()
+
+
+def advised(error: RefusedError, config: Config, facts: ClusterFacts) -> RefusedError:
+    """The refusal of an `up`. If a node cannot be reached, the next step is the one that `status` gives."""
+    refused = error.refused
+    advice = next_step(config.goal(Direction.UP), facts) if len(facts.nodes) == len(config.names) else None
+    if advice is None or (advice.first is None and advice.command in ((), UP)):
+        return error
+    dark = refused.kind is Kind.UNREACHABLE and not all(facts.node(name).reachable for name in config.storage)
+    return RefusedError(evolve(refused, remedy=advice)) if dark else error

@@ -6,21 +6,27 @@ import json
 import sys
 from collections.abc import Mapping
 from datetime import datetime
+from itertools import count
 from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
+from orchestrator.advised import TYPED_FILE, advice_document, as_typed, with_file
 from orchestrator.cli.common import journal_path, look_at_all, reaching, read_config
 from orchestrator.config import Config
 from orchestrator.run.verified import Verifications
 from states.advice.copies import diagnose_worst, links_of
 from states.advice.served import served
 from states.advice.services import services
+from states.diagnosis import Cause
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Direction, Ledger, Wanted
 from states.machines.pair import Pair
 from states.machines.resource import classify
+from states.planning.next_step import next_step
+from states.remedy import STATUS, Advice, ours
 from states.rules.managers import manager_of
 from states.rules.verify import Verification
 from states.vocabulary import Layer
@@ -46,14 +52,15 @@ def status(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, w
     except OSError as error:
         click.echo(f"The result of the last verify cannot be read: {error.filename}: {error.strerror}", err=True)
     if as_json:
-        click.echo(json.dumps(as_document(config, facts, verifications.last), indent=2))
+        click.echo(json.dumps(as_document(config, facts, verifications.last, nodes), indent=2))
     else:
-        from orchestrator.render import draw_status
+        from orchestrator.render import draw_advice, draw_seen
 
-        draw_status(config, facts, sys.stdout, why=why)
+        draw_seen(config, facts, sys.stdout, why=why)
         for name in config.resource:
-            if name in verifications.last:
-                click.echo(in_words(verifications.last[name]))
+            if name in verifications.last and _still_counts(verifications.last[name], config, facts):
+                click.echo(as_typed(in_words(verifications.last[name])))
+        draw_advice(_advice(config, facts, nodes), sys.stdout)
     return 0 if all(node.reachable for node in facts.nodes) else 6
 
 
@@ -64,8 +71,28 @@ async def _found(nodes: tuple[str, ...]) -> Config:
 
 
 async def _look(config: Config) -> ClusterFacts:
-    async with reaching(config, compare=False) as remote:
+    async with reaching(config) as remote:
         return await look_at_all(remote)
+
+
+def _advice(config: Config, facts: ClusterFacts, nodes: tuple[str, ...]) -> Advice | None:
+    """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
+    advice = next_step(config.goal(Direction.UP), facts)
+    if advice is None or not nodes:
+        return advice
+    if advice.command[:2] == STATUS:
+        return evolve(advice, command=(*advice.command, *nodes))
+    if with_file(str(advice), config.path) == str(advice) and "cluster.toml" not in str(advice):
+        return advice
+    file = TYPED_FILE.get() or Path("cluster.toml")
+    free = next(path for number in count() if not (path := file.with_stem(f"{file.stem}-{number}") if number else file).exists())
+    named = () if free == Path("cluster.toml") else ("-c", str(free))
+    return Advice(f"to write the {free} that the repair needs, without changing anything on the nodes", ours(*named, "init", *nodes))
+
+
+def _still_counts(found: Verification, config: Config, facts: ClusterFacts) -> bool:
+    """Blocks that differed always do. "The same" holds only for two copies that are connected and in sync now."""
+    return bool(found.blocks) or diagnose_worst(facts, config.wanted(found.resource)).kind is Cause.HEALTHY
 
 
 def _age(node: NodeFacts, since: float | None) -> float | None:
@@ -96,9 +123,11 @@ def _volumes(facts: ClusterFacts, wanted: Wanted) -> dict[str, object]:
                           "sides": {side.node: _side(side) for side in pair.sides}} for number, pair in pairs.items()}
 
 
-def as_document(config: Config, facts: ClusterFacts, verified: Mapping[str, Verification]) -> dict[str, object]:
+def as_document(
+    config: Config, facts: ClusterFacts, verified: Mapping[str, Verification], typed: tuple[str, ...] = ()
+) -> dict[str, object]:
     """The output of `--json`. Sizes and out-of-sync are KiB; `seconds` counts from when something began to hang or to wait. None: not
-    known."""
+    known. `typed`: the nodes that were typed in place of a cluster.toml."""
     nodes = {
         node.name: {"state": node.state.value, "why": node.why or None, "maintenance": node.maintenance or None,
                     "drbd": node.version or None, "boot_id": node.boot_id,
@@ -121,7 +150,7 @@ def as_document(config: Config, facts: ClusterFacts, verified: Mapping[str, Veri
             "verified": {"at": last.at, "node": last.node, "blocks": last.blocks} if last is not None else None,
             "state": classify(pair).value, "managed_by": manager.fact.program if manager is not None else None,
             "handshake": pair.prediction.verdict.value,
-            "diagnosis": {"kind": found.kind.value, "summary": found.summary, "type_next": found.type_next or None,
+            "diagnosis": {"kind": found.kind.value, "summary": found.summary, "type_next": as_typed(found.type_next) or None,
                           "evidence": list(found.evidence)},
             "sides": {node: _side(facts.node(node).side(name)) for node in wanted.nodes}, **volumes,
             **({"links": [{"nodes": [side.node for side in one.sides], "state": classify(one).value} for one in (pair, *others)]}
@@ -131,4 +160,6 @@ def as_document(config: Config, facts: ClusterFacts, verified: Mapping[str, Veri
     answer = served(goal, facts)
     moving = {"services": {one.name: {"node": one.node, "runs": one.runs, "why": one.why or None} for one in services(goal, facts)}}
     told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
-    return {"cluster": config.cluster.name, "served": told, "nodes": nodes, "resources": resources, **(moving if config.service else {})}
+    advice = advice_document(_advice(config, facts, typed), None if typed else config.path)
+    return {"cluster": config.cluster.name, "served": told, "nodes": nodes, "resources": resources, **(moving if config.service else {}),
+            "advice": advice}

@@ -12,24 +12,27 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from orchestrator.advised import as_typed
 from orchestrator.config import Config
+from orchestrator.render.advice import advice_lines
 from orchestrator.run.journal import Intent, Record
 from orchestrator.wrapped import by_sentence, wrapped
 from states.advice.copies import diagnose_worst, links_of
 from states.advice.finding import Finding, Weight
 from states.advice.quorum import quorum_in_words, tie_in_words
-from states.advice.served import Answer, served
+from states.advice.served import Answer, served, why_unreachable
 from states.advice.services import TAKE_OVER, stopped_by
 from states.amounts import size_words
 from states.diagnosis import Cause, Diagnosis
-from states.diagnosis.stuck import until_off
 from states.diagnosis.words import until
 from states.facts import ClusterFacts, FencingFact, NodeFacts, Side
 from states.goal import Direction, Ledger, Wanted
 from states.machines.pair import Pair, inflated
 from states.machines.resource import classify
 from states.machines.standing import layer_state, serving
+from states.planning.next_step import next_step
 from states.planning.plan import Plan
+from states.remedy import Advice
 from states.rules.config import unfit
 from states.rules.managers import manager_of
 from states.rules.unasked import maintained
@@ -49,6 +52,7 @@ def console(stream: TextIO, kind: type[Console] = Console) -> Console:
 
 def say(out: Console, text: str, style: str = "") -> None:
     """Print a sentence. On a terminal its lines are broken between words; elsewhere it stays one line, for `grep`."""
+    text = as_typed(text)
     out.print(wrapped(text, out.width) if out.is_terminal else text, style=style, soft_wrap=True)
 
 
@@ -65,8 +69,20 @@ ROOMY = 90
 # -- status ------------------------------------------------------------------------------------------------------------
 
 def draw_status(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False) -> None:
-    """Whether files are served, then tables of what was seen, then what is wrong and what to type. `why`: also what each diagnosis
-    rests on."""
+    """What was seen, and the next step."""
+    draw_seen(config, facts, stream, why=why)
+    draw_advice(next_step(config.goal(Direction.UP), facts), stream)
+
+
+def draw_advice(advice: Advice | None, stream: TextIO) -> None:
+    """The next step, if there is one. A command prints it last."""
+    out = console(stream)
+    for line in advice_lines(advice) if advice is not None else ():
+        say(out, line, "bold")
+
+
+def draw_seen(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False) -> None:
+    """Whether files are served, then tables of what was seen, then what is wrong. `why`: also what each diagnosis rests on."""
     out = console(stream)
     goal = config.goal(Direction.UP)
     stack = None if goal.stack is None else serving(goal, facts)
@@ -76,13 +92,11 @@ def draw_status(config: Config, facts: ClusterFacts, stream: TextIO, *, why: boo
     if stack is not None:
         out.print(_stack_table(stack, facts))
         say(out, *_fencing_words(config, facts))
-    typed = {_draw_trouble(config, facts, name, out, why=why) for name in config.resource}
+    for name in config.resource:
+        _draw_trouble(config, facts, name, out, why=why)
     for node in facts.nodes if stack is not None else ():
         for fencing in node.fencing:
             say(out, _waits_for_fencing(node, fencing), "bold red")
-            remedy = until_off(goal, facts, node.name, fencing.victim)
-            if remedy not in typed:
-                say(out, f"    {by_sentence(remedy, INDENT)}")
     silent = {Layer.DOWN, *([Layer.UNKNOWN] if config.service else [])}  # the disk of a Secondary cannot be read
     for node in facts.nodes:
         above = set() if why or stack is None else {
@@ -118,21 +132,20 @@ def _link_words(side: Side) -> str:
     return side.replication.value if side.connected and side.replication.value != "Established" else side.connection.value
 
 
-def _draw_trouble(config: Config, facts: ClusterFacts, name: str, out: Console, *, why: bool) -> str:
-    """Print what is wrong with a resource, and what to type. Returns what to type."""
+def _draw_trouble(config: Config, facts: ClusterFacts, name: str, out: Console, *, why: bool) -> None:
+    """Print what is wrong with a resource."""
     manager = manager_of(facts, name)
     if manager is not None:
         say(out, f"{manager}: `orchestrate` looks at it and changes nothing\n    {manager.what_to_type()}", "yellow")
     defined = unfit(facts, config.wanted(name))
     if defined is not None and not config.wanted(name).copies:
-        say(out, f"{defined.seen}\n    {defined.remedy}", "yellow")
+        say(out, defined.seen, "yellow")
     for words in quorum_in_words(facts, config.wanted(name)):
         say(out, words, "bold red")
     found = diagnose_worst(facts, config.wanted(name))
     _draw_diagnosis(name, found, out, why=why)
     for words in volumes_in_words(facts, config.wanted(name)):
         say(out, f"    {words}", "yellow")
-    return found.type_next
 
 
 def volumes_in_words(facts: ClusterFacts, wanted: Wanted) -> Iterator[str]:
@@ -148,10 +161,9 @@ def volumes_in_words(facts: ClusterFacts, wanted: Wanted) -> Iterator[str]:
 
 
 def _draw_diagnosis(name: str, found: Diagnosis, out: Console, *, why: bool) -> None:
-    """What is wrong in one sentence, and what to type; nothing where nothing is wrong."""
+    """What is wrong in one sentence; nothing where nothing is wrong."""
     if found.kind is not Cause.HEALTHY:
         say(out, f"{name}: {found.kind.value}: {found.summary}", "yellow" if found.kind in CALM else "bold red")
-        say(out, f"    type next: {by_sentence(found.type_next, INDENT)}")
     if why:
         for line in found.evidence:
             say(out, f"    {line}")
@@ -175,13 +187,18 @@ def _stack_table(stack: Stack, facts: ClusterFacts) -> Table:
     return table
 
 
+FENCED_BY = {"agent": "by agent", "manual": "by hand", "quorum": "by DRBD's quorum"}
+
+
 def _fencing_words(config: Config, facts: ClusterFacts) -> tuple[str, str]:
     """How lost nodes are dealt with, and the style of that. It is said every time, so that nobody relies on fencing that is not there."""
     how = stopped_by(config.goal(Direction.UP)) if config.service else config.fencing
     words = (TAKE_OVER if config.service else {
         "agent": "Fencing: by agent.", "none": "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
-        "manual": "Fencing: by hand. If the nodes lose contact, both stop until you switch one off and type `orchestrate fence-ack NODE`.",
+        "manual": "Fencing: by hand. If the nodes lose contact, both stop until you have switched one off and confirmed that.",
     })[how]
+    if not all(facts.node(name).reachable for name in config.storage) and how != "none":
+        words = f"Fencing: {FENCED_BY[how]}."  # what to do now is the next step
     if facts.off:
         words += f" Known to be off: {', '.join(sorted(facts.off))}."
     return words, "" if how in ("agent", "quorum") else "bold yellow"
@@ -201,7 +218,7 @@ def _since(node: NodeFacts, uptime: float) -> str:
 def _draw_node(node: NodeFacts, above: set[str], out: Console) -> None:
     """What is wrong with one node. `above`: layers that are down only because a lower one is: the table shows them."""
     if not node.reachable:
-        say(out, f"{node.name} cannot be reached: {by_sentence(node.why, INDENT)}", "bold red")
+        say(out, f"{node.name} cannot be reached: {by_sentence(why_unreachable(node), INDENT)}", "bold red")
         return
     kept = maintained(ClusterFacts((node,)), (node.name,))
     if kept is not None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from enum import Enum
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from states.advice.services import Service, services
 from states.facts import ClusterFacts, NodeFacts, Side
@@ -21,6 +21,7 @@ from states.vocabulary import DiskState, Layer, Resource, Role
 
 SERVERS = ("ctdb", "samba", "nfs")
 """Layers that hand files to clients."""
+ALL_DATA = "All data can be used"
 OFF, DARK = "is off", "cannot be reached"
 
 
@@ -100,12 +101,25 @@ def served(goal: Goal, facts: ClusterFacts) -> Served:
     later = [words.maybe.format(_reasons(use for use in uses if use.usable is None and use.node == node), node) for node in dark]
     if len(set(parts.values())) > 1:
         each = "; ".join(f"{part} on {_and(nodes)}" for part, nodes in parts.items())
-        return Served(Answer.PARTLY, everywhere, " ".join([words.partly.format(each) + ".", *later]))
+        whole = goal.stack is None and all(parts.values())  # resources may have their Primaries on different nodes
+        said = f"{ALL_DATA}: {each}." if whole else words.partly.format(each) + "."
+        return Served(Answer.YES if whole else Answer.PARTLY, everywhere, " ".join([said, *_split(goal, facts, parts), *later]))
     away = [use for use in uses if not use.usable and use.node not in dark and _is_meant(goal)]
     for node in dict.fromkeys(use.node for use in away):
         why = next(use.why for use in away if use.node == node)
         later.append(f"{node} {why}." if why == OFF else words.not_here.format(node, why))
     return Served(Answer.YES, everywhere, " ".join([words.yes.format(_and(everywhere)) + _apart(goal, facts, everywhere) + ".", *later]))
+
+
+def why_unreachable(node: NodeFacts) -> str:
+    """The reason, to stand behind "NODE cannot be reached": without the word and the name that this has said already."""
+    return node.why.removeprefix("unreachable: ").removeprefix(f"{node.name}: ")
+
+
+def _split(goal: Goal, facts: ClusterFacts, parts: dict[str, tuple[str, ...]]) -> list[str]:
+    """A sentence for each resource that two nodes use without being connected."""
+    found = (_apart(evolve(goal, resources=(one,)), facts, parts.get(one.name, ())) for one in goal.resources)
+    return [f"But{words.removeprefix(', but')}." for words in found if words]
 
 
 def _of_services(found: tuple[Service, ...]) -> Served:
@@ -114,7 +128,7 @@ def _of_services(found: tuple[Service, ...]) -> Served:
     answer = Answer.PARTLY if True in running else Answer.UNKNOWN if None in running else Answer.NO
     if running == {True}:
         answer = Answer.YES
-    nodes = tuple(dict.fromkeys(one.node for one in found if one.runs))
+    nodes = tuple(dict.fromkeys(node for one in found if one.runs for node in (one.node, one.also) if node))
     words = "; ".join(one.words for one in found)
     return Served(answer, nodes, f"{words[0].upper() if found[0].runs is None else words[0]}{words[1:]}.")
 

@@ -8,12 +8,12 @@ from states.facts import ClusterFacts
 from states.goal import Goal
 from states.machines.quorum import IO_ERROR
 from states.machines.standing import home, serving
-from states.vocabulary import Layer
+from states.vocabulary import Layer, Role
 
 TAKE_OVER = {
     "agent": "If a node is lost, `orchestrate supervise` switches it off, and the other one takes over.",
     "quorum": "If a node is lost, it has no quorum and cannot write. `orchestrate supervise` then has the other one take over.",
-    "manual": "If a node is lost, make sure that it has no power. Then type `orchestrate fence-ack NODE`, and `orchestrate up --degraded`.",
+    "manual": "If a node is lost, the other one takes over only after you have confirmed that the lost one has no power.",
 }
 """What follows on the loss of a node, by what keeps it from writing."""
 
@@ -27,16 +27,20 @@ def stopped_by(goal: Goal) -> str:
 
 @frozen
 class Service:
-    """One service. `node`: where it runs, or is to. `runs`: None if that is not known. `why`: what keeps it from running."""
+    """One service. `node`: where it runs, or is to. `runs`: None if that is not known. `why`: what keeps it from running.
+    `also`: another node on which all of it runs, too."""
 
     name: str
     node: str
     runs: bool | None
     why: str = ""
+    also: str = ""
 
     @property
     def words(self) -> str:
         """A sentence about it, without its full stop."""
+        if self.also:
+            return f"{self.name} runs on both {self.node} and {self.also}, so clients may write to two different copies"
         if self.runs:
             return f"{self.name} runs on {self.node}"
         unknown = "it is not known whether " if self.runs is None else ""
@@ -62,4 +66,7 @@ def _service(goal: Goal, facts: ClusterFacts, name: str, resource: str) -> Servi
         if placed.spec.stop and fact.state is not Layer.UP:
             runs = None if fact.state is Layer.UNKNOWN else False
             return Service(name, node.name, runs, f"{placed.name} on {node.name} is {fact.state.value}")
-    return Service(name, node.name, True)
+    moving = [placed.name for placed in serving(goal, facts).on(resource) if placed.spec.stop and placed.spec.single]
+    others = (other for other in facts.nodes if other is not node and other.side(resource).role is Role.PRIMARY)
+    also = next((other.name for other in others if all(other.layer(one).state is Layer.UP for one in moving)), "")
+    return Service(name, node.name, True, also=also)

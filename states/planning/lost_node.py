@@ -37,7 +37,7 @@ def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
         return _bring_back(facts, lost)
     alone = plan(evolve(goal, degraded=True), _as_if_off(facts, lost), ledger)
     if _waits_for_fencing(facts) or (_has_steps(alone) and alone.refused is None):
-        return _switch_off(goal, lost)
+        return _switch_off(goal, facts, lost)
     return _bring_back(facts, lost, alone)
 
 
@@ -57,8 +57,9 @@ def _as_if_off(facts: ClusterFacts, lost: str) -> ClusterFacts:
     return ClusterFacts(tuple(map(told, facts.nodes)))
 
 
-def _switch_off(goal: Goal, lost: str) -> Advice:
-    if fencing(goal) == "agent":
+def _switch_off(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
+    agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
+    if fencing(goal) == "agent" and not agent_failed:
         return Advice(f"to switch {lost} off, so that the other node can continue", ours("fence", lost))
     return Advice(command=ours("fence-ack", lost), cost=f"If {lost} is still running, both nodes will write, and data will be lost",
                   first=Task(ByHand.SWITCH_OFF, f"make sure that {lost} has no power", lost))

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import ANY, Mock
 
 import click
 import pytest
@@ -68,7 +68,7 @@ def config(tmp_path: Path) -> Path:
 def test_a_node_that_cannot_be_reached_is_exit_6_and_is_named(config: Path, words: tuple[str, ...], capsys: Capture) -> None:
     assert typed(config, *words) == 6
     said = capsys.readouterr()
-    assert "unreachable: nas1 (root@127.0.0.1:1): Connection refused" in said.out + said.err
+    assert "nas1 (root@127.0.0.1:1): Connection refused" in said.out + said.err
     assert "Traceback" not in said.err
     assert "Why." not in said.err, "no name of ours, but words"
 
@@ -177,7 +177,7 @@ def test_every_command_has_json_also_for_what_it_refuses(config: Path, path: tup
     assert typed(config, *path, "--json", "--qqqqqq") == 2
     said = capsys.readouterr()
     assert json.loads(said.out) == {"error": {
-        "rule": None, "what": "No such option '--qqqqqq'.", "seen": None, "exit_code": 2,
+        "rule": None, "what": "No such option '--qqqqqq'.", "seen": None, "advice": ANY, "exit_code": 2,
         "type_next": json.loads(said.out)["error"]["type_next"]}}
     assert json.loads(said.out)["error"]["type_next"].endswith(f" {' '.join(path)} --help")
     assert "Error: No such option" in said.err
@@ -190,7 +190,7 @@ def test_a_refusal_is_a_document_with_its_message_in_parts(config: Path, words: 
     assert typed(config, *words, "--json") == 6
     said = capsys.readouterr()
     (error,) = json.loads(said.out).values()
-    assert list(error) == ["rule", "what", "seen", "type_next", "exit_code"]
+    assert list(error) == ["rule", "what", "seen", "type_next", "exit_code", "advice"]
     assert error["exit_code"] == 6
     assert f"refused: {error['what']} (rule {error['rule']})\n  seen: {error['seen']}\n  next: " in said.err
     assert error["type_next"]

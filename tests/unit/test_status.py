@@ -13,7 +13,7 @@ from orchestrator.cli.status import as_document
 from orchestrator.config import Config
 from orchestrator.render import draw_status
 from states.facts import ClusterFacts, FencingFact, LayerFact
-from states.vocabulary import Layer
+from states.vocabulary import ConnectionState, Layer
 from tests.unit.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
 
 
@@ -21,6 +21,7 @@ def frozen(config: Config, said: str = "") -> ClusterFacts:
     """One node waits until the other is off; both times are its own clock's."""
     seen = away(facts_of(config))
     node = seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "its lockspace is stopped", 570.0))
+    node = node.with_side("r0", evolve(node.side("r0"), connection=ConnectionState.CONNECTING))
     return seen.replace(evolve(node, ended=600.0, fencing=(FencingFact(OTHER, 566.0, said),)))
 
 
@@ -41,7 +42,7 @@ def test_what_hangs_and_who_waits_for_whom_is_said_with_the_time(tmp_path: Path)
 def test_where_no_agent_failed_the_human_is_asked(tmp_path: Path) -> None:
     config = loaded(tmp_path)
     text = drawn(config, frozen(config))
-    assert f"(34 s)\n    To switch {OTHER} off: `orchestrate fence {OTHER}`\n    If {OTHER} has no power already:" in text
+    assert text.endswith(f"type next: orchestrate fence {OTHER}\n")
 
 
 def test_a_healthy_cluster_waits_for_nobody(tmp_path: Path) -> None:
