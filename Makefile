@@ -57,12 +57,18 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test check lab-test lab-counts sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
+.PHONY: help demo test check lab-test lab-counts torture sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
 
 SEEDS ?=
 STATE ?=
 LAB ?=
 SERVICE ?=
+EVENTS ?=
+SEED ?=
+KIND ?=
+ONLY ?=
+JOBS ?=
+PROGRAM ?=
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
@@ -101,6 +107,11 @@ lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, tho
 
 lab-counts: $(INSTALLED) $(TOOLS) ## 20 times `up` killed, 20 times the cable cut; STATE=FILE makes it resumable (an hour or more)
 	$(PY) -m tests.lab.counts $(if $(STATE),--state $(STATE))
+
+torture: $(INSTALLED) $(TOOLS) ## EVENTS=300 random faults on real kernels while clients write (hours); JOBS=2; STATE=FILE makes it resumable
+	@eval "$$SHELL_HELPERS"
+	as_root $(PY) -m fixtures.torture $(if $(EVENTS),--events $(EVENTS)) $(if $(SEED),--seed $(SEED)) $(if $(KIND),--kind $(KIND)) \
+		$(if $(ONLY),--only $(ONLY)) $(if $(JOBS),--jobs $(JOBS)) $(if $(STATE),--state '$(STATE)') $(if $(PROGRAM),--program '$(PROGRAM)')
 
 sim: $(INSTALLED) ## SEEDS=10000: seeds with faults on every core; STATE=FILE makes a long run resumable
 	$(PY) -m fixtures.sim $(if $(SEEDS),--seeds $(SEEDS)) $(if $(STATE),--state $(STATE))

@@ -1,0 +1,49 @@
+"""Seeds, rounds, the file that makes a run resumable, and how the owner reads advice."""
+
+from __future__ import annotations
+
+from itertools import islice
+
+from fixtures.torture import __main__ as torture
+from fixtures.torture.events import DECKS, dealt
+from fixtures.torture.owner import Step, step_from_advice, steps_from_text
+from fixtures.torture.rounds import Outcome, Round
+
+
+def sequence(seed, events):
+    return [(event, chance.random()) for event, chance in islice(dealt("service", seed), events)]
+
+
+def test_a_seed_gives_the_same_events_however_many_are_asked_for():
+    assert sequence(3, 40)[:7] == sequence(3, 7) != sequence(4, 7)
+    assert {event for event, _ in sequence(3, len(DECKS["service"]))} == set(DECKS["service"])
+
+
+def test_the_default_run_has_both_kinds():
+    plans = torture.rounds_of(300, None, 1)
+    assert [sum(plan.events for plan in plans if plan.kind == kind) for kind in ("service", "gfs2")] == [220, 80]
+    assert [plan.events for plan in torture.rounds_of(25, "gfs2", 7)] == [20, 5]
+
+
+def test_a_failed_round_is_recorded_told_with_its_seed_and_not_played_again(tmp_path, monkeypatch, capsys):
+    plan, failed, state = Round("gfs2", 17, 20, ("hang",)), Outcome(4, 1, 100, 9, "hang", ("both nodes served",)), tmp_path / "state"
+    monkeypatch.setattr(torture, "play", lambda *_: failed)
+    state.write_text('{"program": ["torn')
+    run = torture.Run(("orchestrate",), tmp_path, state, {}, 20)
+    run.play(plan)
+    assert torture.finished(state, ("orchestrate",)) == {plan: failed}
+    assert torture.finished(state, ("another",)) == {}
+    assert torture.report(run, [plan], None) == 1
+    assert "To repeat it: make torture KIND=gfs2 SEED=17 EVENTS=5 ONLY=hang\n" in capsys.readouterr().out
+
+
+def test_a_round_that_was_not_finished_is_no_pass(tmp_path):
+    assert torture.report(torture.Run(("orchestrate",), tmp_path, None, {}, 20), [Round("service", 1, 20)], None) == 4
+
+
+def test_advice_is_read_from_its_key_or_else_from_the_text():
+    advice = {"task": {"kind": "switch-off", "words": "", "node": "linux-nas01"}, "machine": None,
+              "argv": ["orchestrate", "up"], "cost": None}
+    assert step_from_advice(advice) == Step(("orchestrate", "up"), task="switch-off", node="linux-nas01")
+    text = "type `orchestrate fence-ack linux-nas02`, and to serve without it: orchestrate\n  up --degraded. See orchestrate status"
+    assert [step.words[1:] for step in steps_from_text(text)] == [("fence-ack", "linux-nas02", "--yes"), ("up", "--degraded")]
