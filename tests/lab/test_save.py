@@ -38,7 +38,7 @@ def torn(pair: Cluster) -> Cluster:
 
 def nothing_left(cluster: Cluster) -> None:
     """Locks are files that stay, a supervisor's ("watching") as well."""
-    script = "dmsetup ls; losetup -a; ls /run/orchestrate 2>/dev/null | grep -vE 'lock|^watching$'; iptables-legacy -S | grep flush"
+    script = "dmsetup ls; losetup -a; ls /run/orchestrate 2>/dev/null | grep -vE 'lock|^watching'; iptables-legacy -S | grep flush"
     for said in cluster.both(script).values():
         words = [word for word in said.replace("No devices found", "").split()
                  if not re.fullmatch(r"(dump|flush)-.*\.(said|code|gz)", word)]

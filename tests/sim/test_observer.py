@@ -249,7 +249,7 @@ def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
             await anyio.sleep(90)
             scene.stack.services.end(0, "smbd")
             await anyio.sleep(90)
-            assert watched.state(f"samba on {ONE}") in (Layer.DOWN, Layer.UNKNOWN)
+            assert watched.state(f"samba on {ONE}") in (Layer.DOWN, Layer.UNKNOWN, None)  # None: no look has got through yet
             watched.transport.odds = {}
             await anyio.sleep(60)
             assert watched.state(f"samba on {ONE}") is Layer.DOWN

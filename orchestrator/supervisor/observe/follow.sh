@@ -1,6 +1,6 @@
 # One long-lived shell on a node that says what happens there, until nobody listens any more. Behind sweep.sh in one script.
 # What begins with "==" is ours; DRBD's events begin with a time or with what happened, lines of logs with "[".
-# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES [NAME SECONDS SCRIPT]...
+# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES DIGEST [NAME SECONDS SCRIPT]...
 # HOLDER "-": somebody who only looks; OVER names one that is dead. The last three are a probe (probes.py).
 trap '' PIPE # a write that fails tells us; children get it back
 events='' kernel='' journal=''
@@ -13,21 +13,23 @@ leave() { for pid in $events $kernel $journal $!; do ! alive "$pid" || kill -9 "
 trap leave EXIT
 trap 'exit 143' TERM HUP INT
 
-watching() { # HOLDER OVER WHO: one supervisor at a time; a flock goes with the process, whatever ends it
+watching() { # HOLDER OVER WHO DIGEST: one supervisor at a time; a flock goes with the process, whatever ends it
 	[ "$1" != - ] || return 0
-	mkdir -p /run/orchestrate && exec 8>>/run/orchestrate/watching || return 0
-	tries=0
+	mkdir -p "${WATCHING%/*}" && exec 8>>"$WATCHING" || return 0
+	tries=0 kills=0
 	until flock -n 8; do
-		other='' pid='' who=''
-		read -r other pid who </run/orchestrate/watching
-		case $other in
-		"$1"|"$2") [ $tries -lt 20 ] && kill "$pid" 2>/dev/null || kill -9 "$pid" 2>/dev/null ;; # its connection broke, or it is dead
-		*) [ $tries -lt 2 ] || { told watching-held "${other:-?}" "$who"; exit 75; } ;; # whoever has just taken it may not have written yet
+		claim "$1" "$2" "$tries"
+		case $verdict in
+		end) [ "$kills" -lt 20 ] && signal=TERM || signal=KILL
+			kill -s "$signal" "$watcher_pid" 2>/dev/null; kills=$((kills + 1)) ;;
+		held) told watching-held "${watcher:-?}" "$watcher_who"; exit 75 ;;
 		esac
 		tries=$((tries + 1))
 		sleep 0.1
 	done
-	printf '%s %s %s\n' "$1" $$ "$3" >/run/orchestrate/watching
+	read -r uptime _ </proc/uptime
+	printf '%s %s %s\n' "$1" "${uptime%.*}" "$4" >"$WATCHING.alive"
+	printf '%s %s %s\n' "$1" $$ "$3" >"$WATCHING"
 }
 
 child() { # COMMAND...: writes straight to our stdout, holds nothing of ours, and dies with us, be it by kill -9
@@ -92,9 +94,9 @@ fi
 
 bound='' quiet=0 cores=0 busy=''
 have setpriv && setpriv --pdeathsig KILL true 2>/dev/null && bound='setpriv --pdeathsig KILL'
-holder=$1 over=$2 every=$3 beat=$4 services=$5 us=$6 logged=$7 places=$8
-shift 8
-watching "$holder" "$over" "$us"
+holder=$1 over=$2 every=$3 beat=$4 services=$5 us=$6 logged=$7 places=$8 digest=$9
+shift 9
+watching "$holder" "$over" "$us" "$digest"
 read -r boot_id </proc/sys/kernel/random/boot_id
 read -r uptime _ </proc/uptime
 while read -r word _; do case $word in cpu[0-9]*) cores=$((cores + 1)) ;; esac; done </proc/stat

@@ -17,13 +17,16 @@ from attrs import define, field, frozen
 
 from orchestrator.commands import Command
 from orchestrator.node.lease import is_dead
+from orchestrator.probes import watcher
 from orchestrator.probes.units import UNIT_NAMES
 from orchestrator.supervisor.observe.intake import Intake
+from orchestrator.supervisor.observe.lock import SIGN_SECONDS, sign_of_life
 from orchestrator.supervisor.observe.probes import Probe
 from orchestrator.supervisor.observe.said import PROBE, Following, Gap, Logged, NeedsLook, WatchedBy, put_off, read_line
-from orchestrator.transport import NotSent, Transport, Why
+from orchestrator.transport import Exited, NotSent, Transport, Why
+from states.supervision import LOCK_EXPIRES_SECONDS
 
-SWEEP = f"{UNIT_NAMES}\n{Path(__file__).with_name('sweep.sh').read_text('utf-8')}"
+SWEEP = f"{UNIT_NAMES}\n{watcher.SCRIPT}\n{Path(__file__).with_name('sweep.sh').read_text('utf-8')}"
 FRAME = Path(__file__).with_name("follow.sh").read_text("utf-8")
 SCRIPT = f"{SWEEP}\n{FRAME}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'
@@ -39,6 +42,8 @@ SILENCE = 10.0
 """Seconds of silence after which a connection counts as dead."""
 SILENCE_SLACK = 1.0
 """Seconds added to SILENCE, so that the timer need not be set again for every line."""
+PAUSED_SECONDS = 2.0
+"""A timer that rings so much too late shows that this process was stopped, and not that the node was silent."""
 NOBODY = "-"
 """The holder name of an observer that takes no lock."""
 
@@ -47,7 +52,7 @@ NOBODY = "-"
 class Wish:
     """What a follower has to report. `holder`: the name for the lock, or NOBODY. `services`: systemd units whose
     processes are compared every `sweep` seconds. `units`: those whose lines in the journal are passed on. `beat`: seconds
-    between two signs of life. `places`: where services are mounted."""
+    between two signs of life. `places`: where services are mounted. `digest`: of the holder's cluster.toml."""
 
     holder: str = NOBODY
     sweep: float = 1.0
@@ -57,11 +62,12 @@ class Wish:
     who: str = ""
     places: tuple[str, ...] = ()
     probes: tuple[Probe, ...] = ()
+    digest: str = "-"
 
     def command(self, node: str, over: str = NOBODY) -> Command:
         """The command that starts the follower. `over`: a holder whose process is known to have ended."""
         words = (self.holder, over, f"{self.sweep:g}", str(self.beat), " ".join(self.services), self.who, " ".join(self.units),
-                 " ".join(self.places), *(word for one in self.probes for word in (one.name, str(one.every), one.script)))
+                 " ".join(self.places), self.digest, *(word for one in self.probes for word in (one.name, str(one.every), one.script)))
         return Command(node, ("sh", "-c", BEST_SHELL, "sh", SCRIPT, "follow", *words))
 
 
@@ -80,6 +86,7 @@ class Follower:
     _began_at: float = math.inf
     _heard_at: float = -math.inf
     _patience: anyio.CancelScope = field(factory=anyio.CancelScope)
+    _signed_at: float = -math.inf
     _probed: dict[str, str] = field(factory=dict)
 
     async def run(self) -> None:
@@ -87,14 +94,35 @@ class Follower:
         failures = 0
         while True:
             self._began_at = math.inf
-            await self._follow()
+            async with anyio.create_task_group() as group:
+                if self.wish.holder != NOBODY:
+                    group.start_soon(self._give_signs)
+                await self._follow()
+                group.cancel_scope.cancel()
             self.first.set()
             failures = 0 if self._began_at < math.inf else failures + 1
             await anyio.sleep(PAUSES[min(failures, len(PAUSES) - 1)])
 
+    @property
+    def holds_lock(self) -> bool:
+        """False if our lock on the node may have run out, so that another supervisor may have taken it."""
+        return anyio.current_time() - self._signed_at < LOCK_EXPIRES_SECONDS
+
+    async def _give_signs(self) -> None:
+        """Renew the lock. The node cannot tell by itself that our machine has vanished: TCP takes a quarter of an hour."""
+        sent = anyio.current_time()
+        while True:
+            await anyio.sleep_until(sent + SIGN_SECONDS)
+            sent = anyio.current_time()
+            if self._began_at < math.inf:
+                outcome = await self.transport.run(sign_of_life(self.node, self.wish.holder, self.wish.digest))
+                if isinstance(outcome, Exited) and outcome.code == 0:
+                    self._signed_at = sent
+
     def doubt(self) -> None:
         """DRBD on another node has lost this one, so a short silence is enough to count it as unreachable."""
-        self._patience.deadline = min(self._patience.deadline, self._heard_at + 2 * self.wish.beat + SILENCE_SLACK)
+        short = max(self._heard_at + 2 * self.wish.beat + SILENCE_SLACK, anyio.current_time())
+        self._patience.deadline = min(self._patience.deadline, short)
 
     async def _follow(self) -> None:
         """Read one stream to its end, and put its lines and its end into the intake."""
@@ -111,7 +139,9 @@ class Follower:
                         await anyio.lowlevel.checkpoint()  # lines that are there already are read without a pause
             if patience.cancelled_caught:  # said at once: ending a dead connection takes seconds
                 silent = anyio.current_time() - self._heard_at
-                self.intake.put(Gap(self.node, f"it has said nothing for {silent:.0f} s", unreachable=True))
+                paused = anyio.current_time() - patience.deadline > PAUSED_SECONDS
+                cause = "this process was paused" if paused else f"it has said nothing for {silent:.0f} s"
+                self.intake.put(Gap(self.node, cause, unreachable=not paused))
                 return
             why = lines.why_ended
             words = "its follower ended" if why is None else str(why)
@@ -121,7 +151,8 @@ class Follower:
         """Pass a line on. Returns False if the intake is full."""
         said = put_off(self.node, line) or read_line(self.node, line)
         if isinstance(said, Following):
-            self._began_at, self._over = anyio.current_time(), NOBODY
+            self._began_at = self._signed_at = anyio.current_time()
+            self._over = NOBODY
         elif isinstance(said, NeedsLook) and said.what == PROBE:
             name, _, output = said.text.partition(" ")
             if self._probed.get(name) == output or all(one.name != name for one in self.wish.probes):

@@ -17,6 +17,7 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
+from orchestrator.config.digest import digest_of
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.lease import is_dead, who_in_words
 from orchestrator.node.remote import Remote
@@ -68,6 +69,10 @@ LEASED = 10.0
 """Seconds for which a run has the nodes for itself: each look makes it slower, and clients may wait for it."""
 TICK = 1.0
 """Seconds between two pictures during a resync, or while a state is not certain, even if no event comes."""
+TURN_SECONDS = 4.0
+"""For which the first follower of a node is waited for, before that of the next node is started."""
+UNSURE_SECONDS = 10.0
+"""For which no picture is given out while it is not known whether another supervisor has taken over."""
 UNSETTLED_LAYER = frozenset({Layer.STARTING, Layer.STOPPING, Layer.HUNG, Layer.UNKNOWN})
 UNSETTLED = frozenset({Resource.UNKNOWN, Resource.SUSPECT, Resource.CONNECTING, Resource.SYNC_STALLED})
 COPYING = frozenset({Resource.SYNCING, Resource.SYNC_STALLED})
@@ -94,6 +99,9 @@ class Observer:
     """Shared by all observers of this process."""
     watchers: dict[str, str] = field(factory=dict)
     """Nodes that another supervisor watches, and the holder name of that one."""
+    silent: dict[str, str] = field(factory=dict)
+    """Nodes that are known not to answer when the watch begins, and why."""
+    _unsure_since: float = math.inf
     _intake: Intake = field(factory=Intake)
     _heard: Heard = field(factory=Heard)
     marks: dict[str, str] = field(factory=dict)
@@ -164,8 +172,11 @@ class Observer:
         for node in self.remote.config.names:
             follower = self._followers[node] = Follower(self.remote.transport, node, self._wish(node), self._intake, self.is_dead)
             group.start_soon(follower.run)
-            if self.holder != NOBODY:
-                await follower.first.wait()
+            if node in self.silent:
+                self._intake.put(Gap(node, self.silent[node], unreachable=True))
+            elif self.holder != NOBODY:
+                with anyio.move_on_after(TURN_SECONDS):
+                    await follower.first.wait()
 
     def _wish(self, node: str) -> Wish:
         services = self.remote.services(node)
@@ -173,7 +184,7 @@ class Observer:
         beat = QUICK_BEAT if taken_over or any(one.on_no_quorum for one in self.goal.resources) else BEAT
         config = self.remote.config
         return Wish(self.holder, config.supervise.sweep, services, services, beat, self.remote.who, mounts_of(config),
-                    probes_of(config, node))
+                    probes_of(config, node), digest_of(config))
 
     # -- the loop ----------------------------------------------------------------------------------------------------------
 
@@ -191,9 +202,18 @@ class Observer:
                     if known is not None:
                         self._take(known)
                 self._whole = self._whole or self._looked >= set(self.remote.config.names)
-                if self._whole:
+                if self._whole and self._leads():
                     self._classify(group)
                     tell(self.picture())
+
+    def _leads(self) -> bool:
+        """False after a pause of this process, until a node has said whose its lock is. A node that lets nobody renew the lock
+        must not blind us, so this ends after UNSURE_SECONDS."""
+        now = anyio.current_time()
+        sure = self.holder == NOBODY or any(one.holds_lock for one in self._followers.values())
+        sure = sure or not any(node.reachable for node in self.facts.nodes)
+        self._unsure_since = math.inf if sure else min(self._unsure_since, now)
+        return sure or now - self._unsure_since > UNSURE_SECONDS
 
     def _pause(self) -> float:
         """Seconds until the picture has to be made again without an event."""
@@ -338,7 +358,7 @@ class Observer:
         if self.holder != NOBODY and (message.node not in self._ever or not self._followed):
             other = who_in_words(message.who) or f"Another supervisor ({message.holder})"
             raise LeaseHeldError(f"{other} watches {message.node} already.\n"
-                                 "  next: end that one first, if this one is to watch")
+                                 "  next: end that one first, or add --standby to wait until it has ended")
 
     def _take_lease(self, message: Leased) -> None:
         before = self._leases.get(message.node, "")

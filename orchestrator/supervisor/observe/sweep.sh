@@ -16,6 +16,16 @@ sweep() {
 	fence_now; [ "$fence" = "$fence_was" ] || { fence_was=$fence; told fence "$fence"; }
 }
 
+claim() { # HOLDER OVER TRIES: into $verdict what to do about the follower that has the lock: "end" it, "wait", or give up ("held")
+	watcher_now
+	verdict="wait"
+	case $watcher in "$1" | "$2") verdict=end; return 0 ;; esac # its connection broke, or its supervisor is dead
+	[ "$3" -ge 2 ] || return 0 # it may have taken the lock just now, and not have written yet
+	if [ "$watcher_age" = - ] || [ "$watcher_age" -le 3 ]; then verdict=held
+	elif [ "$watcher_age" -gt 8 ]; then verdict=end
+	fi # between the two a sign of life is overdue: it comes, or the lock runs out
+}
+
 forget() { lease_was=. mark_was=. drbd_was=. units_was=. mounts_was=. locks_was=. fence_was=. told_beat=-1000 counted=-1000 open=-; }
 
 lease_now() { # into $lease: HOLDER EPOCH of the acting lease (act.sh writes it); "-" holds what has run out

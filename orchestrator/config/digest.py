@@ -1,0 +1,63 @@
+"""A short name for what a cluster.toml means, so that two machines can tell whether they have the same one.
+
+Comments, the order of keys and defaults do not count, nor does what belongs to one machine: paths, SSH, the page. Of a secret
+only its presence counts, because every user of a node can see the digest, and could test guesses against it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+
+from attrs import NOTHING, Factory, fields, has
+
+from orchestrator.config.sections import Config, ResourceSection
+
+OF_ONE_MACHINE = {
+    "Config": {"ssh", "path", "given", "ssh_given", "found", "resource"},
+    "ClusterSection": {"journal"},
+    "NodeSection": {"port", "legacy"},
+    "SuperviseSection": {"listen", "page"},
+    "AlertsSection": {"webhook_secret_file"},
+    "NamesSection": {"key_file"},
+}
+"""Keys that are left out, by the class of their section. `resource` is added apart."""
+
+
+def digest_of(config: Config) -> str:
+    """16 hexadecimal digits. They stay the same when the nodes' own definitions have completed the configuration."""
+    resources = {name: _written(section, config.given.get(name, frozenset())) for name, section in config.resource.items()}
+    meaning = [_plain(config), config.names, resources]
+    return hashlib.sha256(json.dumps(meaning, sort_keys=True, default=str).encode()).hexdigest()[:16]
+
+
+def _written(section: ResourceSection, given: frozenset[str]) -> dict[str, object]:
+    """The keys that the file has for a resource. The others may have come from the nodes."""
+    found = {one.name: _plain(getattr(section, one.name)) if one.repr else True for one in fields(ResourceSection) if one.name in given}
+    found["resync"] = {one.name: getattr(section.resync, one.name) for one in fields(type(section.resync)) if f"resync.{one.name}" in given}
+    return found
+
+
+def _plain(value: object) -> object:
+    """A section as JSON has it, without defaults, so that a version with more keys comes to the same digest."""
+    if isinstance(value, dict):
+        return {key: _plain(one) for key, one in value.items()}
+    if isinstance(value, tuple | list):
+        return [_plain(one) for one in value]
+    if isinstance(value, set | frozenset):
+        return sorted(map(str, value))
+    kind = type(value)
+    if not has(kind):
+        return value
+    found = {}
+    for one in fields(kind):
+        given = getattr(value, one.name)
+        if one.name not in OF_ONE_MACHINE.get(kind.__name__, ()) and given != _default(one.default):
+            found[one.name] = _plain(given) if one.repr else True
+    return {key: one for key, one in found.items() if one != {}}
+
+
+def _default(default: object) -> object:
+    if isinstance(default, Factory):  # type: ignore[arg-type]
+        return NOTHING if default.takes_self else default.factory()  # type: ignore[attr-defined]
+    return default
