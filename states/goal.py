@@ -212,6 +212,8 @@ class Step:
     volume: int | None = None  # the one of several volumes that it acts on
     follows: str = ""  # the lane of an earlier step that it is sent together with
     peer: str = ""  # the other end of the connection that it is about, where the node has several
+    service: Started | None = None  # the parts of a service that it stops, in this order
+    record: Started | None = None   # what the node has on record of that service afterwards
     forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
 
     @property

@@ -98,6 +98,8 @@ class Executor:
     def _judge(self, step: Step, facts: ClusterFacts, ledger: Ledger) -> None:
         """Every rule once more, on what is known now. Raises RefusedError."""
         wanted = next((one for one in self._goal.resources if one.name == step.resource), None)
+        if step.do is Do.NOTE_GUARDS or (step.do is Do.RETIRE and wanted is None):
+            return  # a note only holds take-overs back, and no rule is about a resource that cluster.toml has dropped
         violation = judge(facts, step, wanted, self._goal, ledger=ledger) if wanted is not None else judge_layer(facts, step, self._goal)
         if violation is not None:
             what = step.words
