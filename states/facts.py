@@ -19,6 +19,7 @@ from states.in_force import InForce, Kept
 from states.logged import LinkLog, Trouble
 from states.named import Named, Pairs
 from states.remedy import Advice
+from states.supervision import Watcher
 from states.vocabulary import ConnectionState, Contents, DiskState, Layer, Metadata, Node, ReplicationState, Role
 
 Settings = tuple[tuple[str, str], ...]
@@ -306,6 +307,7 @@ class NodeFacts:
     ties: Sides = field(default=Sides(), converter=Sides)  # as `sides`, of resources for which this node has no disk and only votes
     to_install: str = ""  # the command that installs what is missing there; "" if nothing is, or its distribution is not known
     kept: Kept | None = None  # its records of services and of unguarded peers; None if they were not seen
+    watcher: Watcher | None = None  # the supervisor that watches it
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
 
     @property

@@ -27,6 +27,7 @@ from orchestrator.probes.proc_drbd import read_proc
 from orchestrator.probes.sections import Sections, seconds
 from orchestrator.probes.service import programs_of_units
 from orchestrator.probes.stack import ExpectedStack, missing_programs, open_sessions, read_stack
+from orchestrator.probes.watcher import read_watcher
 from states.consent import Record
 from states.distributions import distribution
 from states.evolve import evolve
@@ -34,7 +35,7 @@ from states.facts import ClaimFact, FencingFact, Generation, LayerFact, NodeFact
 from states.vocabulary import ConnectionState, Layer, Node
 
 SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8")
-                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh"))
+                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_watcher.sh"))
 
 
 @frozen
@@ -90,6 +91,7 @@ def read_sections(
         fencing=fencing(sections.get("fencing") or ""),
         maintenance=(sections.get("maintenance") or "").strip(),
         leased=_leased(sections.get("lease") or "", head["boot_id"], seconds(head.get("uptime", ""))), sessions=open_sessions(sections),
+        watcher=read_watcher(sections.get("watcher") or ""),
         user=head.get("user", ""), to_install=_to_install(sections, bool(expected), stack),
         managers=read_managers(sections, tuple(Ours(one.resource, one.minor, one.disk) for one in expected)),
     )

@@ -201,6 +201,7 @@ look() {
 	look_node
 	look_claims
 	look_managers
+	look_watcher
 	look_definitions "$@"
 	resource=''
 	while [ $# -ge 5 ]; do look_resource "$1" "$2" "$3" "$4" "$5"; shift 5; done
