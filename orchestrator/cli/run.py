@@ -12,8 +12,9 @@ from typing import Any
 import anyio
 import click
 
+from orchestrator.advised import advice_document
 from orchestrator.cli import completing
-from orchestrator.cli.common import journal_path, known_node, look_once, new_run, reaching, read_config, wall_clock
+from orchestrator.cli.common import advised, journal_path, known_node, look_once, new_run, reaching, read_config, wall_clock
 from orchestrator.config import Config
 from orchestrator.config.service import goal_of_move
 from orchestrator.durable import private_files
@@ -26,6 +27,7 @@ from orchestrator.run.reboot import reboot
 from states.facts import ClusterFacts
 from states.goal import Direction, Goal, Kind, Ledger, Reached
 from states.machines.standing import home
+from states.planning.next_step import next_step
 from states.planning.undone import undone
 
 
@@ -130,6 +132,7 @@ async def _run(config: Config, goal: Goal, journal: Journal, screen: Screen) -> 
             except RefusedError as error:
                 if error.refused.kind is not Kind.RULE and goal.direction is Direction.UP:
                     screen.note(f"Not done yet: {'; '.join(undone(goal, engine.facts))}")
+                    raise advised(error, config, engine.facts) from error
                 raise
             return reached, engine.facts, len(engine.ledger.sent)
 
@@ -161,6 +164,7 @@ def tell(config: Config, reached: Reached, facts: ClusterFacts, sent: int, *, as
     """Print the outcome of a run."""
     if as_json:
         document: dict[str, Any] = {"reached": True, "steps_sent": sent, "warnings": list(reached.warnings)}
+        document["advice"] = advice_document(next_step(config.goal(Direction.UP), facts), config.path)
         click.echo(json.dumps(document))
         return
     for warning in reached.warnings:
