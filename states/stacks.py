@@ -129,7 +129,7 @@ SERVICE: tuple[LayerSpec, ...] = (
               data=True, single=True),
 )
 """What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait instead of being refused."""
-FENCES = LayerSpec("files", (), "write the cluster's files", "each node can switch the other one off with them", file=True)
+FENCES = LayerSpec("files", (), "write the cluster's files", "a take-over needs them to make sure that the lost node is off", file=True)
 """Beside services, on both nodes."""
 
 STACKS: dict[str, tuple[LayerSpec, ...]] = {"modern": MODERN, "rhcs": RHCS}
