@@ -135,6 +135,7 @@ class Side:
     tie: PeerLink | None = None
     forgotten: int = 0
     bitmaps: tuple[tuple[str, int], ...] = ()
+    alone_since: int | None = None  # by its node's record: the generation after which it served while the other node was off
     in_force: InForce | None = None  # the settings in the kernel; None if they were not seen
 
     @property

@@ -63,6 +63,7 @@ class Do(Enum):
     RETIRE = "stop-leftovers"
     FENCE_PEER = "fence-peer"
     OUTDATE = "outdate"
+    NOTE_ALONE = "note-alone"
 
 
 DESTRUCTIVE = frozenset({Do.CREATE_METADATA, Do.FORCE_PRIMARY, Do.CLEAR_BITMAP, Do.DISTRUST, Do.DISCARD})
@@ -165,6 +166,7 @@ class Goal:
     leave: frozenset[str] = field(default=frozenset())
     fences: bool = False
     still: bool = False
+    risks_old_data: bool = False  # a person has decided that a node may start alone although nobody can know how old its copy is
     cluster: str = ""  # its name; "" for a goal that is about a part of it, and says nothing about the rest
     named: tuple[Started, ...] = ()  # the parts of every service in cluster.toml
 

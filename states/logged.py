@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from attrs import frozen
+from attrs import field, frozen
 
 from states.vocabulary import Ending
 
@@ -33,3 +33,4 @@ class LinkLog:
     ended_at: float | None = None
     parted_at: float | None = None
     attempts: int = 0
+    saw_parting: bool = field(default=False, eq=False)  # a working connection ended, and no disk was attached since

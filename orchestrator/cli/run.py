@@ -14,7 +14,7 @@ import click
 
 from orchestrator.advised import advice_document
 from orchestrator.cli import completing
-from orchestrator.cli.common import advised, journal_path, known_node, look_once, new_run, reaching, read_config, wall_clock
+from orchestrator.cli.common import advised, ask, journal_path, known_node, look_once, new_run, reaching, read_config, wall_clock
 from orchestrator.config import Config
 from orchestrator.config.service import goal_of_move
 from orchestrator.durable import private_files
@@ -24,29 +24,51 @@ from orchestrator.render.screen import Screen
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, close_open, newest
 from orchestrator.run.reboot import reboot
+from states.evolve import evolve
 from states.facts import ClusterFacts
-from states.goal import Direction, Goal, Kind, Ledger, Reached
+from states.goal import Direction, Goal, Kind, Ledger, Reached, Refused
 from states.machines.standing import home
 from states.planning.next_step import next_step
 from states.planning.undone import undone
+from states.rules.old_copy import RISK_FLAG
+from states.rules.old_copy import RULE as UNSURE
 
 
 @click.command()
 @click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
 @click.option("--degraded", is_flag=True, help="Continue without a node that is known to be off. See `fence` and `fence-ack`.")
+@click.option(RISK_FLAG, "risks", is_flag=True,
+              help="With --degraded: serve from a node that cannot know whether the other one wrote later, and do not ask.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
 @click.pass_obj
-def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, as_json: bool, quiet: bool) -> int:
+def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, risks: bool, as_json: bool, quiet: bool) -> int:
     """Start everything on both nodes, in the right order.
 
     You can type `up` again at any time: it looks at the nodes first, does only what is missing, and changes nothing if
     everything runs. To see what it would do: `orchestrate plan`."""
+    if risks and not degraded:
+        raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
     config = read_config(obj)
+    goal = evolve(config.goal(Direction.UP, apply_config, degraded=degraded), risks_old_data=risks)
     with opened(obj, config, quiet=quiet) as (journal, screen):
-        outcome = go(config, config.goal(Direction.UP, apply_config, degraded=degraded), journal, screen)
+        try:
+            outcome = go(config, goal, journal, screen)
+        except RefusedError as error:
+            if error.refused.rule != UNSURE or as_json or not sys.stdin.isatty():
+                raise
+            _ask_about_old_data(error.refused)
+            outcome = go(config, evolve(goal, risks_old_data=True), journal, screen)
     tell(config, *outcome, as_json=as_json, quiet=quiet)
     return 0
+
+
+def _ask_about_old_data(refused: Refused) -> None:
+    """Returns if the person takes the risk. Raises NotAgreedError."""
+    advice = refused.advice
+    safe = f"\n{advice.first.words[0].upper()}{advice.first.words[1:]}." if advice.first is not None else ""
+    say(console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")
+    ask("Serve from this copy anyway?")
 
 
 @click.command()

@@ -52,6 +52,7 @@ LIMITS: dict[Do, float] = {
     Do.UNTIE: 60.0,
     Do.FENCE_PEER: 120.0,        # a fence agent may take some tries
     Do.OUTDATE: 30.0,
+    Do.NOTE_ALONE: 30.0,
     Do.POWER_CYCLE: 270.0,       # two tries of the agent, and the cluster's own time to notice: 142 s with the longest token
 }
 
@@ -146,7 +147,7 @@ def _of_volume(step: Step, sender: Sender) -> list[str]:
         Do.FORCE_PRIMARY: ["force_primary", *device, step.expect, _yes(bool(section.primaries))],
         Do.CLEAR_BITMAP: ["clear_bitmap", *device, step.expect],
         Do.PROMOTE: ["promote", *device[:2], _yes(section.primaries == 2), *_shared_disk(step, sender)],
-        Do.PROMOTE_ALONE: ["promote_alone", *device, step.expect],
+        Do.PROMOTE_ALONE: ["promote_alone", *device, step.expect, next(one for one in sender.config.storage if one != step.node)],
         Do.NOTE_USE: ["note_use", *device],
         Do.RELEASE: ["release_backing", *device],
         Do.DISTRUST: ["distrust", *device, step.expect],
@@ -161,7 +162,8 @@ def _of_volume(step: Step, sender: Sender) -> list[str]:
         Do.VERIFY: ["verify", *device[:2]],
         Do.TIE: _tie(step, sender),
         Do.UNTIE: ["tie_breaker_down", step.resource],
-        Do.OUTDATE: ["outdate", *device[:2]],
+        Do.OUTDATE: ["outdate", *device, str(side.identifiers or "-")],
+        Do.NOTE_ALONE: ["note_alone", *device],
         Do.FENCE_PEER: ["fence_lost", step.says, step.resource, *_served_there(step, sender)],
     }
     return calls[step.do]

@@ -63,6 +63,7 @@ still() { # NAME MINOR DISK IDENTIFIERS
 
 link_now() { # NAME MINOR: into $seen, as the kernel has it now
 	seen=''
+	[ -r /proc/drbd ] || return 0
 	if [ $generation = 9 ]; then told=$($setup events2 --now --statistics "${1%/*}"); of_link "${other:-}"; of_volume "$1"; else
 		while read -r minor seen; do [ "$minor" = "$2:" ] && return; done </proc/drbd
 	fi
@@ -224,7 +225,7 @@ distrust() { # NAME MINOR DISK IDENTIFIERS: what is on this disk counts as old, 
 	forget_use "$1"
 }
 
-promote_alone() { # NAME MINOR DISK IDENTIFIERS: the peer is known to be off; DRBD's fence-peer handler may believe that, this once
+promote_alone() { # NAME MINOR DISK IDENTIFIERS PEER: the peer is known to be off; DRBD's fence-peer handler may believe that, this once
 	for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do # DRBD itself notices only after ping-int and ping-timeout
 		link_now "$1" "$2"
 		case $seen in *cs:Connected*|*connection:Connected*) sleep 1 ;; *) break ;; esac
@@ -234,9 +235,10 @@ promote_alone() { # NAME MINOR DISK IDENTIFIERS: the peer is known to be off; DR
 	case $seen in *cs:Connected*|*connection:Connected*) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
 	mkdir -p /run/orchestrate && printf '%s\n' $$ >"/run/orchestrate/promoting.$1"
 	$adm primary "$1"
-	set -- $? "$1"
-	rm -f "/run/orchestrate/promoting.$2"
-	return "$1"
+	promoted=$?
+	rm -f "/run/orchestrate/promoting.$1"
+	[ $promoted != 0 ] || [ ! -e "/run/orchestrate/off.${5:-}" ] || note_alone "$1" "$2" "$3" || : # without the record it only asks more
+	return $promoted
 }
 
 take_down() { # NAME MINOR: one thing after the other; 8.4.11 was seen to panic when a Primary that lost its peer is downed in one go
@@ -268,7 +270,7 @@ has_disk() { # NAME MINOR DISK IDENTIFIERS UNMARKED: and no block was marked sin
 }
 
 connect() { # NAME MINOR DISK IDENTIFIERS UNMARKED; the line in the kernel log is where the search for a reason starts
-	each still "$@" && each has_disk "$@" || return
+	each still "$@" && each has_disk "$@" && each_volume forget_alone "$@" || return
 	if [ $generation = 9 ]; then
 		link_now "$1" "$2"
 		peer_known "$1" || return
@@ -314,13 +316,49 @@ fence_lost() { # NODE NAME ADDRESS...: another one, which served and is lost. If
 	/usr/local/sbin/orchestrate-fence --node "$lost"
 }
 
-outdate() { # NAME MINOR: the other side serves, and this one gets none of it. Whoever is to start this one later may not know
+outdate() { # NAME MINOR DISK IDENTIFIERS: the other side has newer data. Whoever is to start this one later may not know
 	for _ in 1 2 3; do # a link that is just coming up needs no such note
 		link_now "$1" "$2"
-		case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;; esac
-		sleep 1
+		case $seen in
+		*cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;;
+		*cs:WF*|*cs:Unconnected*|*connection:Connecting*|*connection:Unconnected*) sleep 1 ;;
+		*) break ;;
+		esac
 	done
-	$adm outdate "$1"
+	each_volume outdate_volume "$@"
+}
+
+outdate_volume() { # NAME MINOR DISK IDENTIFIERS: in the kernel if that has the disk, else in the metadata
+	[ "$4" = - ] || still "$@" || return
+	link_now "$1" "$2"
+	case $seen in
+	*ds:Diskless/*|*" disk:Diskless"*) ;;
+	*" ds:"*|*"exists device"*) $adm outdate "$1"; return ;;
+	esac
+	metadata_of "$2" "$3"
+	case $generation$old in
+	9*) drbdmeta - v09 "$where" "$index" outdate ;;
+	*yes) drbdmeta "$2" v08 "$where" "$index" outdate ;;
+	*) drbdmeta - v08 "$where" "$index" outdate ;;
+	esac
+}
+
+note_alone() { # NAME MINOR DISK: it serves while the other node is off, so after a boot it knows that no copy is newer
+	each_volume note_parting "$@"
+}
+
+note_parting() { # NAME MINOR DISK: the record is the last generation that both sides have
+	gi_of "$1" "$2" "$3"
+	link_now "$1" "$2"
+	case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;; esac
+	case $bitmap in 0000000000000000) bitmap=$current ;; ????????????????) ;; *) printf 'no identifiers: %s\n' "$gi"; return 76 ;; esac
+	kept_as "$1"
+	mkdir -p $STATE/alone && printf '%s\n' "$bitmap" >"$STATE/alone/$kept" && sync "$STATE/alone/$kept" $STATE/alone $STATE
+}
+
+forget_alone() { # NAME: from now on the other side may get all of its data
+	kept_as "$1"
+	[ ! -e "$STATE/alone/$kept" ] || { rm "$STATE/alone/$kept" && sync $STATE/alone; }
 }
 
 force_primary() { # NAME MINOR DISK IDENTIFIERS STAYS: "no" where no Primary is wanted: the copying needs none

@@ -24,11 +24,12 @@ def read_disk(text: str, peer: int = 0) -> dict[str, Any]:
     users = tuple(line.split(" ", 1)[1] for line in text.splitlines() if line.startswith("user "))
     drbd = re.search(r"^drbd (.+)", text, re.MULTILINE)
     ordinary = re.search(r"^one node (.+)", text, re.MULTILINE)
+    alone = re.search(r"^alone since ([0-9A-F]{16})$", text, re.MULTILINE)
     found: dict[str, Any] = {
         "holders": holders, "users": users, "touched": "\ntouched" in text, "mounted_behind": "\nmounted behind" in text,
         "backing_size": int(sectors[1]) // 2 if sectors else None,
         "elsewhere": drbd[1] if drbd else "", "grown": "\nmetadata moved" in text,
-        "let_go": "\nlet go" in text, "ordinary": ordinary[1] if ordinary else "",
+        "let_go": "\nlet go" in text, "ordinary": ordinary[1] if ordinary else "", "alone_since": int(alone[1], 16) if alone else None,
     }
     if "\nnodevice" in text:
         return {**found, "signature": "there is no such device"}

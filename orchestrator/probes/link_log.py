@@ -19,6 +19,7 @@ ANSWER = re.compile(r"uuid_compare\(\)=(\S+) by rule[ =](\S+)")
 MOVE = re.compile(r"(?<!Failed: )conn\( (\w+) -> (\w+) \)(?:.*\[([a-z-]+)\])?")
 PREFIX = re.compile(r"^(?:block )?drbd[^:]*: ")
 ABORTED = re.compile(r"Aborting (?:cluster-wide|remote) state change")
+ATTACHING = "disk( Diskless -> Attaching )"
 TRYING = frozenset({"Unconnected", "WFConnection", "Connecting", "StandAlone"})
 GREETING = frozenset({"WFReportParams"})
 BROKEN = frozenset({"NetworkFailure", "BrokenPipe", "Timeout", "ProtocolError"})
@@ -40,6 +41,8 @@ def link_log(text: str) -> LinkLog | None:
             seen = evolve(seen, outcome=PREFIX.sub("", words))
         aborted += ABORTED.search(words) is not None
         reason = reason or any(pattern.search(words) for pattern, _ in REASONS)
+        if ATTACHING in words:
+            seen = evolve(seen, saw_parting=False)
         move = MOVE.search(words)
         if move is None:
             continue
@@ -65,7 +68,7 @@ def _moved(seen: LinkLog, move: re.Match[str], at: float, *, reason: bool) -> Li
     if _works(after):
         return evolve(seen, attempts=0, ended=Ending.UNKNOWN, ended_at=None, parted_at=None)
     if _works(before) and after not in TRYING:
-        seen = evolve(seen, parted_at=at)
+        seen = evolve(seen, parted_at=at, saw_parting=True)
     ended = _ending(before, after, why, reason=reason)
     return seen if ended is None else evolve(seen, ended=ended, ended_at=at)
 

@@ -27,6 +27,7 @@ look_disk() { # DISK MINOR ZEROS ATTACHED NAME
 		for part in "$sys"/*/partition; do [ ! -e "$part" ] || { part=${part%/partition}; number_of_device "${part##*/}"; }; done
 		mounts_of holder
 	fi
+	[ ! -s "/var/lib/orchestrate/alone/$5" ] || { printf 'alone since '; first "/var/lib/orchestrate/alone/$5"; }
 	look_mark "$5" "$4$taker" "${taker:-drbd$2}"
 	[ "$4$taker" != no ] || look_unused "$1" "$2" "$3"
 }

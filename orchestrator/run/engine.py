@@ -36,12 +36,16 @@ from states.goal import Decision, Do, Goal, Kind, Ledger, Look, Reached, Refused
 from states.machines.pair import Pair
 from states.machines.resource import classify
 from states.planning.decide import decide
+from states.planning.records import records
 from states.planning.service import at_one_go
+from states.records import primary_last
 from states.vocabulary import Layer
 from states.volumes import unread
 
 NOTES = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""
+RECORD_AFTER_SECONDS = 5.0
+"""Two sides that can connect do so sooner, and then need no record of which one is older."""
 MOST_SENDS = 4
 """How often a run may send the same step if no look shows an effect."""
 
@@ -118,6 +122,13 @@ class Engine:
         for node in self.facts.nodes:
             self._write(kind="looked", node=node.name, began=node.uptime, ended=node.ended, state=node.state.value, why=node.why)
         self._measure()
+        self._remember_primaries()
+
+    def _remember_primaries(self) -> None:
+        """The node that was Primary last is promoted again. The resync before that erases the evidence."""
+        last = {one.name: primary_last(self.facts.sides(one.name, one.nodes)) for one in self.goal.resources if not one.to}
+        chosen = {name: nodes[0] for name, nodes in last.items() if len(nodes) == 1}
+        self.ledger = evolve(self.ledger, chosen=tuple({**chosen, **dict(self.ledger.chosen)}.items()))
 
     # -- the loop ------------------------------------------------------------------------------------------------------
 
@@ -148,6 +159,7 @@ class Engine:
             self.ledger = self._narrator.with_newest(self.ledger)  # who is lost later may have gone on alone before
             if isinstance(decision, Steps | Reached):
                 decision = await self._mark(decision)
+            decision = self._records_first(decision)
             if isinstance(decision, Reached) and not self.ledger.in_flight:  # else what came of the last step would never be known
                 return decision
             if self.goal.unasked and not self.ledger.in_flight and (ended := self._end_repair_early(decision)):
@@ -159,6 +171,13 @@ class Engine:
                 decision = self._seen_twice(decision)
             self._pursue(decision, group, send)
             await self._next(receive, decision, group)
+
+    def _records_first(self, decision: Decision) -> Decision:
+        """Before a run ends or waits for long, the nodes write down what it has learnt about their copies."""
+        long = isinstance(decision, Waiting) and self._wait is not None and anyio.current_time() - self._wait.since >= RECORD_AFTER_SECONDS
+        if not long and not isinstance(decision, Reached | Refused):
+            return decision
+        return records(Run(self.goal, self.facts, self.ledger)) or decision
 
     async def _mark(self, decision: Steps | Reached) -> Decision:
         """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo what it did."""

@@ -9,13 +9,14 @@ from states.diagnosis.stuck import way_out
 from states.facts import ClusterFacts, Side
 from states.goal import OF_A_VOLUME, Decision, Direction, Do, Goal, Kind, Reached, Refused, Run, Step, Steps, Waiting, Wanted
 from states.machines.resource import BOOT, side_state
+from states.records import was_there, went_on_alone
+from states.rules import old_copy
 from states.rules.asked import REPAIR, REPAIR_NODE, Asked
-from states.rules.invariants import RULES, START_THE_OTHER, judge
+from states.rules.invariants import RULES, judge
 from states.vocabulary import DiskState, Layer, Resource, Role
 
 _BECAUSE = {
     Do.ATTACH: "its generation identifiers and changed blocks can be read before it serves data",
-    Do.PROMOTE_ALONE: "the other node is known to be off, and no newer data is known",
     Do.DEMOTE: "the node is being stopped",
     Do.TAKE_DOWN: "the resource is not Primary any more",
 }
@@ -45,9 +46,10 @@ def decide_alone(run: Run, wanted: Wanted, moves: tuple[Step, ...]) -> Decision:
         return Reached((f"{wanted.name} is served by {side.node} alone",)) if goal.direction is Direction.UP else Reached()
     if isinstance(do, str):
         return Refused("no-start-alone-on-stale", f"{goal.direction.value} {wanted.name} on {side.node}", do,
-                       START_THE_OTHER, Kind.RULE)
+                       old_copy.switch_on_newer(next(name for name in wanted.nodes if name != side.node)), Kind.RULE)
     expect = str(side.identifiers) if side.identifiers else ""
-    step = Step(do, side.node, wanted.name, because=_BECAUSE[do], event=f"alone_{do.name.lower()}", expect=expect,
+    because = _why_alone(goal, side, wanted) if do is Do.PROMOTE_ALONE else _BECAUSE[do]
+    step = Step(do, side.node, wanted.name, because=because, event=f"alone_{do.name.lower()}", expect=expect,
                 replaces=side.configured is True, volume=wanted.volume if do in OF_A_VOLUME else None)
     if step.key in ledger.in_flight:
         return Waiting("answers", "steps are being carried out", None, wanted.name)
@@ -55,6 +57,15 @@ def decide_alone(run: Run, wanted: Wanted, moves: tuple[Step, ...]) -> Decision:
     if failed is not None:
         return Refused("step-failed", step.words, failed, REPAIR, Kind.FAILED)
     return _judged(run, wanted, step) or Steps((step,))
+
+
+def _why_alone(goal: Goal, side: Side, wanted: Wanted) -> str:
+    other = next(name for name in wanted.nodes if name != side.node)
+    if was_there(side, wanted):
+        return f"{other} is known to be off, and {side.node} was connected to it until it was lost"
+    if goal.risks_old_data and not went_on_alone(side):
+        return f"{other} is known to be off. {old_copy.what_is_at_risk(side.node, other)}"
+    return f"{other} is known to be off, and {side.node} served last"
 
 
 def last_good_copy(run: Run, wanted: Wanted) -> Refused | None:
@@ -69,15 +80,16 @@ def last_good_copy(run: Run, wanted: Wanted) -> Refused | None:
 
 
 def _stale(run: Run, wanted: Wanted) -> Refused | None:
-    """Refuse the start if another node is known to have newer data."""
+    """Refuse the start if another node has newer data, or may have."""
     goal, facts = run.goal, run.facts
     for node in goal.acting(wanted.nodes, facts) if goal.direction is Direction.UP else ():
         if facts.node(node).side(wanted.name).identifiers is None:
             continue  # asked again right before the promotion
         asked = Asked(facts, Step(Do.ATTACH, node, wanted.name), wanted, goal, run.ledger)
-        found = RULES["no-start-alone-on-stale"].check(asked)
-        if found is not None:
-            return Refused("no-start-alone-on-stale", f"up {wanted.name} on {node}", *found)
+        for name in ("no-start-alone-on-stale", *((old_copy.RULE,) if wanted.primaries else ())):
+            found = RULES[name].check(asked)
+            if found is not None:
+                return Refused(name, f"up {wanted.name} on {node}", *found)
     return None
 
 

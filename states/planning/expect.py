@@ -16,6 +16,7 @@ from states.logged import LinkLog
 from states.machines.pair import Pair, only_activity_log
 from states.machines.quorum import lacks_quorum
 from states.planning.tie import FOUND, found, tied
+from states.records import parting
 from states.stacks import Stack, spec
 from states.vocabulary import ConnectionState, DiskState, Layer, Metadata, ReplicationState, Role
 from states.volumes import by_volume, merged, numbers_of, of_each
@@ -34,10 +35,11 @@ def _created(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
 
 
 def _attached(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
-    good = side.identifiers is not None and Flag.WAS_UP_TO_DATE in side.identifiers.flags
+    flags = side.identifiers.flags if side.identifiers is not None else frozenset()
     return evolve(
         side, configured=True, role=side.role if side.configured else Role.SECONDARY,
-        disk=DiskState.UP_TO_DATE if good else DiskState.INCONSISTENT,
+        disk=DiskState.UP_TO_DATE if Flag.WAS_UP_TO_DATE in flags else DiskState.OUTDATED if Flag.CONSISTENT in flags
+        else DiskState.INCONSISTENT,
         connection=ConnectionState.MISSING if not side.trying else side.connection, replication=ReplicationState.OFF,
         out_of_sync=side.out_of_sync or 0, metadata=Metadata.VALID,
     ), peer
@@ -96,11 +98,16 @@ def _distrusted(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
 
 
 def _alone(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
-    return evolve(side, role=Role.PRIMARY, disk=DiskState.UP_TO_DATE), peer
+    return _noted_alone(evolve(side, role=Role.PRIMARY, disk=DiskState.UP_TO_DATE), peer, wanted)
+
+
+def _noted_alone(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
+    return evolve(side, alone_since=side.identifiers and parting(side.identifiers)), peer
 
 
 def _outdated(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
-    return evolve(side, disk=DiskState.OUTDATED), peer
+    ids = side.identifiers and evolve(side.identifiers, flags=side.identifiers.flags - {Flag.WAS_UP_TO_DATE})
+    return evolve(side, disk=DiskState.OUTDATED if side.attached else side.disk, identifiers=ids), peer
 
 
 def _demoted(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
@@ -120,6 +127,7 @@ def _unloaded(side: Side) -> Side:
         side.node, configured=False, disk=DiskState.DISKLESS, role=Role.SECONDARY, connection=ConnectionState.MISSING,
         replication=ReplicationState.OFF, metadata=Metadata.VALID, identifiers=side.identifiers,
         contents=side.contents, backing_size=side.backing_size, filed=side.filed, due=side.due, defined=side.defined, volume=side.volume,
+        alone_since=side.alone_since,
     )
 
 
@@ -153,6 +161,7 @@ EFFECTS: dict[Do, Callable[[Side, Side, Wanted], tuple[Side, Side]]] = {
     Do.VERIFY: _unmoved,
     Do.FENCE_PEER: _unmoved,
     Do.OUTDATE: _outdated,
+    Do.NOTE_ALONE: _noted_alone,
     Do.POWER_CYCLE: _unmoved,  # of the survivor, who has it done; the victim is looked at when it is back
 }
 
@@ -325,7 +334,7 @@ def _disk_after(side: Side, source: int | None, at: int) -> DiskState:
     """The disk of the side at index `at` once the two have met and `source` is copied from."""
     if source is not None and source != at:
         return DiskState.INCONSISTENT
-    return DiskState.UP_TO_DATE if side.disk is DiskState.CONSISTENT else side.disk
+    return DiskState.UP_TO_DATE if side.disk in (DiskState.CONSISTENT, DiskState.OUTDATED) else side.disk
 
 
 def after_event(facts: ClusterFacts, waiting: Waiting, wanted: Wanted | None) -> ClusterFacts:

@@ -7,6 +7,7 @@ from states.goal import Ledger
 from states.machines.pair import Pair, steps_down
 from states.machines.quorum import has_majority
 from states.machines.resource import silent_sides
+from states.records import primary_last
 from states.table import On, Row
 from states.vocabulary import Role
 
@@ -27,6 +28,7 @@ def sides_of(pair: Pair, row: Row, ledger: Ledger) -> list[tuple[Side, Row]]:
 
 
 def _chosen(pair: Pair, ledger: Ledger) -> Side:
-    """The node that forces or promotes first: what was chosen before, else the first in the configuration."""
-    name = dict(ledger.chosen).get(pair.wanted.name, pair.wanted.nodes[0])
+    """The node that forces or promotes first: what was chosen before, else the last Primary, else the first in the configuration."""
+    last = () if pair.wanted.to else primary_last(pair.sides)
+    name = dict(ledger.chosen).get(pair.wanted.name, (*last, pair.wanted.nodes[0])[0])
     return next((side for side in pair.sides if side.node == name), pair.sides[0])

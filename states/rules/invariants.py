@@ -10,12 +10,15 @@ from states.amounts import size_words
 from states.evolve import evolve
 from states.facts import ClusterFacts, Side
 from states.goal import DESTRUCTIVE, Direction, Do, Goal, Ledger, Step, Wanted
-from states.identifiers import SERVED_ALONE, Identifiers, same
+from states.identifiers import SERVED_ALONE, Flag, Identifiers, same
 from states.links import between
 from states.machines.quorum import has_majority
 from states.machines.standing import stack_stands_on
+from states.records import is_marked_old, went_on_alone
+from states.remedy import Advice
 from states.rules import config as config_rules
 from states.rules import disk as disk_rules
+from states.rules import old_copy
 from states.rules import recovery as losses
 from states.rules.asked import Asked, Rule, Violation, rule
 from states.rules.last_resort import serves_nobody
@@ -120,18 +123,21 @@ def _stop_from_top(asked: Asked) -> tuple[str, str] | None:
     return losses.in_use(asked.side, asked.wanted.name) if asked.goal.stack is None else None
 
 
-def _no_start_alone_on_stale(asked: Asked) -> tuple[str, str] | None:
+def _no_start_alone_on_stale(asked: Asked) -> tuple[str, str | Advice] | None:
     """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last heard."""
-    side = asked.side
+    side, start_the_other = asked.side, old_copy.switch_on_newer(asked.peer.node)
     if asked.step.do is Do.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
-        return f"its disk is {side.disk.value}, so its data may be old", START_THE_OTHER
+        return f"its disk is {side.disk.value}, so its data may be old", start_the_other
     if side.identifiers is None:
         return "its generation identifiers could not be read", "look again: orchestrate status"
     stale = stale_words(_as_seen(asked), asked.wanted.label, side)
     theirs = asked.peer.identifiers if asked.wanted.is_link else None
     if theirs is not None and not theirs.just_created and not descends(side.identifiers, theirs):
         stale = f"{asked.peer.node} has data that {side.node} does not have"
-    return None if stale is None else (stale, START_THE_OTHER)
+    if stale is None and is_marked_old(side):
+        whole = side.disk is DiskState.OUTDATED or Flag.CONSISTENT in side.identifiers.flags
+        stale = f"its disk is {'Outdated' if whole else 'Inconsistent'}, so its data may be old"
+    return None if stale is None else (stale, start_the_other)
 
 
 def _as_seen(asked: Asked) -> Ledger:
@@ -217,7 +223,11 @@ APART = frozenset({ConnectionState.CONNECTING, ConnectionState.UNCONNECTED, Conn
 """DRBD has no connection to its peer, and says so."""
 
 
-def _lost_for_good(asked: Asked) -> tuple[str, str] | None:
+BOOT_SECONDS = 120.0
+"""How much longer than this node the other one may need for its boot."""
+
+
+def _lost_for_good(asked: Asked) -> tuple[str, str | Advice] | None:
     """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is known."""
     victim, side = asked.peer.node, asked.side
     node, by_hand = asked.facts.node(victim), f"only if you want to switch {victim} off: orchestrate fence {victim}"
@@ -225,14 +235,14 @@ def _lost_for_good(asked: Asked) -> tuple[str, str] | None:
         return _no_start_alone_on_stale(evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE)))
     if node.reachable or node.answers:
         return f"{victim} answers", by_hand
-    if not side.attached:
+    if not side.attached and not (went_on_alone(side) and asked.facts.node(side.node).uptime >= BOOT_SECONDS):
         return f"{asked.wanted.name} on {side.node} is down, so {victim} may just be starting, too", by_hand
     if side.connection not in APART:
         return f"DRBD on {side.node} still has a connection to {victim}, or may have", by_hand
     if side.role is not Role.SECONDARY:
         return f"{asked.wanted.name} on {side.node} is {side.role.value}, so nothing has to be taken over", by_hand
-    alone = evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE))
-    return _no_start_alone_on_stale(alone)
+    alone = evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE if side.attached else Do.ATTACH))
+    return _no_start_alone_on_stale(alone) or old_copy.unsure(alone)
 
 
 RULES: dict[str, Rule] = {one.name: one for one in (
@@ -246,6 +256,7 @@ RULES: dict[str, Rule] = {one.name: one for one in (
     rule("dual-primary-gate", _dual_primary_gate, Do.CREATE_METADATA, Do.FORCE_PRIMARY, Do.CLEAR_BITMAP),
     rule("no-start-alone-on-stale", _no_start_alone_on_stale, Do.PROMOTE_ALONE),
     rule("alone-needs-fenced-peer", _only_beside_an_absent, Do.PROMOTE_ALONE),
+    rule(old_copy.RULE, old_copy.unsure, Do.PROMOTE_ALONE),
     rule("never-stop-the-only-good", _not_the_last_good_copy, Do.DEMOTE, Do.TAKE_DOWN),
     rule("stop-from-top", _stop_from_top, Do.DEMOTE, Do.TAKE_DOWN),
     rule("only-older-steps-down", _only_older_steps_down, Do.DEMOTE),

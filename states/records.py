@@ -1,0 +1,63 @@
+"""What a node's own disk and records tell about the age of its copy. No journal is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from states.facts import Side
+from states.goal import Wanted
+from states.identifiers import Flag, Identifiers, same
+from states.vocabulary import DiskState, Role
+
+WAS_PRIMARY = frozenset({Flag.PRIMARY, Flag.CRASHED_PRIMARY, Flag.UNCLEAN_PRIMARY})
+
+
+def went_on_alone(side: Side) -> bool:
+    """It served while the other node was off, and has not given its data to that node since: no other copy can be newer.
+
+    The record names the generation at which the two parted. DRBD keeps that one as the bitmap identifier until it copies, so the record
+    ends by itself.
+    """
+    return all(one.identifiers is not None and one.alone_since is not None and one.identifiers.bitmap != 0
+               and same(one.identifiers.bitmap, one.alone_since) and not is_marked_old(one) for one in side.each)
+
+
+def parting(identifiers: Identifiers) -> int:
+    """The last generation that a side without its peer shares with it. DRBD 9 begins a new one only with the first write."""
+    return identifiers.bitmap or identifiers.current
+
+
+def was_there(side: Side, wanted: Wanted) -> bool:
+    """DRBD has had this disk without a break since the two sides were last connected.
+
+    With fencing, DRBD attaches a disk as Consistent, and only a connection makes it UpToDate. The exception is a disk that remembers an
+    Outdated peer, and that memory can be older than the end of a resync.
+    """
+    if not side.attached:
+        return False
+    if side.link is not None and side.link.saw_parting:
+        return True
+    remembers = side.identifiers is None or Flag.PEER_OUTDATED in side.identifiers.flags
+    return wanted.fencing != "dont-care" and side.disk is DiskState.UP_TO_DATE and not remembers
+
+
+def is_marked_old(side: Side) -> bool:
+    """DRBD's metadata says that this copy is Outdated or Inconsistent, whether or not DRBD runs."""
+    if side.attached:
+        return side.disk in (DiskState.OUTDATED, DiskState.INCONSISTENT)
+    return side.identifiers is not None and not {Flag.CONSISTENT, Flag.WAS_UP_TO_DATE} <= side.identifiers.flags
+
+
+def is_older(own: Identifiers, other: Identifiers) -> bool:
+    """The other data has grown out of this data, and this side has nothing of its own. That stays true, however long ago it was seen."""
+    before = (other.bitmap, *other.history)
+    return not own.just_created and not same(own.current, other.current) and any(same(own.current, one) for one in before)
+
+
+def primary_last(sides: Iterable[Side]) -> tuple[str, ...]:
+    """The nodes that are Primary, or else were when they lost their power. DRBD forgets that with the next resync."""
+    sides = tuple(sides)
+    now = tuple(side.node for side in sides if side.role is Role.PRIMARY)
+    crashed = [(side.node, side.identifiers) for side in sides if side.identifiers is not None and side.identifiers.flags & WAS_PRIMARY]
+    known = [side.identifiers for side in sides if side.identifiers is not None]
+    return now or tuple(node for node, own in crashed if not any(is_older(own, other) for other in known))
