@@ -102,7 +102,7 @@ def _alone(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
 
 
 def _noted_alone(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
-    return evolve(side, alone_since=side.identifiers and parting(side.identifiers)), peer
+    return evolve(side, alone_since=parting(side.identifiers) if side.identifiers else None), peer
 
 
 def _outdated(side: Side, peer: Side, wanted: Wanted) -> tuple[Side, Side]:
