@@ -118,6 +118,8 @@ there is no lockspace to start for each."""
 
 SERVICE: tuple[LayerSpec, ...] = (
     LayerSpec("packages", (), "", "the service's units and its network have to be there", volume=True, single=True),
+    LayerSpec("sealed", (), "protect the empty mount point", "what is written there while nothing is mounted would be on one node only",
+              volume=True),
     LayerSpec("formatted", ("packages",), "make the file system", "the disk is blank", volume=True, data=True, once=True, deadline=300.0),
     LayerSpec("group", ("formatted",), "activate the volume group", "it lies on DRBD's device", "deactivate the volume group", volume=True, data=True,
               single=True, parts=True),
@@ -126,9 +128,11 @@ SERVICE: tuple[LayerSpec, ...] = (
     LayerSpec("units", ("mount",), "start the service's units", "they serve what is mounted", "stop the service's units", volume=True, data=True,
               single=True, parts=True, deadline=300.0),
     LayerSpec("address", ("units",), "add the service's address", "clients find the service there", "remove the service's address", volume=True,
-              data=True, single=True),
+              data=True, single=True, parts=True),
 )
 """What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait instead of being refused."""
+NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
+"""Of `LayerFact.used`. Neither is a reason to move, because the other node has the same file system."""
 FENCES = LayerSpec("files", (), "write the cluster's files", "a take-over needs them to make sure that the lost node is off", file=True)
 """Beside services, on both nodes."""
 

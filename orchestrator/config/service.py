@@ -28,7 +28,8 @@ MOST_INTERFACE = 15
 @frozen
 class ServiceSection:
     """[service.NAME]: what moves with the Primary role of one resource. `type`: the file system that is made on a blank disk; what is there
-    is used as it is. `prefer`: where it starts if it runs nowhere. `vg`: a volume group on DRBD's device; `lv`: its volume to mount."""
+    is used as it is. `prefer`: where it starts if it runs nowhere. `vg`: a volume group on DRBD's device; `lv`: its volume to mount.
+    `address_first`: the units listen on the address, so it has to be there before they start."""
 
     resource: str
     mount: str = ""
@@ -40,6 +41,7 @@ class ServiceSection:
     interface: str = ""
     vg: str = ""
     lv: str = ""
+    address_first: bool = False
 
     def device(self, minor: int) -> str:
         """What is mounted, as the kernel lists it."""
@@ -97,13 +99,20 @@ def goal_of_move(config: Config, name: str, to: str = "") -> Goal:
 
 
 def _layers(section: ServiceSection, *, made: bool) -> tuple[LayerSpec, ...]:
-    specs = SERVICE
+    specs = _address_first(SERVICE) if section.address_first else SERVICE
     nowhere = not section.mount
-    absent = {"formatted": made or nowhere or section.vg, "group": not section.vg, "mount": nowhere, "units": not section.units,
-              "address": not section.address}
+    absent = {"sealed": made or nowhere, "formatted": made or nowhere or section.vg, "group": not section.vg, "mount": nowhere,
+              "units": not section.units, "address": not section.address}
     for layer in (name for name, gone in absent.items() if gone):
         specs = without(specs, layer)
     return specs
+
+
+def _address_first(specs: tuple[LayerSpec, ...]) -> tuple[LayerSpec, ...]:
+    """The same layers, with the units and the address in each other's place."""
+    units, address = (next(one for one in specs if one.name == name) for name in ("units", "address"))
+    swapped = {"units": evolve(address, needs=units.needs), "address": evolve(units, needs=("address",))}
+    return tuple(swapped.get(one.name, one) for one in specs)
 
 
 # -- mistakes ----------------------------------------------------------------------------------------------------------
@@ -138,7 +147,7 @@ def _service(config: Config, name: str, section: ServiceSection) -> Iterator[str
         yield ".units: each unit once was expected"
     if section.prefer and section.prefer not in config.storage:
         yield f".prefer: there is no node {section.prefer!r} with storage. The nodes are {', '.join(config.storage)}"
-    if not re.fullmatch(r"[A-Za-z0-9_=,.:/-]*", section.options):
+    if not re.fullmatch(r"[A-Za-z0-9_=,.:/@+-]*", section.options):
         yield f".options: mount options like noatime,nodiratime were expected, found {section.options!r}"
     if section.type not in FILE_SYSTEMS:
         yield f".type: {', '.join(FILE_SYSTEMS)} was expected, found {section.type!r}"
@@ -163,6 +172,8 @@ def _address(section: ServiceSection) -> Iterator[str]:
         yield f".address: an address with its prefix was expected, such as \"192.0.2.50/24\", found {section.address!r}"
     elif address is not None and (address.ip.is_loopback or address.ip.is_unspecified or address.ip.is_multicast):
         yield f".address: an address that clients can reach was expected, found {section.address!r}"
+    if section.address_first and not section.address:
+        yield ".address_first: `address` was expected, too"
     if section.interface and (not re.fullmatch(r"[A-Za-z0-9_.-]+", section.interface) or len(section.interface) > MOST_INTERFACE):
         yield f".interface: the name of a network interface was expected, such as \"eth0\", found {section.interface!r}"
 

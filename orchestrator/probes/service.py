@@ -11,14 +11,24 @@ from attrs import frozen
 from orchestrator.probes.sections import Sections
 from orchestrator.probes.volumes import Fact
 from states.distributions import made_by
+from states.facts import LayerFact
+from states.remedy import Advice, ByHand, Task
+from states.stacks import NEARLY_FULL_PERCENT
 from states.vocabulary import Layer
 
-SCRIPT = Path(__file__).with_name("look_service.sh").read_text("utf-8")
+WATCH_SCRIPT = Path(__file__).with_name("look_mount.sh").read_text("utf-8")
+SCRIPT = f"{WATCH_SCRIPT}\n{Path(__file__).with_name('look_service.sh').read_text('utf-8')}"
 UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG, Layer.STARTING, Layer.UNKNOWN
 MOVING = {"activating": STARTING, "reloading": UP, "deactivating": Layer.STOPPING}
 """States of a unit between `active` and `inactive`."""
 GAVE_UP = frozenset({"ro", "emergency_ro", "shutdown"})
 """Options by which /proc/mounts shows a file system that takes no more writes. The last two are ext4's, since Linux 6.15."""
+HUNG_SECONDS = 60
+"""An access to a mount that has waited so long hangs. A snapshot freezes a file system for less."""
+STARTING_SECONDS = 300
+"""A unit that has been starting for so long has failed, unless it has a limit of its own."""
+MOST_RESTARTS, STEADY_SECONDS = 3, 30
+"""A unit that systemd has restarted so often within ten minutes counts as running only once it has lasted so long."""
 
 
 @frozen
@@ -36,6 +46,8 @@ class ExpectedService:
     group: str = ""
     volume: str = ""
     writes: bool = True
+    node: str = ""
+    address_first: bool = False
 
     @property
     def device(self) -> str:
@@ -49,6 +61,41 @@ def service_layer(kind: str, sections: Sections, one: ExpectedService) -> Fact:
     return (UNKNOWN, "not seen") if text is None else READERS[kind](text, one)
 
 
+def service_fact(name: str, sections: Sections, one: ExpectedService) -> LayerFact:
+    """The same, with how full a mount is, and what `check` has to say of the layer."""
+    kind, text = name.partition(" ")[0], sections.get(f"service {one.name}") or ""
+    state, detail = service_layer(kind, sections, one)
+    used = _word(text, "used") if kind == "mount" and state is UP else ""
+    return LayerFact(name, state, detail, used=int(used) if used else None, notes=tuple(_notes(kind, text, one)))
+
+
+def _word(text: str, first: str) -> str:
+    """The rest of the line that begins with this word; "" without one."""
+    found = re.search(rf"^{re.escape(first)} (.*)", text, re.MULTILINE)
+    return "" if found is None else found[1].strip()
+
+
+def _notes(kind: str, text: str, one: ExpectedService) -> Iterator[tuple[str, Advice]]:
+    def repair(words: str) -> Advice:
+        return Advice(first=Task(ByHand.REPAIR_NODE, words, one.node))
+
+    lines = text.splitlines()
+    if kind == "sealed" and _word(text, "sealed").startswith("cannot"):
+        yield (f"{one.mount} can be written to while nothing is mounted there",
+               repair(f"make `chattr +i` work for it on {one.node}, and delete /var/lib/orchestrate/sealed there"))
+    if kind != "address":
+        return
+    if "unannounced" in lines:
+        yield (f"with arp_announce = 2, clients take up to a minute to find {one.address} after a move",
+               repair(f"install arping on {one.node} (the package iputils-arping, or iputils)"))
+    if network := _word(text, "networkd"):
+        yield (f"systemd-networkd removes {one.address} whenever it is restarted or configured anew",
+               repair(f"on {one.node}, write KeepConfiguration=static below [Network] into /etc/systemd/network/{network}.d/keep.conf"))
+    if "bound" in lines and one.units and not one.address_first:
+        yield (f"a program listens on {one.address} itself, and cannot start while that address is not there",
+               Advice(first=Task(ByHand.EDIT_CONFIG, f"if it is one of the units, write address_first = true into [service.{one.name}]")))
+
+
 def _mounted(text: str, one: ExpectedService) -> tuple[str, str]:
     """The file system that is mounted last at the service's place, and its device; empty without one."""
     found = re.findall(r"^mounted (\S+) (\S+)", text, re.MULTILINE)
@@ -57,11 +104,13 @@ def _mounted(text: str, one: ExpectedService) -> tuple[str, str]:
 
 def _packages(text: str, one: ExpectedService) -> Fact:
     """What the service is made of, and what is in its way, whether it runs here or not."""
-    missing = [f"there is no unit {unit}{_called(text, unit)}" for unit, (loaded, _) in _units(text, one) if loaded == "not-found"]
-    missing += [f"{unit} is masked" for unit, (loaded, _) in _units(text, one) if loaded == "masked"]
+    missing = [f"there is no unit {unit}{_called(text, unit)}" for unit, shown in _units(text, one) if shown["LoadState"] == "not-found"]
+    missing += [f"{unit} is masked" for unit, shown in _units(text, one) if shown["LoadState"] == "masked"]
     if one.address and not re.search(r"^(address|interface) ", text, re.MULTILINE):
         what = f"there is no interface {one.interface}" if one.interface else "no interface is in its network"
         missing.append(f"{what}, so this node cannot have the address {one.address}")
+    if _word(text, "no-carrier") and not _word(text, "address"):  # where the address is, that layer says it, and the others go on
+        missing.append(f"{_word(text, 'no-carrier')} has no carrier, so no client would reach {one.address} here")
     _, device = _mounted(text, one)
     if device not in ("", one.device):
         missing.append(f"{device} is mounted on {one.mount}")
@@ -80,8 +129,8 @@ def programs_of_units(sections: Sections, services: Iterable[ExpectedService]) -
     """The programs that bring a service's units, if neither a unit nor one of its other names is there."""
     for one in services:
         text = sections.get(f"service {one.name}") or ""
-        for unit, (loaded, _) in _units(text, one):
-            if loaded == "not-found" and not _called(text, unit):
+        for unit, shown in _units(text, one):
+            if shown["LoadState"] == "not-found" and not _called(text, unit):
                 yield made_by(unit.removesuffix(".service"))
 
 
@@ -115,24 +164,59 @@ def _group(text: str, one: ExpectedService) -> Fact:
     return UP, f"{one.group} is active"
 
 
+def _sealed(text: str, one: ExpectedService) -> Fact:
+    said = _word(text, "sealed")
+    if said == "no":
+        return DOWN, f"{one.mount} can be written to while nothing is mounted there"
+    if said.startswith("cannot"):  # no reason not to serve
+        return UP, f"{one.mount} cannot be protected: {said.removeprefix('cannot').strip()}"
+    return UP, f"{one.mount} takes no write while nothing is mounted there"
+
+
 def _mount(text: str, one: ExpectedService) -> Fact:
     kind, device = _mounted(text, one)
+    if device != one.device:
+        return DOWN, f"nothing is mounted on {one.mount}"
     options = re.findall(r"^mounted \S+ \S+ (\S+)", text, re.MULTILINE)
-    if device == one.device and one.writes and options and GAVE_UP & set(options[-1].split(",")):
+    refuses, waits, used = _word(text, "refuses"), int(_word(text, "waits") or 0), int(_word(text, "used") or 0)
+    if one.writes and options and GAVE_UP & set(options[-1].split(",")):
         return FAILED, f"{one.mount} is read-only, as {kind} becomes after an error of its device"
-    return (UP, f"{kind} on {one.mount}") if device == one.device else (DOWN, f"nothing is mounted on {one.mount}")
+    if refuses and (one.writes or "Read-only" not in refuses):
+        return FAILED, f"{kind} on {one.mount} has given up, and takes no write: {refuses}"
+    if waits >= HUNG_SECONDS:
+        return HUNG, f"a write to {one.mount} has waited for {waits} s: it is frozen (fsfreeze), or its device does not answer"
+    return UP, f"{kind} on {one.mount}" + (f", {used}% full" if used >= NEARLY_FULL_PERCENT else "")
 
 
-def _units(text: str, one: ExpectedService) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Each unit with whether systemd could load it, and what it does."""
-    loaded = re.findall(r"^LoadState=(\S+)", text, re.MULTILINE)
-    active = re.findall(r"^ActiveState=(\S+)", text, re.MULTILINE)
-    if len(loaded) == len(active) == len(one.units):
-        yield from zip(one.units, zip(loaded, active, strict=True), strict=True)
+def _units(text: str, one: ExpectedService) -> Iterator[tuple[str, dict[str, str]]]:
+    """Each unit with the properties that systemd shows of it."""
+    blocks = (dict(re.findall(r"^(\w+)=(.*)", block, re.MULTILINE)) for block in text.split("\n\n"))
+    shown = [block for block in blocks if "LoadState" in block and "ActiveState" in block]
+    if len(shown) == len(one.units):
+        yield from zip(one.units, shown, strict=True)
+
+
+def _never_runs(text: str, unit: str, shown: dict[str, str]) -> str:
+    """Why a unit does not serve although systemd has not given it up; "" if nothing says so."""
+    if shown["ActiveState"] not in ("activating", "active"):
+        return ""
+    if shown.get("SubState", "").startswith("auto-restart"):
+        return f"{unit} has ended, and waits to be restarted"
+    began = int(shown.get("InactiveExitTimestampMonotonic") or 0) / 1e6
+    lasted = float(_word(text, "uptime") or 0) - began if began else 0.0
+    restarts = min(int(_word(text, f"restarts {unit}") or 0), int(shown.get("NRestarts") or 0))
+    if restarts >= MOST_RESTARTS and (lasted < STEADY_SECONDS or shown["ActiveState"] == "activating"):
+        return f"{unit} keeps ending: systemd has restarted it {restarts} times within ten minutes"
+    if shown["ActiveState"] == "activating" and lasted > STARTING_SECONDS and shown.get("TimeoutStartUSec", "infinity") == "infinity":
+        return f"{unit} has been starting for {lasted:.0f} s"
+    return ""
 
 
 def _units_layer(text: str, one: ExpectedService) -> Fact:
-    states = {unit: active for unit, (_, active) in _units(text, one)}
+    broken = [why for unit, shown in _units(text, one) if (why := _never_runs(text, unit, shown))]
+    if broken:
+        return FAILED, "; ".join(broken)
+    states = {unit: shown["ActiveState"] for unit, shown in _units(text, one)}
     if not states:
         return UNKNOWN, f"systemctl did not answer ({(text.strip().splitlines() or ['nothing'])[-1]})"
     moving = next((unit for unit, active in states.items() if active in MOVING and active != "reloading"), None)
@@ -149,11 +233,14 @@ def _address(text: str, one: ExpectedService) -> Fact:
     found = re.search(r"^address (\S+) (\S+)(.*)", text, re.MULTILINE)
     if found is None:
         return DOWN, f"this node does not have {one.address}"
+    if _word(text, "no-carrier"):
+        return FAILED, f"{found[2]} has no carrier, so no client reaches {one.address}"
     if "dadfailed" in found[3]:
         return FAILED, f"another machine has {one.address}, too"
     return (STARTING if "tentative" in found[3] else UP), f"{found[1]} on {found[2]}"
 
 
 READERS: dict[str, Callable[[str, ExpectedService], Fact]] = {
-    "packages": _packages, "formatted": _formatted, "group": _group, "mount": _mount, "units": _units_layer, "address": _address,
+    "packages": _packages, "sealed": _sealed, "formatted": _formatted, "group": _group, "mount": _mount, "units": _units_layer,
+    "address": _address,
 }

@@ -15,7 +15,7 @@ from pathlib import Path
 from attrs import Factory, field, frozen
 
 from orchestrator.probes.sections import Sections
-from orchestrator.probes.service import ExpectedService, service_layer
+from orchestrator.probes.service import ExpectedService, service_fact
 from orchestrator.probes.units import UNIT_NAMES
 from orchestrator.probes.volumes import ExpectedVolume, Fact, spaces, stopped_spaces, volume_layer
 from states.distributions import DEBIAN, UNITS, distribution
@@ -84,8 +84,9 @@ def read_stack(sections: Sections, expected: ExpectedStack) -> tuple[LayerFact, 
     for name in expected.layers:
         kind, _, volume = name.partition(" ")
         if expected.moving and volume:
-            state, detail = service_layer(kind, sections, next(one for one in expected.moving if one.name == volume))
-        elif volume:
+            found.append(service_fact(name, sections, next(one for one in expected.moving if one.name == volume)))
+            continue
+        if volume:
             one = next(one for one in expected.volumes if one.name == volume)
             state, detail = volume_layer(kind, sections, one)
         else:

@@ -8,63 +8,64 @@ make_file_system() { # MINOR TYPE: only over nothing
 }
 
 activate_group() { # MINOR VG DEVICE: all its volumes. DEVICE has to be there afterwards
-	at_primary "$1" && change_group "$1" -ay "$2" || return
+	at_primary "$1" || return
+	change_group "$1" '' -ay "$2" >/dev/null 2>&1 && [ -e "$3" ] && has_volumes "$1" && return
+	claim_group "$1" "$2" || return
 	[ -e "$3" ] || { printf 'volume group %s is active, and there is no %s\n' "$2" "$3"; return 1; }
 }
-deactivate_group() { change_group "$1" -an "$2"; } # MINOR VG: LVM names the volume that is in use
+has_volumes() { [ -n "$(look_volumes "drbd$1")" ]; } # MINOR
+deactivate_group() { change_group "$1" "$(foreign_ids "$1" "$2")" -an "$2"; } # MINOR VG: LVM names the volume that is in use
 
-change_group() { # MINOR OPTION VG: LVM sees only DRBD's device, and never the same group on the disk below it
-	said=$(vgchange --devices "/dev/drbd$1" "$2" "$3" 2>&1) && return
-	[ $? = 3 ] || { printf '%s\n' "$said"; return 1; } # 3: a wrong command line. Before 2.03.12 it knows no --devices
-	only="[ \"a|^/dev/drbd$1\$|\", \"r|.*|\" ]"
-	vgchange --config "devices { filter = $only global_filter = $only }" "$2" "$3"
+# MINOR VG: Pacemaker keeps a group from the other node by its system ID, or by a volume_list and a tag (lvmsystemid(7), lvm.conf(5)).
+# Here DRBD's role does that, so the group gets this node's ID, and the list does not count.
+claim_group() {
+	foreign=$(foreign_ids "$1" "$2")
+	if [ -n "$foreign" ] && own_id=$(lvm systemid) && own_id=${own_id#*: } && [ -n "${own_id# }" ]; then
+		change_group "$1" "$foreign" -y --systemid "$own_id" "$2" || return
+	fi
+	change_group "$1" "$foreign activation { volume_list = [ \"$2\" ] }" -ay "$2"
+}
+foreign_ids() { # MINOR VG: the setting that lets this node use the group, if it has a system ID
+	owner=$(on_device "$1" '' vgs --foreign --noheadings -o systemid "$2" 2>/dev/null | tr -d ' ')
+	[ -z "$owner" ] || printf 'local { extra_system_ids = [ "%s" ] }' "$owner"
+}
+change_group() { minor=$1 settings=$2; shift 2; on_device "$minor" "$settings" vgchange "$@"; } # MINOR SETTINGS ARGUMENT...
+
+on_device() { # MINOR SETTINGS TOOL ARGUMENT...: LVM sees only DRBD's device, and never the same group on the disk below it
+	drbd=/dev/drbd$1 settings=$2 tool=$3
+	shift 3
+	if [ -n "$settings" ]; then "$tool" --devices "$drbd" --config "$settings" "$@"; else "$tool" --devices "$drbd" "$@"; fi 2>/run/orchestrate.$$.lvm
+	code=$?
+	[ $code = 3 ] || copy /run/orchestrate.$$.lvm >&2
+	rm -f /run/orchestrate.$$.lvm
+	[ $code = 3 ] || return $code
+	only="[ \"a|^$drbd\$|\", \"r|.*|\" ]" # 3: a wrong command line. Before 2.03.12 it knows no --devices
+	"$tool" --config "devices { filter = $only global_filter = $only }${settings:+ $settings}" "$@"
 }
 
-mount_service() { # MINOR MOUNT OPTIONS DEVICE
-	at_primary "$1" && mkdir -p "$2" && detached 200 mount -o "$3" "$4" "$2"
-}
-
-unmount_service() { # MOUNT: what was just stopped may need a moment to let go
-	await 5 unmounted "$1" >/dev/null && return
-	words=$(users_in "$1") words=${words#; }
-	printf '%s is still in use: %s\n' "$1" "${words:-the kernel uses it: an NFS export, a loop device or a mount below it}"
-	return 1
-}
-unmounted() { (detached 200 umount "$1"); } # a shell of its own: both it and its caller wait
-
-# MOUNT [people]: each process that uses something in it, with the file; people: of those that are logged in. The links of /proc are read, and
-# no file that they lead to.
-users_in() {
-	find /proc/[0-9]*/cwd /proc/[0-9]*/root /proc/[0-9]*/exe /proc/[0-9]*/fd -maxdepth 1 \( -lname "$1" -o -lname "$1/*" \) -printf '%p %l\n' \
-		2>/dev/null | while read -r link file; do
-		process=${link#/proc/} process=${process%%/*}
-		[ "$process" != "${told:-}" ] && read -r called <"/proc/$process/comm" || continue
-		group=$(cat "/proc/$process/cgroup") || continue # cgroup v1 (RHEL 8) has a line for each controller, and not all of them know the unit
-		case ${2:-}$group in people*/user.slice/* | people*/ssh.service* | people*/sshd.service* | people*/getty@*) ;; people*) continue ;; esac
-		told=$process
-		printf '; process %s (%s) uses %s' "$process" "$called" "$file"
-	done
-}
-
-nobody_in() { # MOUNT: before anything is stopped: a person who uses the file system would keep it from being unmounted. Asked once a call
-	case $1 in - | "${nobody:-}") return 0 ;; esac
-	words=$(users_in "$1" people)
-	[ -n "$words" ] || nobody=$1
-	[ -z "$words" ] || { printf 'somebody who is logged in uses %s, so nothing was stopped: %s\n' "$1" "${words#; }"; return 1; }
+mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmounts it while DRBD still has its network (systemd.mount(5))
+	at_primary "$1" && real_place "$2" && mkdir -p "$place" && detached 200 mount -o "$3,_netdev" "$4" "$place"
 }
 
 start_units() { # DEVICE MOUNT UNIT...: each has started before the next one begins
-	[ "$2" = - ] || grep -q "^$1 $2 " /proc/mounts || { printf '%s is not mounted on %s\n' "$1" "$2"; return 76; }
+	[ "$2" = - ] || { real_place "$2"; mounted_at "$place" && [ "$source" = "$1" ]; } || { printf '%s is not mounted on %s\n' "$1" "$2"; return 76; }
 	shift 2
 	for unit; do service start "$unit" || return; done
 }
-stop_units() { # MOUNT UNIT...: the last one first
-	nobody_in "$1" || return
+stop_units() { # MOUNT UNIT...: the last one first. Whoever else uses MOUNT keeps them running
+	nobody_in "$@" || return
 	shift
-	order=''
-	for unit; do order="$unit $order"; done
-	for unit in $order; do service stop "$unit" || return; done
+	for unit in $(reversed "$@"); do service stop "$unit" || return; done
 }
+force_units() { # UNIT...: as stop_units, but a mount unit that is busy loses its users
+	for unit in $(reversed "$@"); do
+		service stop "$unit" && continue
+		case $unit in *.mount) busy=$(systemctl show -p Where --value -- "$unit") && [ "${busy:-/}" != / ] || return ;; *) return 1 ;; esac
+		end_processes KILL "$(processes_in "$busy")"
+		await 5 systemctl stop "$unit" || return
+	done
+}
+reversed() { order=''; for word; do order="$word $order"; done; printf '%s' "$order"; }
 
 add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 	address=$1 device=$2
@@ -72,6 +73,11 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 	for unit; do unit_runs "${unit%.service}" || systemctl -q is-active "$unit" || { printf '%s does not run\n' "$unit"; return 76; }; done
 	set -- "$address"
 	[ "$device" != - ] || device_to "${1%/*}" || { printf 'no interface of this node is in the network of %s\n' "$1"; return 1; }
+	! lacks_carrier "$device" || { printf '%s has no carrier: check its cable and its switch\n' "$device"; return 1; }
+	case $(ip -o addr show to "${1%/*}") in
+	*dadfailed*) remove_address "${1%/*}" - || return ;; # it stays failed, also when the other node has let go of it
+	?*) return 0 ;;
+	esac
 	case $1 in
 	*:*) # the kernel itself tells the neighbours, once it has seen that nobody else has the address
 		printf 1 >"/proc/sys/net/ipv6/conf/$device/ndisc_notify"
@@ -81,16 +87,23 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 }
 is_settled() { case $(ip -o addr show to "$1") in *tentative*) return 1 ;; esac; }
 
-remove_address() { # ADDRESS MOUNT
-	nobody_in "$2" || return
-	ip -o addr show to "$1" | while read -r _ device _ prefix _; do ip addr del "$prefix" dev "$device" || return; done
+remove_address() { # ADDRESS MOUNT UNIT...: whoever else uses MOUNT keeps it here
+	leaving=$1
+	shift
+	nobody_in "$@" || return
+	ip -o addr show to "$leaving" | while read -r _ interface _ prefix _; do
+		promote=/proc/sys/net/ipv4/conf/$interface/promote_secondaries # or later addresses of its network would go with it
+		[ ! -e "$promote" ] || printf 1 >"$promote"
+		ip addr del "$prefix" dev "$interface" || return
+	done
 }
 
 # ADDRESS INTERFACE: whoever knows the address is told where it is now. `arping` sends what is meant for that. Without it a question from the
 # address does: everybody hears a question about a neighbour that is not known, and takes over where the one who asks is (RFC 826).
 tell_neighbours() {
 	if have arping; then
-		arping -q -U -c 3 -I "$2" "$1" >/dev/null 2>&1 </dev/null &
+		case $(arping -V 2>&1) in *iputils*) from=-s ;; *) from=-S ;; esac # Debian's package `arping` is another program
+		arping -q -U -c 3 -I "$2" $from "$1" "$1" >/dev/null 2>&1 </dev/null &
 		return
 	fi
 	last=${1##*.}

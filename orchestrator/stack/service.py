@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 
 from orchestrator.config import Config
 from orchestrator.config.service import ServiceSection, unit_name
-from orchestrator.probes.service import ExpectedService
+from orchestrator.probes.service import HUNG_SECONDS, WATCH_SCRIPT, ExpectedService
 from orchestrator.probes.stack import ExpectedFile, ExpectedStack
 from orchestrator.stack.files import fence_files
 from states.goal import Do, Step
-from states.stacks import Stack
+from states.stacks import NEARLY_FULL_PERCENT, Stack
 
 if TYPE_CHECKING:
     from orchestrator.stack.sender import Sender
 
-SCRIPT = Path(__file__).with_name("act_service.sh").read_text("utf-8")
+SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8") for name in ("act_mount.sh", "act_service.sh"))
 NONE = "-"
 """What the scripts get for something that a service does not have."""
 
@@ -35,7 +35,7 @@ def _expected(config: Config, node: str, name: str, section: ServiceSection) -> 
     minor = config.minor_of(section.resource, node)
     return ExpectedService(name, minor, config.disk_of(section.resource, node), section.mount, section.address.partition("/")[0],
                            section.interface, tuple(map(unit_name, section.units)), section.vg, section.device(minor) if section.lv else "",
-                           writes="ro" not in section.options.split(","))
+                           writes="ro" not in section.options.split(","), node=node, address_first=section.address_first)
 
 
 def look_calls(expected: ExpectedStack) -> str:
@@ -44,9 +44,17 @@ def look_calls(expected: ExpectedStack) -> str:
              *(("look_service", one.name, str(one.minor), one.disk, *(word or NONE for word in (one.mount, one.address, one.interface)),
                 *one.units) for one in expected.moving)]
     above = " ".join(f"{shlex.join(call)};" for call in calls)
-    units = [unit.replace("\\", r"\\") for one in expected.moving for unit in one.units]  # a pattern for the node's shell, as `*` is
-    at_boot = " ".join(f"/etc/systemd/system/*.wants/{unit}" for unit in units)
-    return f"above() {{ {above} }}; more_units='{at_boot}'; "
+    units = [unit for one in expected.moving for unit in one.units]
+    patterns = (unit.replace("\\", r"\\") for unit in units)  # a pattern for the node's shell, as `*` is
+    at_boot = " ".join(f"/etc/systemd/system/*.wants/{pattern}" for pattern in patterns)
+    return f"above() {{ {above} }}; more_units='{at_boot}'; {shlex.join(('other_starters', *units))}; "
+
+
+def watch_script(config: Config) -> str:
+    """A script whose output changes when a mount or an address of a service does."""
+    calls = (("service_sign", one.mount or NONE, one.address.partition("/")[0] or NONE, one.interface or NONE, str(NEARLY_FULL_PERCENT),
+              str(HUNG_SECONDS)) for one in config.service.values())
+    return "\n".join((WATCH_SCRIPT, *map(shlex.join, calls)))
 
 
 def words(step: Step, sender: Sender) -> list[str]:
@@ -58,15 +66,18 @@ def words(step: Step, sender: Sender) -> list[str]:
     number = sender.config.minor_of(section.resource, step.node)
     minor, device = str(number), section.device(number)
     units, mount = list(map(unit_name, section.units)), section.mount or NONE
+    address = section.address.partition("/")[0]
+    vetoed = not step.forced and not (section.address_first and units)  # only the first step may refuse
     calls: dict[tuple[Do, str], list[str]] = {
+        (Do.START_LAYER, "sealed"): ["seal", mount],
         (Do.START_LAYER, "formatted"): ["make_file_system", minor, section.type],
         (Do.START_LAYER, "group"): ["activate_group", minor, section.vg, device],
         (Do.START_LAYER, "mount"): ["mount_service", minor, mount, section.options or "defaults", device],
         (Do.START_LAYER, "units"): ["start_units", device, mount, *units],
-        (Do.START_LAYER, "address"): ["add_address", section.address, section.interface or NONE, *units],
+        (Do.START_LAYER, "address"): ["add_address", section.address, section.interface or NONE, *(() if section.address_first else units)],
         (Do.STOP_LAYER, "group"): ["deactivate_group", minor, section.vg],
-        (Do.STOP_LAYER, "mount"): ["unmount_service", mount],
-        (Do.STOP_LAYER, "units"): ["stop_units", mount, *units],
-        (Do.STOP_LAYER, "address"): ["remove_address", section.address.partition("/")[0], mount],
+        (Do.STOP_LAYER, "mount"): ["free_device", device] if step.forced else ["unmount_service", mount],
+        (Do.STOP_LAYER, "units"): ["force_units", *units] if step.forced else ["stop_units", mount, *units],
+        (Do.STOP_LAYER, "address"): ["remove_address", address, *((mount, *units) if vetoed else (NONE,))],
     }
     return calls[(step.do, kind)]

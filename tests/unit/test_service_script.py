@@ -150,13 +150,16 @@ V2 = "0::{0}\n"
 @pytest.mark.parametrize("version", [V1, V2], ids=["v1, as on RHEL 8", "v2"])
 @pytest.mark.parametrize(("group", "somebody"), [
     ("/user.slice/user-0.slice/session-3.scope", True), ("/system.slice/sshd.service", True), ("/system.slice/smb.service", False),
+    ("/system.slice/cron.service", True), ("/system.slice/backup.service", True), ("/system.slice/docker-4f.scope", True),
+    ("/init.scope", False),
 ])
-def test_whoever_is_logged_in_and_uses_the_folder_keeps_the_service_running(tmp_path, version, group, somebody):
+def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_service_running(tmp_path, version, group, somebody):
     process = tmp_path / "4711"
     process.mkdir()
     (process / "cwd").symlink_to("/srv/files")
     (process / "comm").write_text("bash\n")
     (process / "cgroup").write_text(version.format(group))
+    (tmp_path / "mounts").write_text("/dev/drbd1 /srv/files ext4 rw 0 0\n")
     script = SCRIPT.replace("/proc/", f"{tmp_path}/")
     said = run("sh", "-c", f"{script}\nsystemctl() {{ echo systemctl $*; }}; stop_units /srv/files smb.service", code=int(somebody))
     assert ("process 4711 (bash) uses /srv/files" in said, "systemctl stop" in said) == (somebody, not somebody)

@@ -1,0 +1,97 @@
+# Whether a service's mount and link can serve. It needs no other script, because a supervisor runs it by itself. Changes nothing on the mount.
+real_place() { # MOUNT, into $place: as the kernel lists it
+	place=$1 part=$1
+	case $1 in *//* | */./*) ;; *)
+		while [ -n "$part" ] && [ ! -L "$part" ]; do part=${part%/*}; done
+		[ -n "$part" ] || return 0 ;;
+	esac
+	place=$(timeout -k 1 5 readlink -m "$1") || place=$1
+}
+
+mounted_at() { # PLACE, into $source, $fs_type and $fs_options: what is mounted there last
+	source=''
+	while read -r what where type how _; do
+		[ "$where" != "$1" ] || source=$what fs_type=$type fs_options=$how
+	done </proc/mounts
+	[ -n "$source" ]
+}
+
+# PLACE DEVICE: "refuses WHY", "waits SECONDS" or "used PERCENT". After `mounted_at`.
+#
+# XFS that has shut down is still listed as rw, and so is ext4 on Linux 6.12 to 6.14. A real write would tell, but users would see it, and
+# a Primary without its peer would begin a new generation of data. So a user without the right to do so asks to give the top folder the
+# owner that it has. A file system checks whether it takes writes before it checks that right: "not permitted" means that it is well.
+mount_health() {
+	trial=/run/orchestrate.trial.${2##*/}
+	{ true >>"$trial"; } 2>/dev/null || return 0 # only root can become another user
+	[ "$fs_type" != ext4 ] || notice_abort "$1" "$2"
+	bounded setpriv --reuid 65533 --inh-caps +dac_read_search --ambient-caps +dac_read_search chown --reference "$1" "$1" || return 0
+	case $answer in
+	*"Input/output error"* | *"Read-only file system"* | *"Structure needs cleaning"*) printf 'refuses %s\n' "${answer##*: }"; return ;;
+	esac
+	bounded stat -f -c 'room %b %f %a %S %c %d' "$1" || return 0
+	case $answer in "room "*) say_used ${answer#room } ;; esac
+}
+
+# COMMAND...: its last line into $answer. On a frozen file system no signal ends it. It then keeps the lock, so that no second one joins it.
+bounded() {
+	timeout 2 flock -w 1 -E 75 "$trial" env LC_ALL=C "$@" >"$trial.$$" 2>&1 </dev/null
+	ended=$? answer=''
+	while read -r line; do answer=$line; done <"$trial.$$"
+	rm -f "$trial.$$"
+	case $ended in 75 | 124) ;; *) [ ! -e "$trial.since" ] || rm -f "$trial.since"; return 0 ;; esac
+	read -r clock _ </proc/uptime
+	since=${clock%.*}
+	if [ $ended = 124 ]; then printf '%s\n' "$since" >"$trial.since"; elif [ -s "$trial.since" ]; then read -r since <"$trial.since"; fi
+	printf 'waits %s\n' $((${clock%.*} - since))
+	return 1
+}
+
+notice_abort() { # PLACE DEVICE: ext4 learns that its journal has given up only when it next tries to write. That write changes nothing
+	kernel_name=$2
+	[ ! -L "$2" ] || kernel_name=$(readlink -f "$2")
+	kernel_name=${kernel_name##*/}
+	logged=$(dmesg 2>/dev/null | grep -E "Aborting journal on device $kernel_name-|EXT4-fs .$kernel_name.: mounted")
+	case ${logged##*mounted} in *Aborting*) bounded touch -c -r "$1" "$1" >/dev/null ;; esac
+}
+
+say_used() { # BLOCKS FREE AVAILABLE BLOCK-SIZE INODES FREE-INODES: as df counts, but 100 only if no user can write any more
+	percent=100
+	[ $(($3 * $4)) -lt 1048576 ] || percent=$((($1 - $2) * 100 / ($1 - $2 + $3)))
+	[ "$5" = 0 ] || [ $((($5 - $6) * 100 / $5)) -le $percent ] || percent=$((($5 - $6) * 100 / $5))
+	printf 'used %s\n' $percent
+}
+
+link_of() { # ADDRESS INTERFACE, into $device: the interface that has the address, or would get it. Into $held: the lines of `ip`
+	held=$(ip -o addr show to "$1" 2>/dev/null) device=$2
+	if [ -n "$held" ]; then device=${held#*: } device=${device%% *}; else [ "$device" != - ] || device_to "$1"; fi
+}
+
+device_to() { # ADDRESS: into $device the interface whose network it is in
+	way=$(ip route get "$1" 2>&1)
+	case $way in
+	*" via "* | *"dev lo"*) case $way in local*) device=lo ;; *) return 1 ;; esac ;;
+	*" dev "*) device=${way#*" dev "} device=${device%%" "*} ;;
+	*) return 1 ;;
+	esac
+}
+
+lacks_carrier() { # INTERFACE: it has no cable, or is switched off. Drivers that cannot tell say "unknown"
+	[ -r "/sys/class/net/$1/operstate" ] && read -r operstate <"/sys/class/net/$1/operstate" || return 1
+	case $operstate in down | lowerlayerdown | notpresent) ;; *) return 1 ;; esac
+}
+
+service_sign() { # MOUNT ADDRESS INTERFACE NEARLY-FULL HUNG-SECONDS: a few words that change whenever a look would see something new
+	if [ "$1" != - ] && real_place "$1" && mounted_at "$place"; then
+		health=$(mount_health "$place" "$source")
+		case $health in
+		"used 100") health=full ;;
+		"used "*) if [ "${health#* }" -ge "$4" ]; then health=nearly-full; else health=''; fi ;;
+		"waits "*) if [ "${health#* }" -ge "$5" ]; then health=hung; else health=''; fi ;;
+		esac
+		printf 'mounted %s\n' "$health"
+	fi
+	[ "$2" != - ] && link_of "$2" "$3" || return 0
+	printf 'link %s%s\n' "$device" "${held:+ with the address}"
+	! lacks_carrier "$device" || printf 'no-carrier\n'
+}
