@@ -30,6 +30,7 @@ mount_health() {
 	*"Input/output error"* | *"Read-only file system"* | *"Structure needs cleaning"*) printf 'refuses %s\n' "${answer##*: }"; return ;;
 	esac
 	bounded stat -f -c 'room %b %f %a %S %c %d' "$1" || return 0
+	# shellcheck disable=SC2086 # six numbers
 	case $answer in "room "*) say_used ${answer#room } ;; esac
 }
 

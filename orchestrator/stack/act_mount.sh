@@ -1,5 +1,6 @@
 # A service's mount point: who uses it, how they are ended, and how it is kept from being written to while it is empty.
 # Only /proc is read for that, and no file of the mount, which may be frozen.
+# shellcheck disable=SC2086,SC2030,SC2031,SC2016 # lists are to be split; a pipeline calls functions; another shell reads its variables
 
 places_of() { # DEVICE, into $places: its mounts and all that is mounted below them, the last one first. Also mounts of loop devices in them
 	places='' loops=''
