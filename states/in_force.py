@@ -27,10 +27,12 @@ class Difference:
 
 @frozen
 class InForce:
-    """The settings of a resource in one kernel. `guards`: the value of each of GUARDS that the kernel shows."""
+    """The settings of a resource in one kernel. `guards`: the value of each of GUARDS that the kernel shows. `voteless`: peers
+    whose vote it does not count (`tiebreaker no`)."""
 
     guards: tuple[tuple[str, str], ...] = ()
     differences: tuple[Difference, ...] = ()
+    voteless: tuple[str, ...] = ()
 
 
 @frozen
@@ -63,6 +65,7 @@ class Started:
     parts: tuple[Part, ...]
     retired: tuple[Part, ...] = ()
     running: tuple[Part, ...] = ()
+    device: bool = False  # the look saw its DRBD device
 
 
 @frozen

@@ -15,6 +15,7 @@ from orchestrator.definitions.dump import DEFAULTS, Defined, Host, Option, calle
 from orchestrator.definitions.edit import Change, edited
 from orchestrator.definitions.obstacles import Obstacle
 from orchestrator.definitions.resource_file import settings_of
+from orchestrator.definitions.running import GUARD_OPTIONS, addresses, wishes
 from orchestrator.written import FENCE_PATH, ORIGIN
 from states.facts import Definition, Settings
 from states.settings import AGREED
@@ -54,11 +55,14 @@ class Told:
 
 @frozen
 class Read:
-    """A definition, the settings it gives a connection, and those that the connection should have."""
+    """A definition, the settings it gives a connection, and those that the connection should have. `wished`: the other options that the
+    kernel should run with. `ends`: the addresses that it should use."""
 
     defined: Definition
     filed: Settings = ()
     due: Settings = ()
+    wished: Settings = ()
+    ends: Settings = ()
 
 
 def read_definition(
@@ -71,7 +75,11 @@ def read_definition(
     mine = next((one for one in found if one.name == name), None)
     filed = settings_of(mine) if mine is not None else ()
     if wanted is None:
-        return Read(Definition(Layer.DOWN, "no resource file") if mine is None else _alone(node, mine, numbers, told), filed)
+        if mine is None:
+            return Read(Definition(Layer.DOWN, "no resource file"))
+        own = frozenset(option for option in mine.options if (_is_ours(mine, told) and not as_found and option in DEFAULTS)
+                        or KEYS.get(option, "") in given)
+        return Read(_alone(node, mine, numbers, told), filed, (), wishes(mine, mine, own), () if as_found else addresses(mine))
     ours = read_definitions(wanted)[0]
     if told.refused:
         state = Layer.FAILED if told.file else Layer.DOWN
@@ -93,7 +101,9 @@ def read_definition(
         named.discard(HASH)  # a secret needs one, whichever it is
     due = {**dict(filed), **{option[1]: ours.options[option] for option in named if option[0] == "net" and option[1] in AGREED}}
     answer = _compared(node, mine, ours, told, frozenset(named), wanted if written else "")
-    return Read(answer, filed, tuple(sorted(due.items())))
+    dropped = {option for option in GUARD_OPTIONS if written and option not in ours.options}
+    ends = () if as_found or not addresses(mine) else addresses(ours)
+    return Read(answer, filed, tuple(sorted(due.items())), wishes(mine, ours, frozenset(named | dropped)), ends)
 
 
 def _is_ours(mine: Defined, told: Told) -> bool:

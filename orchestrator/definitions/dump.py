@@ -81,6 +81,7 @@ class Defined:
     stacked: bool
     hosts: tuple[Host, ...]
     options: dict[Option, str]
+    proxied: bool = False  # DRBD Proxy stands between the nodes
 
     @property
     def voters(self) -> tuple[str, ...]:
@@ -138,9 +139,17 @@ def read_definitions(text: str) -> tuple[Defined, ...]:
         ignored, stacked, place = heads.get(name, ("", "", ""))
         found.append(Defined(
             name, place or "", ignored == "ignored", stacked == "stacked",
-            tuple(_hosts(section)), {**common, **dict(_options(section))},
+            tuple(_hosts(section)), {**common, **dict(_options(section))}, _has(section, "proxy"),
         ))
     return tuple(found)
+
+
+def _has(section: Section, kind: str) -> bool:
+    """A section of this kind is in it, at any depth."""
+    left = [section]
+    while left and left[-1].kind != kind and "via" not in left[-1].words:
+        left += left.pop().sections
+    return bool(left)
 
 
 def _options(section: Section) -> Iterator[tuple[Option, str]]:

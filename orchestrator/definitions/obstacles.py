@@ -171,9 +171,9 @@ def _differences(has: Volume, want: Volume, links: Mapping[str, str]) -> dict[st
 
 def in_the_way(node: str, ours: Defined, found: tuple[Defined, ...], file: str, links: Mapping[str, str]) -> Obstacle | None:
     """Why a new definition cannot be written: another resource has the device, or the file."""
-    wanted = next(host for host in ours.hosts if host.name == node)
+    own = [host for host in ours.hosts if host.name == node]  # a file for DRBD 8 has no tie-breaker
     for other in found:
-        shares = next((what for host in other.hosts if host.name == node for what in _shared(host, wanted, links)), "")
+        shares = next((what for wanted in own for host in other.hosts if host.name == node for what in _shared(host, wanted, links)), "")
         if shares:
             seen = f"{shares} belongs to resource {other.name} ({other.place} on {node}), not to {ours.name}"
             return Obstacle("keep-definition", seen, f"if you mean that resource, write [resource.{other.name}] in cluster.toml. "

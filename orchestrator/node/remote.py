@@ -16,6 +16,7 @@ from attrs import field, frozen
 
 from orchestrator.commands import Command, Effect
 from orchestrator.config import Config
+from orchestrator.config.parts import named_services
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import resource_file
 from orchestrator.heard import heard
@@ -150,6 +151,8 @@ class Remote:
         peer_id = f"peer_id={others[0]}; " if node in self.config.storage else ""
         if peer_id and len(others) > 1 and not self.config.found:
             peer_id += f"copies={shlex.quote(' '.join(f'{self.config.storage[number]}={number}' for number in others))}; "
+        parts = " ".join(f"{one.resource}:{part.kind}:{part.name}" for one in named_services(self.config) for part in one.parts)
+        above += f"named={shlex.quote(f' {parts} ')}; " if parts else ""
         return f"{above}{peer_id}{drbd.links(self.config, node)}{drbd.metadata_places(self.config, node)}{shlex.join(words)}"
 
     async def look(self, node: str, zeros: bool = False) -> Answer:
@@ -221,7 +224,9 @@ class Remote:
     ) -> Answer:
         """Carry out steps (each with its op-id) in order, renewing the lease first, then look. `look`: how, if not in the same shell."""
         places = drbd.links(self.config, node) + drbd.metadata_places(self.config, node)
-        lines = [self._script, f"{places}which_generation", shlex.join(("lease_take", holder, str(TTL), "-"))]
+        dropped = not self.config.service and any(step.do is Do.RETIRE for step, _ in steps)  # the last service was taken out
+        more = (stack_probe.SCRIPT, service_probe.SCRIPT, stack.SCRIPT, service.SCRIPT) if dropped else ()
+        lines = [*more, self._script, f"{places}which_generation", shlex.join(("lease_take", holder, str(TTL), "-"))]
         connected = any(step.do is Do.CONNECT for step, _ in steps)
         lines.append("" if connected else "brief=yes")
         lines += [f"{'act_next' if step.follows else 'act'} {shlex.join((step.key, holder, str(epoch)))} {drbd.call(step, sender, op)}"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from states.facts import ClusterFacts, Side
 from states.goal import Wanted
-from states.machines.quorum import IO_ERROR, lacks_quorum
+from states.machines.quorum import IO_ERROR, lacks_quorum, tie_breaker_is_primary
 from states.vocabulary import ConnectionState
 
 
@@ -21,6 +21,8 @@ def tie_in_words(facts: ClusterFacts, wanted: Wanted) -> str:
 def quorum_in_words(facts: ClusterFacts, wanted: Wanted) -> Iterator[str]:
     """Why writes wait or fail, and what would stop them if one more node were lost; nothing where all is well."""
     third = wanted.tie_breaker
+    if tie_breaker_is_primary(facts, wanted):
+        yield f"{wanted.name}: the tie-breaker {third} is Primary. It has no disk, and uses the data of the other nodes over the network"
     for side in _sides(facts, wanted):
         peers = [name for name in (*wanted.nodes, third) if name not in ("", side.node)]
         if lacks_quorum(side):
@@ -30,6 +32,9 @@ def quorum_in_words(facts: ClusterFacts, wanted: Wanted) -> Iterator[str]:
         elif side.on_no_quorum and not all(one.quorum for one in side.each):
             others = " or ".join(name for name in wanted.nodes if name != side.node)
             yield f"{wanted.name}: {side.node} has no quorum, so it cannot become Primary until it is connected to {others}"
+    for side in _sides(facts, wanted):
+        if side.in_force is not None and third in side.in_force.voteless:
+            yield f"{wanted.name}: {side.node} does not count the vote of {third} (`tiebreaker no`), so it stops if the other copy is lost"
     lost = [side.node for side in _sides(facts, wanted) if side.attached and not _votes(side)]
     if third and lost:
         where = " and ".join(lost)

@@ -10,7 +10,8 @@ from states.handshake.course import Course, flagged, inconsistent, run
 from states.handshake.policies import Winner
 from states.handshake.terms import Generation, Prediction, Refusal, Side, Terms, Verdict, incompatible
 from states.handshake.view import MissingFact, View
-from states.identifiers import JUST_CREATED
+from states.identifiers import JUST_CREATED, same
+from states.vocabulary import Role
 
 DROPS = (Verdict.UNRELATED, Verdict.SPLIT_BRAIN, Verdict.REFUSED)
 """If either side drops the connection, that is the outcome; the most telling reason first."""
@@ -107,18 +108,25 @@ def _verdict(now: Course, a: Side, b: Side, *, full: bool) -> Verdict:
 def _losses(now: Course, sides: tuple[Side, Side], terms: Terms, *, full: bool) -> tuple[frozenset[int], int | None]:
     """Which sides may lose acknowledged writes the other does not have, and how many KiB at most."""
     targets = {Winner.ME: (1,), Winner.PEER: (0,), Winner.CHANCE: (0, 1), Winner.NOBODY: ()}[now.winner]
-    lost = {index: _loss(now, sides[index], terms, full=full) for index in targets}
+    lost = {at: _loss(now, sides[at], terms, full=full and not _is_ancestor(now, sides[at], sides[1 - at])) for at in targets}
     lost = {index: amount for index, amount in lost.items() if amount != 0}
     amounts = [amount for amount in lost.values() if amount is not None]
     return frozenset(lost), max(amounts, default=0) if len(amounts) == len(lost) else None
+
+
+def _is_ancestor(now: Course, target: Side, source: Side) -> bool:
+    """The source's data went on from the target's, which has written nothing of its own: it was put back to a snapshot, for example."""
+    own = target.identifiers
+    still = own.bitmap == 0 and target.dirty == 0 and not target.crashed and target.role is not Role.PRIMARY
+    return still and not (now.split or now.reverted) and any(same(own.current, older) for older in source.identifiers.history)
 
 
 def _loss(now: Course, target: Side, terms: Terms, *, full: bool) -> int | None:
     """KiB of acknowledged writes that the target of this resync loses; None: some, nobody knows how many.
 
     - Split brain or reversal: its own marked blocks, if they count from the common point.
-    - Full resync: unless it was never written or is Inconsistent, what it holds cannot be told from what the source
-      has.
+    - Full resync: unless it was never written, is Inconsistent or is the source's ancestor, what it holds cannot be told
+      from what the source has.
     - Older by one step (bitmap resync): nothing. A crashed Primary rolls back writes it never acknowledged; with
       protocol A or B it acknowledged some before the peer had them.
     """

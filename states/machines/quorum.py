@@ -6,7 +6,8 @@ to, and does not give it back to a side that had lost it, or that has just come 
 
 from __future__ import annotations
 
-from states.facts import Side
+from states.facts import ClusterFacts, Side
+from states.goal import Wanted
 from states.vocabulary import DiskState, Role
 
 IO_ERROR = "io-error"
@@ -33,3 +34,13 @@ def outvotes(side: Side) -> bool:
     """It has the majority, and the other node's writes fail at once. With suspend-io the other node may confirm a write later that no
     copy keeps, so that is not enough for a service."""
     return has_majority(side) and side.on_no_quorum == IO_ERROR
+
+
+def tie_breaker_is_primary(facts: ClusterFacts, wanted: Wanted) -> bool:
+    """The node without a disk is Primary, as it says itself or as a connected node says."""
+    if not wanted.tie_breaker:
+        return False
+    third = facts.node(wanted.tie_breaker)
+    if third.reachable:
+        return third.side(wanted.name).role is Role.PRIMARY
+    return any(side.tie is not None and side.tie.peer_role is Role.PRIMARY for side in facts.sides(wanted.name, wanted.nodes))

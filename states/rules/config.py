@@ -5,9 +5,12 @@ from __future__ import annotations
 from states.facts import ClusterFacts, Definition, Generation
 from states.goal import Do, Goal, Refused, Step, Wanted
 from states.handshake import Verdict
+from states.machines.quorum import tie_breaker_is_primary
+from states.remedy import UP, Advice, ByHand, Task, ours
 from states.rules.asked import Asked, Check, Rule, rule
 from states.rules.reach import wrong_device
 from states.rules.recovery import covered
+from states.running import unguarded
 from states.settings import auto_discard, differing, discarding_policies
 from states.vocabulary import Role
 
@@ -152,12 +155,38 @@ def _quorum_needs_9(asked: Asked) -> tuple[str, str] | None:
     return f"{node.name} has DRBD {node.version}, and only DRBD 9 has a quorum", f"install DRBD 9 on all nodes, or {third}"
 
 
+def _guards_in_force(asked: Asked) -> tuple[str, Advice] | None:
+    """A take-over is safe only if every node runs with its quorum and fencing. A node that is known to be off writes nothing."""
+    if asked.peer.node in asked.goal.gone(asked.facts):
+        return None
+    for node, words in unguarded(asked.facts, asked.wanted):
+        if asked.facts.node(node).reachable:
+            return f"DRBD on {node} runs with {words}", Advice("to put the setting into force again", UP)
+        return f"DRBD on {node} was last seen with {words}, so it may still be writing", Advice(
+            "when it has no power", ours("fence-ack", node),
+            cost=f"Writes that {node} has confirmed since it was cut off stay only on its disk",
+            first=Task(ByHand.SWITCH_OFF, f"make {node} reachable, or switch it off", node))
+    return None
+
+
+def _third_is_secondary(asked: Asked) -> tuple[str, Advice] | None:
+    """With auto-promote, a mount of the device makes even a node without a disk Primary."""
+    third, name = asked.wanted.tie_breaker, asked.wanted.name
+    if not third or not tie_breaker_is_primary(asked.facts, asked.wanted):
+        return None
+    task = Task(ByHand.REPAIR_NODE, f"on {third}, unmount {name} and end what uses it", third)
+    return f"the tie-breaker {third} is Primary, and uses the data over the network", Advice(
+        command=("drbdadm", "secondary", name), machine=third, first=task)
+
+
 RULES: tuple[Rule, ...] = (
     *(rule(name, _unfit(name), *Do) for name in UNFIT),
     rule("keep-definition", _keep_definition, Do.START_LAYER),
     rule("same-settings", _same_settings, Do.CONNECT, Do.ATTACH, Do.PROMOTE),
     rule("no-auto-discard", _no_auto_discard, Do.CONNECT, Do.ATTACH, Do.PROMOTE),
     rule("no-discarding-config", _no_discarding_config, Do.START_LAYER),
+    rule("guards-in-force", _guards_in_force, Do.PROMOTE_ALONE, Do.FENCE_PEER),
+    rule("tie-breaker-is-primary", _third_is_secondary, Do.PROMOTE, Do.PROMOTE_ALONE, Do.FENCE_PEER),
     rule("config-drift", _config_drift),
     rule("secret-fits", _secret_fits, Do.START_LAYER),
     rule("quorum-unsupported", _quorum_needs_9, Do.START_LAYER, Do.TIE),

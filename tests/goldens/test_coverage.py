@@ -27,9 +27,11 @@ ROWS_NEVER_TAKEN = {
     "take_down_inconsistent",
 }
 RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests/recovery/test_three_copies.py
+RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/unit/test_in_force.py
 STEPS_NEVER_PLANNED = {
     Do.VERIFY, Do.POWER_CYCLE,  # a command's own: no goal leads there
     Do.OUTDATE,  # a supervisor's own
+    Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS, Do.RECORD_SERVICE, Do.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
     Do.TIE, Do.UNTIE,  # of a third node: tests/unit/test_tie_breaker.py
 }
 VERDICTS_NEVER_MET = {Verdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it

@@ -90,6 +90,8 @@ PASSES: tuple[tuple[str, ClusterFacts, Step], ...] = (
     ("stop-from-top", pair(), Step(Do.DEMOTE, ONE, "r0")),
     ("only-older-steps-down", pair(), Step(Do.DEMOTE, ONE, "r0")),
     ("quorum-unsupported", BLANK, Step(Do.START_LAYER, ONE, "r0", "config")),
+    ("guards-in-force", away(ATTACHED), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
+    ("tie-breaker-is-primary", pair(), Step(Do.PROMOTE, ONE, "r0")),
     ("verify-at-rest", COMPARES, Step(Do.VERIFY, ONE, "r0")),
     ("fence-the-lost-only", away(ATTACHED), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
 )

@@ -1,0 +1,36 @@
+# Steps that bring what runs to what is wished, and keep the records of it. After look.sh and act.sh.
+in_turn() { # LINES: each line is a call, and its words have no blanks. The first one that fails ends it
+	while read -r first_word more_words; do
+		set -f
+		# shellcheck disable=SC2086 # the words of the call
+		set -- "$first_word" $more_words
+		set +f
+		"$@" </dev/null || return
+	done <<-END
+	$1
+	END
+}
+
+set_options() { $setup "$@"; } # COMMAND OBJECT... OPTION...: only these options change; drbdadm would set all of its file
+
+leave_address() { # OLD NEW PLACE...: OLD, NEW: the peer's addresses. PLACE: the connection, as `drbdsetup` names it
+	if [ "$1" != "$2" ] && have ping && answers_ping "$1" && ! answers_ping "$2"; then
+		printf 'the other node answers a ping at %s, but not at %s, so the connection was kept\n' "$1" "$2"
+		return 1
+	fi
+	shift 2
+	if [ $generation != 9 ]; then $setup disconnect "$@"; else $setup disconnect "$1" "$2" && $setup del-path "$@"; fi
+}
+answers_ping() { ping -q -c 1 -W 2 "$1" >/dev/null 2>&1; }
+
+keep_record() { # FOLDER NAME TEXT: a record below $STATE, whole or not at all. An empty TEXT removes it
+	mkdir -p "$STATE/$1" || return
+	if [ -z "$3" ]; then rm -f "$STATE/$1/$2"; else
+		printf '%s\n' "$3" >"$STATE/$1/$2.new" && sync "$STATE/$1/$2.new" && mv "$STATE/$1/$2.new" "$STATE/$1/$2"
+	fi && sync "$STATE/$1" $STATE
+}
+
+retire() { # NAME RECORD LINES: stop parts of the service on this resource, then write what is left of it
+	if [ -n "$3" ]; then in_turn "$3" || return; fi
+	keep_record started "$@"
+}

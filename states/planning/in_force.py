@@ -1,0 +1,163 @@
+"""Brings the kernel to the settings that are wished, and tells the other nodes about a node that runs without its guards.
+
+Only a command changes a setting, because an administrator may have changed it on purpose. A supervisor only replaces the old addresses
+of a connection that is down.
+"""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+from states.evolve import evolve
+from states.facts import ClusterFacts, Side
+from states.goal import Decision, Direction, Do, Kind, Reached, Refused, Run, Step, Steps, Waiting, Wanted
+from states.in_force import ADDRESS, Difference, Kept
+from states.machines.pair import Pair
+from states.remedy import UP, Advice, ByHand, Task, ours
+from states.rules.invariants import judge
+from states.rules.managers import manager_of
+from states.running import differences, lacking_guards, noted
+from states.vocabulary import ConnectionState, Layer, Role
+from states.volumes import of_each
+
+RULE = "settings-in-force"
+OF_QUORUM = ("quorum", "on-no-quorum")
+
+
+def guard_notes(run: Run) -> tuple[Step, ...]:
+    """Steps that write on each node which other node lacks a guard, or that it has them all again. The note outlasts the loss of that
+    other node, and every command reads it."""
+    goal, facts = run.goal, run.facts
+    found = []
+    for wanted in goal.resources:
+        left = wanted.name in goal.leave and not any(node.maintenance for node in facts.nodes)
+        if left or manager_of(facts, wanted.name) is not None:
+            continue
+        for keeper, other in permutations([facts.node(name) for name in wanted.nodes], 2):
+            if keeper.kept is None or not other.reachable or other.side(wanted.name).configured is None:
+                continue
+            words = lacking_guards(other.side(wanted.name), wanted)
+            if words != noted(keeper, wanted.name, other.name):
+                because = f"{other.name} runs with {words}" if words else f"{other.name} has its quorum and fencing again"
+                found.append(Step(Do.NOTE_GUARDS, keeper.name, wanted.name, because=because, says=words, peer=other.name))
+    return tuple(step for step in found if step.key not in run.ledger.in_flight and step.key not in dict(run.ledger.failed))
+
+
+def with_settings(run: Run, wanted: Wanted, answer: Decision) -> Decision:
+    """The decision about a resource, with what its settings need. A move leaves them alone."""
+    goal, facts = run.goal, run.facts
+    held_back = isinstance(answer, Refused) and answer.rule == "guards-in-force"
+    if goal.direction is Direction.DOWN or wanted.to or (isinstance(answer, Refused) and answer.kind is Kind.RULE and not held_back):
+        return answer
+    nodes = [facts.node(name) for name in goal.acting((*wanted.nodes, *filter(None, [wanted.tie_breaker])), facts)]
+    sides = [node.side(wanted.name) for node in nodes if differences(node.side(wanted.name))]
+    filed = all(node.layer_for("config", wanted.name).state is Layer.UP for node in nodes if node.reachable)
+    if not sides or not filed or manager_of(facts, wanted.name) is not None:
+        return answer
+    moved = [(side, one) for side in sides for one in differences(side) if one.name == ADDRESS]
+    down = {side.node: one for side, one in moved if _link(side, one.peer) is not ConnectionState.CONNECTED}
+    if down:
+        return _send(run, wanted, [_leave(node, wanted, one) for node, one in down.items()])
+    if goal.unasked or not (isinstance(answer, Reached) or held_back):
+        return answer
+    if moved and not held_back:
+        return _reconnect(run, wanted, *min(moved, key=lambda found: (found[1].peer == wanted.tie_breaker, found[0].role is Role.PRIMARY)))
+    steps = [Step(Do.ADJUST, side.node, wanted.name, because=f"DRBD runs with {', '.join(dict.fromkeys(map(str, now)))}",
+                  says=" ".join(dict.fromkeys(one.name for one in now))) for side in sides if (now := _safe(side))]
+    if steps or held_back:
+        return _send(run, wanted, steps) if steps else answer
+    return Refused(RULE, f"up {wanted.name}", f"DRBD on {sides[0].node} runs with {differences(sides[0])[0]}. With a quorum it could not "
+                   "write, because it has no connection to the other copy",
+                   Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, "bring the other node back", _other(wanted, sides[0].node))))
+
+
+def _other(wanted: Wanted, node: str) -> str:
+    return next(name for name in wanted.nodes if name != node)
+
+
+def _safe(side: Side) -> tuple[Difference, ...]:
+    """The differences that can end now. A Primary that serves alone would have no quorum, and could not write any more."""
+    alone = side.role is Role.PRIMARY and not side.connected
+    return tuple(one for one in differences(side) if one.name != ADDRESS and not (alone and one.name in OF_QUORUM and one.wished != "off"))
+
+
+def _link(side: Side, peer: str) -> ConnectionState:
+    """The side's connection to one peer."""
+    return side.tie.connection if side.tie is not None and side.tie.peer == peer else side.towards((peer,)).connection
+
+
+def _leave(node: str, wanted: Wanted, moved: Difference) -> Step:
+    return Step(Do.LEAVE_ADDRESS, node, wanted.name, because=f"DRBD runs with {moved}", peer=moved.peer)
+
+
+def _reconnect(run: Run, wanted: Wanted, side: Side, moved: Difference) -> Decision:
+    """End one connection that works on old addresses. The rows of the tables make it again, on the new ones."""
+    sides = run.facts.sides(wanted.name, wanted.nodes)
+    primaries = [one.node for one in sides if one.role is Role.PRIMARY]
+    what, seen = f"up {wanted.name}", f"DRBD on {side.node} runs with {moved}"
+    if len(primaries) > 1 and moved.peer in primaries and side.node in primaries:
+        return Refused(RULE, what, f"{seen}, and two Primaries must not lose their connection", Advice(
+            f"to stop {primaries[1]}, so that the next `up` connects on the new addresses", ours("down", "--node", primaries[1]),
+            cost=f"Clients of {primaries[1]} are interrupted"))
+    if primaries and wanted.on_no_quorum and not wanted.tie_breaker and not wanted.copies:
+        return Refused(RULE, what, f"{seen}, and {primaries[0]} has no quorum without this connection", Advice(
+            "to stop both nodes, so that the next `up` connects on the new addresses", ours("down"), cost="All clients are interrupted"))
+    whole = Pair.of(run.facts, wanted, run.ledger).at_rest and all(one.tie is None or _link(one, one.tie.peer) is ConnectionState.CONNECTED
+                                                                   for one in sides)
+    if not whole:
+        return Refused(RULE, what, f"{seen}, and no connection is ended while a node is missing",
+                       Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, "bring all nodes back")))
+    return _send(run, wanted, [_leave(side.node, wanted, moved)])
+
+
+def _send(run: Run, wanted: Wanted, steps: list[Step]) -> Decision:
+    if any(f":{wanted.name}:" in key for key in run.ledger.in_flight):
+        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    for step in steps:
+        said = dict(run.ledger.failed).get(step.key)
+        if said is not None:
+            task = Task(ByHand.REPAIR_NODE, f"remove this cause on {step.node}, or write the running value into cluster.toml", step.node)
+            return Refused(RULE, step.words, f"{step.because}: {said}", Advice(command=UP, first=task), Kind.FAILED)
+        violation = judge(run.facts, step, wanted, run.goal, ledger=run.ledger)
+        if violation is not None:
+            return violation.refuses(step)
+    return Steps(tuple(steps))
+
+
+# -- what a plan expects -----------------------------------------------------------------------------------------------
+
+def after_setting(facts: ClusterFacts, step: Step, wanted: Wanted) -> ClusterFacts:
+    """The facts after a step of this module."""
+    node = facts.node(step.node)
+    if step.do is Do.NOTE_GUARDS:
+        kept = node.kept or Kept()
+        notes = tuple(note for note in kept.unguarded if note[:2] != (step.resource, step.peer))
+        notes += ((step.resource, step.peer, step.says),) if step.says else ()
+        return facts.replace(evolve(node, kept=evolve(kept, unguarded=notes)))
+    facts = facts.replace(node.with_side(wanted.name, of_each(node.side(wanted.name), lambda one: _set(one, step, wanted))))
+    if step.do is Do.LEAVE_ADDRESS and facts.node(step.peer).reachable:
+        peer = facts.node(step.peer)
+        facts = facts.replace(peer.with_side(wanted.name, of_each(
+            peer.side(wanted.name), lambda one: _parted(one, step.node, ConnectionState.CONNECTING) if one.trying else one)))
+    return facts
+
+
+def _set(side: Side, step: Step, wanted: Wanted) -> Side:
+    if side.in_force is None:
+        return side
+    leaves = step.do is Do.LEAVE_ADDRESS
+    done = [one for one in side.in_force.differences
+            if ((one.name, one.peer) == (ADDRESS, step.peer) if leaves else one.name in step.says.split())]
+    guards = tuple((name, next((one.wished for one in done if one.name == name), value)) for name, value in side.in_force.guards)
+    left = tuple(one for one in side.in_force.differences if one not in done)
+    policy = wanted.on_no_quorum if any(one.name in OF_QUORUM for one in done) else side.on_no_quorum
+    side = evolve(side, in_force=evolve(side.in_force, guards=guards, differences=left), on_no_quorum=policy)
+    return _parted(side, step.peer, ConnectionState.STAND_ALONE) if leaves else side
+
+
+def _parted(side: Side, peer: str, state: ConnectionState) -> Side:
+    """The side after its connection to one peer has ended."""
+    if side.tie is not None and side.tie.peer == peer:
+        return evolve(side, tie=evolve(side.tie, connection=state))
+    links = tuple(evolve(link, connection=state) if link.peer == peer else link for link in side.links)
+    return evolve(side, links=links, connection=state if side.peer in ("", peer) else side.connection)
