@@ -36,8 +36,9 @@ from states.planning.below import layer_steps, rules_of_layer
 from states.planning.each_volume import decide_each
 from states.planning.links import decide_links
 from states.planning.one_at_a_time import CLAIM_DEADLINE, one_destructive_a_node, others_end
+from states.planning.records import records_of
 from states.planning.recover import decide_recovery
-from states.planning.service import falls_behind, in_place, stops_above, take_over
+from states.planning.service import in_place, stops_above, take_over
 from states.planning.stack import decide_stack
 from states.planning.tie import with_tie_breaker
 from states.planning.whose import sides_of
@@ -104,6 +105,9 @@ def _stack(run: Run) -> Decision:
 
 
 def _decide_copies(run: Run, wanted: Wanted) -> Decision:
+    unrecorded = records_of(run, wanted) if run.goal.unasked else None  # for a command the engine asks, before it ends
+    if unrecorded is not None:
+        return unrecorded
     return decide_links(run, wanted, _decide_resource) if wanted.links else _decide_resource(run, wanted)
 
 
@@ -121,7 +125,7 @@ def _decide_resource(run: Run, wanted: Wanted) -> Decision:
     if running:
         name, claim = running[0]
         return Waiting("claim_ends", f"{claim.step} is still running on {name}", CLAIM_DEADLINE, wanted.name, (name,))
-    stopping = stops_above(run, wanted) or falls_behind(run, wanted)
+    stopping = stops_above(run, wanted)
     if stopping is not None:
         return stopping
     ours = manager is None or manager.fact.paused
