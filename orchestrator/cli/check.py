@@ -10,8 +10,8 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import asdict
 
+from orchestrator.advised import finding_document
 from orchestrator.cli.common import look_at_all, reaching, read_config
 from orchestrator.cli.offline import check_offline
 from orchestrator.commands import Command, Effect
@@ -53,7 +53,7 @@ def check(obj: dict[str, Path | None], test_fencing: bool, offline: bool, as_jso
     config = read_config(obj)
     found = anyio.run(_check, config, test_fencing)
     if as_json:
-        click.echo(json.dumps([{**asdict(one), "weight": one.weight.value} for one in found], indent=2))
+        click.echo(json.dumps([finding_document(one, config.path) for one in found], indent=2))
     else:
         draw_findings(found, sys.stdout)
     return exit_code(found)
