@@ -9,6 +9,7 @@ from pathlib import Path
 
 from attrs import Factory, evolve, field, frozen
 
+from orchestrator.config.parts import named_services
 from orchestrator.config.places import NodePlace, VolumePlace
 from orchestrator.config.service import ServiceSection, service_on, service_stack
 from orchestrator.config.stack import (
@@ -238,7 +239,7 @@ class Config:
     def goal(self, direction: Direction, apply_config: bool = False, only: frozenset[str] = frozenset(), degraded: bool = False) -> Goal:
         """What a run is to reach, in the words of `states`."""
         wanted = tuple(self.wanted(name) for name in self.resource)
-        return Goal(direction, wanted, apply_config, self.stack(), only, degraded)
+        return Goal(direction, wanted, apply_config, self.stack(), only, degraded, cluster=self.cluster.name, named=named_services(self))
 
     @property
     def fencing(self) -> str:
