@@ -16,6 +16,7 @@ from attrs import evolve
 from orchestrator.advised import TYPED_FILE, advice_document, as_typed, with_file
 from orchestrator.cli.common import journal_path, look_at_all, reaching, read_config
 from orchestrator.config import Config
+from orchestrator.config.digest import digest_of
 from orchestrator.run.verified import Verifications
 from states.advice.copies import diagnose_worst, links_of
 from states.advice.served import served
@@ -29,6 +30,7 @@ from states.planning.next_step import next_step
 from states.remedy import STATUS, Advice, ours
 from states.rules.managers import manager_of
 from states.rules.verify import Verification
+from states.supervision import supervision
 from states.vocabulary import Layer
 from states.volumes import by_volume, numbers_of
 
@@ -58,7 +60,7 @@ def status(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, w
 
         draw_seen(config, facts, sys.stdout, why=why)
         for name in config.resource:
-            if name in verifications.last and _still_counts(verifications.last[name], config, facts):
+            if name in verifications.last and still_counts(verifications.last[name], config, facts):
                 click.echo(as_typed(in_words(verifications.last[name])))
         draw_advice(_advice(config, facts, nodes), sys.stdout)
     return 0 if all(node.reachable for node in facts.nodes) else 6
@@ -90,7 +92,7 @@ def _advice(config: Config, facts: ClusterFacts, nodes: tuple[str, ...]) -> Advi
     return Advice(f"to write the {free} that the repair needs, without changing anything on the nodes", ours(*named, "init", *nodes))
 
 
-def _still_counts(found: Verification, config: Config, facts: ClusterFacts) -> bool:
+def still_counts(found: Verification, config: Config, facts: ClusterFacts) -> bool:
     """Blocks that differed always do. "The same" holds only for two copies that are connected and in sync now."""
     return bool(found.blocks) or diagnose_worst(facts, config.wanted(found.resource)).kind is Cause.HEALTHY
 
@@ -160,6 +162,7 @@ def as_document(
     answer = served(goal, facts)
     moving = {"services": {one.name: {"node": one.node, "runs": one.runs, "why": one.why or None} for one in services(goal, facts)}}
     told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
+    watching = supervision([node.watcher for node in facts.nodes if node.reachable], digest_of(config))
     advice = advice_document(_advice(config, facts, typed), None if typed else config.path)
     return {"cluster": config.cluster.name, "served": told, "nodes": nodes, "resources": resources, **(moving if config.service else {}),
-            "advice": advice}
+            "supervisor": {"watches": watching.watched, "same_file": watching.same_file}, "advice": advice}

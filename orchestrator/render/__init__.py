@@ -14,6 +14,7 @@ from rich.text import Text
 
 from orchestrator.advised import as_typed
 from orchestrator.config import Config
+from orchestrator.config.digest import digest_of
 from orchestrator.render.advice import advice_lines
 from orchestrator.run.journal import Intent, Record
 from orchestrator.wrapped import by_sentence, wrapped
@@ -21,7 +22,7 @@ from states.advice.copies import diagnose_worst, links_of
 from states.advice.finding import Finding, Weight
 from states.advice.quorum import quorum_in_words, tie_in_words
 from states.advice.served import Answer, served, why_unreachable
-from states.advice.services import TAKE_OVER, stopped_by
+from states.advice.services import TAKE_OVER, UNWATCHED, stopped_by
 from states.amounts import size_words
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.words import until
@@ -37,6 +38,7 @@ from states.rules.config import unfit
 from states.rules.managers import manager_of
 from states.rules.unasked import maintained
 from states.stacks import Stack
+from states.supervision import Supervision, supervision
 from states.vocabulary import Layer
 from states.volumes import by_volume
 from states.watch.tone import CALM, GOOD, Tone, tone
@@ -92,6 +94,9 @@ def draw_seen(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool 
     if stack is not None:
         out.print(_stack_table(stack, facts))
         say(out, *_fencing_words(config, facts))
+    watching = supervision_of(config, facts)
+    if watching.watched is not None:
+        say(out, watching.sentence, "yellow" if watching.same_file is False else "")
     for name in config.resource:
         _draw_trouble(config, facts, name, out, why=why)
     for node in facts.nodes if stack is not None else ():
@@ -190,6 +195,11 @@ def _stack_table(stack: Stack, facts: ClusterFacts) -> Table:
 FENCED_BY = {"agent": "by agent", "manual": "by hand", "quorum": "by DRBD's quorum"}
 
 
+def supervision_of(config: Config, facts: ClusterFacts) -> Supervision:
+    """Whether a supervisor watches, and with this very file."""
+    return supervision([node.watcher for node in facts.nodes if node.reachable], digest_of(config))
+
+
 def _fencing_words(config: Config, facts: ClusterFacts) -> tuple[str, str]:
     """How lost nodes are dealt with, and the style of that. It is said every time, so that nobody relies on fencing that is not there."""
     how = stopped_by(config.goal(Direction.UP)) if config.service else config.fencing
@@ -197,11 +207,15 @@ def _fencing_words(config: Config, facts: ClusterFacts) -> tuple[str, str]:
         "agent": "Fencing: by agent.", "none": "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
         "manual": "Fencing: by hand. If the nodes lose contact, both stop until you have switched one off and confirmed that.",
     })[how]
+    watching = supervision_of(config, facts)
+    unwatched = bool(config.service) and how != "manual" and (not watching.watched or watching.same_file is False)
+    if unwatched:
+        words = UNWATCHED[how]
     if not all(facts.node(name).reachable for name in config.storage) and how != "none":
         words = f"Fencing: {FENCED_BY[how]}."  # what to do now is the next step
     if facts.off:
         words += f" Known to be off: {', '.join(sorted(facts.off))}."
-    return words, "" if how in ("agent", "quorum") else "bold yellow"
+    return words, "" if how in ("agent", "quorum") and not unwatched else "bold yellow"
 
 
 def _waits_for_fencing(node: NodeFacts, fencing: FencingFact) -> str:

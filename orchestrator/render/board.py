@@ -12,6 +12,7 @@ from rich.segment import Segment, Segments
 from rich.table import Table
 from rich.text import Text
 
+from orchestrator.advised import as_typed
 from orchestrator.render import INDENT, style_of, volumes_in_words
 from orchestrator.wrapped import by_sentence
 from states.alarm import Severity
@@ -147,7 +148,7 @@ def _wrong(picture: Picture) -> Iterator[Text]:
         evidence = f": {alarm.evidence}" if alarm.evidence else ""
         yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", WEIGHT[alarm.severity])
         if alarm.remedy:
-            yield Text(f"    {by_sentence(alarm.remedy, INDENT)}")
+            yield Text(f"    {by_sentence(as_typed(alarm.remedy), INDENT)}")
     alarmed = {alarm.about for alarm in picture.alarms}
     for wanted in picture.goal.resources:
         found = diagnose(Pair.of(picture.facts, wanted, Ledger()), picture.facts)
@@ -155,7 +156,7 @@ def _wrong(picture: Picture) -> Iterator[Text]:
             continue
         yield Text(f"{wanted.name}: {found.kind.value}: {found.summary}", "yellow" if found.kind in CALM else "bold red")
         if found.type_next:
-            yield Text(f"    type next: {by_sentence(found.type_next, INDENT)}")
+            yield Text(f"    type next: {by_sentence(as_typed(found.type_next), INDENT)}")
 
 
 # -- what moved ----------------------------------------------------------------------------------------------------------

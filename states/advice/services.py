@@ -16,6 +16,12 @@ TAKE_OVER = {
     "manual": "If a node is lost, the other one takes over only after you have confirmed that the lost one has no power.",
 }
 """What follows on the loss of a node, by what keeps it from writing."""
+UNWATCHED = {
+    "agent": "If a node is lost, the other one takes over only if `orchestrate supervise` runs with this file.",
+    "quorum": "If a node is lost, it has no quorum and cannot write. The other one takes over only if `orchestrate supervise` runs with "
+              "this file.",
+}
+"""The same while no supervisor watches with this cluster.toml."""
 
 
 def stopped_by(goal: Goal) -> str:

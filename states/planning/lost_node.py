@@ -14,7 +14,7 @@ from states.planning.plan import Plan, plan
 from states.planning.purpose import purpose
 from states.remedy import STATUS, UP, Advice, ByHand, Task, ours
 from states.rules.reach import fencing, heard_of
-from states.vocabulary import Role
+from states.vocabulary import Layer, Role
 
 
 def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
@@ -33,7 +33,7 @@ def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
     if lost in facts.off:
         alone = plan(evolve(goal, degraded=True), facts, ledger)
         return _serve_alone(alone, lost) if _has_steps(alone) else _bring_back(facts, lost, alone)
-    if fencing(goal) == "none":
+    if fencing(goal) == "none" or not _can_be_told(facts):
         return _bring_back(facts, lost)
     alone = plan(evolve(goal, degraded=True), _as_if_off(facts, lost), ledger)
     if _waits_for_fencing(facts) or (_has_steps(alone) and alone.refused is None):
@@ -43,6 +43,16 @@ def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
 
 def _has_steps(found: Plan) -> bool:
     return any(item.step is not None for item in found.items)
+
+
+def _can_be_told(facts: ClusterFacts) -> bool:
+    """`fence` and `fence-ack` run a script on the other node, which `up` writes there."""
+    return not any(node.layer("files").state is Layer.DOWN and not _runs_drbd(node) for node in facts.nodes if node.sides)
+
+
+def _runs_drbd(node: NodeFacts) -> bool:
+    """Its files are then only older than ours, and do their work."""
+    return any(side.configured for _, side in node.sides)
 
 
 def _waits_for_fencing(facts: ClusterFacts) -> bool:
@@ -60,7 +70,8 @@ def _as_if_off(facts: ClusterFacts, lost: str) -> ClusterFacts:
 def _switch_off(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
     agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
     if fencing(goal) == "agent" and not agent_failed:
-        return Advice(f"to switch {lost} off, so that the other node can continue", ours("fence", lost))
+        cost = "" if _waits_for_fencing(facts) else f"If clients still reach {lost}, the other node lacks their newest writes"
+        return Advice(f"to switch {lost} off, so that the other node can continue", ours("fence", lost), cost=cost)
     return Advice(command=ours("fence-ack", lost), cost=f"If {lost} is still running, both nodes will write, and data will be lost",
                   first=Task(ByHand.SWITCH_OFF, f"make sure that {lost} has no power", lost))
 
@@ -74,7 +85,7 @@ def _serve_alone(alone: Plan, lost: str) -> Advice:
 def _bring_back(facts: ClusterFacts, lost: str, alone: Plan | None = None) -> Advice:
     """`alone`: the plan without that node, if there can be one."""
     if lost in facts.off:
-        task = Task(ByHand.SWITCH_ON, f"switch {lost} on", lost)
+        task = Task(ByHand.SWITCH_ON, f"switch {lost} on. If it is on already, repair the network to it", lost)
     else:
         task = Task(ByHand.MAKE_REACHABLE, f"switch {lost} on, or repair the network to it", lost)
     serves = any(side.role is Role.PRIMARY for node in facts.nodes for _, side in node.sides)

@@ -5,14 +5,15 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.diagnosis import Cause, Diagnosis, diagnose
+from states.diagnosis.stuck import until_off
 from states.facts import ClusterFacts
 from states.goal import Goal, Ledger, Refused, Wanted
 from states.links import between
 from states.machines.pair import Pair
 from states.planning.lost_node import without_a_node
-from states.planning.plan import Plan, plan
+from states.planning.plan import plan
 from states.planning.purpose import purpose
-from states.remedy import UP, Advice, ByHand, Task, as_advice, for_a_reader, ours
+from states.remedy import STATUS, UP, Advice, ByHand, Task, as_advice, for_a_reader
 from states.rules.managers import RULE as OTHER_MANAGER
 from states.vocabulary import Role
 
@@ -27,10 +28,13 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> 
         return for_a_reader(without_a_node(goal, facts, ledger))
     found = plan(goal, facts, ledger)
     troubles = _troubles(goal, facts)
+    stuck = _waits_in_vain(goal, facts, troubles) if found.items and found.items[0].step is None else None
+    if stuck is not None:
+        return for_a_reader(stuck)
     if any(item.step is not None for item in found.items):
         return Advice(purpose(found), UP)
     if found.items:
-        return _while_waiting(found, troubles)
+        return Advice(command=STATUS, first=Task(ByHand.WAIT, found.items[0].what))
     if found.refused is not None and not _only_managed(found.refused, troubles):
         return for_a_reader(found.refused.advice)
     return for_a_reader(_advice_of(troubles[0])) if troubles else _unused(goal, facts)
@@ -52,12 +56,13 @@ def _only_managed(refused: Refused, troubles: list[Diagnosis]) -> bool:
     return refused.rule == OTHER_MANAGER and not troubles
 
 
-def _while_waiting(found: Plan, troubles: list[Diagnosis]) -> Advice:
-    """`up` has no step to send, and would wait."""
+def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
+    """`up` would begin with a wait. What to do if that wait cannot end by itself, else None."""
     stuck = next((one for one in troubles if one.kind in NOT_BY_WAITING), None)
     if stuck is not None:
-        return for_a_reader(_advice_of(stuck))
-    return Advice(command=ours("status"), first=Task(ByHand.WAIT, found.items[0].what))
+        return _advice_of(stuck)
+    fencing = next(((node.name, one.victim) for node in facts.nodes for one in node.fencing), None)
+    return None if fencing is None else as_advice(until_off(goal, facts, *fencing))
 
 
 def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:

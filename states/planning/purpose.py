@@ -32,8 +32,10 @@ def _furthest(steps: list[Step]) -> str:
         return f"make {roles}{', and to start what uses it' if started else ''}"
     if connected:
         return f"connect {_listed(connected, _resource)}"
-    if started and len({step.layer for step in started}) > 1:
-        return f"start {_listed(started, lambda step: step.layer)} on {_listed(started, lambda step: step.node)}"
+    if len({step.layer for step in started}) > 1:
+        return f"start what is not running on {_listed(started, lambda step: step.node)}"
+    if steps[-1].do is Do.NOTE_USE:
+        return f"record on {steps[-1].node} that its disk is in use below DRBD"
     return (started or steps)[-1].words
 
 
