@@ -12,6 +12,7 @@ from orchestrator.config import Config
 from orchestrator.config.places import named
 from orchestrator.config.service import moving_address
 from orchestrator.definitions.obstacles import path_of
+from orchestrator.drbd import in_force
 from orchestrator.drbd.files import resource_file
 from orchestrator.probes.firewall import read_ports
 from orchestrator.stack import steps as stack
@@ -23,7 +24,8 @@ from states.settings import AGREED
 from states.stacks import spec
 from states.vocabulary import DiskState, Role
 
-SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8") for name in ("act.sh", "prepare.sh", "users.sh", "steps.sh"))
+SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8")
+                   for name in ("act.sh", "prepare.sh", "users.sh", "steps.sh", "in_force.sh"))
 
 LIMITS: dict[Do, float] = {
     # seconds a step may take on the node before it is ended there
@@ -48,6 +50,7 @@ LIMITS: dict[Do, float] = {
     Do.PAUSE_MANAGER: 150.0,     # until the last monitor operation has ended
     Do.RESUME_MANAGER: 150.0,
     Do.VERIFY: 30.0,             # only to start it
+    **in_force.LIMITS,
     Do.TIE: 30.0,
     Do.UNTIE: 60.0,
     Do.FENCE_PEER: 120.0,        # a fence agent may take some tries
@@ -96,6 +99,8 @@ def call(step: Step, sender: Sender, op_id: str) -> str:
 
 
 def _function(step: Step, sender: Sender) -> list[str]:
+    if step.do in in_force.LIMITS:
+        return in_force.words(step, sender)
     words = _of_volume(step, sender)
     if len(sender.config.storage) > 2 and step.do in OF_LINKS:
         return ["with_peers", " ".join(f":{peer}" for peer in _peers(step, sender)), *words]

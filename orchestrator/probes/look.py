@@ -16,10 +16,12 @@ from attrs import frozen
 from orchestrator.config.places import VolumePlace, named
 from orchestrator.definitions.definition import Read, Told, read_definition
 from orchestrator.definitions.resource_file import read_quorum, read_show
+from orchestrator.definitions.running import read_in_force
 from orchestrator.probes.disk import read_disk
 from orchestrator.probes.events2 import absent, apply, may_have_rotated, parse_line, read_dump
 from orchestrator.probes.firewall import Port, Way, read_ports
 from orchestrator.probes.forgotten import forgotten
+from orchestrator.probes.kept import read_kept
 from orchestrator.probes.kernel_log import trouble
 from orchestrator.probes.link_log import link_log
 from orchestrator.probes.managers import Ours, read_managers
@@ -35,7 +37,7 @@ from states.facts import ClaimFact, FencingFact, Generation, LayerFact, NodeFact
 from states.vocabulary import ConnectionState, Layer, Node
 
 SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8")
-                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_watcher.sh"))
+                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_kept.sh", "look_watcher.sh"))
 
 
 @frozen
@@ -88,7 +90,7 @@ def read_sections(
         tuple([side for one, side in seen if one.tie != name]), _claims(sections.get("claims") or ""),
         ties=tuple([side for one, side in seen if one.tie == name]),
         off=tuple((sections.get("off") or "").split()), **_recoveries(sections.get("recovery") or ""),
-        fencing=fencing(sections.get("fencing") or ""),
+        fencing=fencing(sections.get("fencing") or ""), kept=read_kept(sections.get("kept")),
         maintenance=(sections.get("maintenance") or "").strip(),
         leased=_leased(sections.get("lease") or "", head["boot_id"], seconds(head.get("uptime", ""))), sessions=open_sessions(sections),
         watcher=read_watcher(sections.get("watcher") or ""),
@@ -248,6 +250,7 @@ def _volume(node: str, sections: Sections, one: Expected, read: Read, label: str
     shown = sections.get(f"show {one.resource}") or ""
     return evolve(
         side, running=read_show(shown), on_no_quorum=read_quorum(shown), links=links, **read_disk(disk, _line_of_peer(side)),
+        in_force=read_in_force(shown, node, read.wished, read.ends),
         **_logged(kernel, marks, tuple(other for other in others if other != side.peer), connected=side.connected),
     )
 

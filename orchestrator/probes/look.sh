@@ -201,6 +201,7 @@ look() {
 	look_node
 	look_claims
 	look_managers
+	look_kept
 	look_watcher
 	look_definitions "$@"
 	resource=''

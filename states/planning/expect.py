@@ -15,6 +15,8 @@ from states.links import between, rejoined
 from states.logged import LinkLog
 from states.machines.pair import Pair, only_activity_log
 from states.machines.quorum import lacks_quorum
+from states.planning.in_force import after_setting
+from states.planning.leftovers import after_record
 from states.planning.tie import FOUND, found, tied
 from states.records import parting
 from states.stacks import Stack, spec
@@ -168,6 +170,14 @@ EFFECTS: dict[Do, Callable[[Side, Side, Wanted], tuple[Side, Side]]] = {
 
 def after_step(facts: ClusterFacts, step: Step, wanted: Wanted | None, stack: Stack | None = None) -> ClusterFacts:
     """The facts one step is expected to leave behind. `wanted`: the step's resource, None for the stack's own."""
+    if step.record is not None:
+        return after_record(facts, step)
+    if step.do in (Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS) and wanted is not None:
+        return after_setting(facts, step, wanted)
+    return _after_step(facts, step, wanted, stack)
+
+
+def _after_step(facts: ClusterFacts, step: Step, wanted: Wanted | None, stack: Stack | None) -> ClusterFacts:
     node = facts.node(step.node)
     if step.do in (Do.START_LAYER, Do.STOP_LAYER):
         state = Layer.UP if step.do is Do.START_LAYER else Layer.DOWN
