@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from states.checks import Unserved, deserted
 from states.facts import ClusterFacts
 from states.goal import Goal
 from states.machines.quorum import IO_ERROR
@@ -62,6 +63,8 @@ def services(goal: Goal, facts: ClusterFacts) -> tuple[Service, ...]:
 
 def _service(goal: Goal, facts: ClusterFacts, name: str, resource: str) -> Service:
     node = facts.node(home(goal, facts, next(one for one in goal.resources if one.name == resource)))
+    if silent := deserted(facts, node.name, name):
+        return Service(name, node.name, False, f"{node.name} cannot be reached, and {silent}")
     if not node.reachable:
         off = node.name in facts.off
         return Service(name, node.name, False if off else None, f"{node.name} {'is off' if off else 'cannot be reached'}")
@@ -71,7 +74,8 @@ def _service(goal: Goal, facts: ClusterFacts, name: str, resource: str) -> Servi
         fact = node.layer(placed.name)
         if placed.spec.stop and fact.state is not Layer.UP:
             runs = None if fact.state is Layer.UNKNOWN else False
-            return Service(name, node.name, runs, f"{placed.name} on {node.name} is {fact.state.value}")
+            why = fact.detail if isinstance(fact, Unserved) else f"{placed.name} on {node.name} is {fact.state.value}"
+            return Service(name, node.name, runs, why)
     moving = [placed.name for placed in serving(goal, facts).on(resource) if placed.spec.stop and placed.spec.single]
     others = (other for other in facts.nodes if other is not node and other.side(resource).role is Role.PRIMARY)
     also = next((other.name for other in others if all(other.layer(one).state is Layer.UP for one in moving)), "")

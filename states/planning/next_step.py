@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from states.checks import first_aid
 from states.diagnosis import Cause, Diagnosis, diagnose
 from states.diagnosis.stuck import until_off
 from states.facts import ClusterFacts
@@ -24,6 +25,8 @@ NOT_BY_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Ca
 def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> Advice | None:
     """What to do next; None if everything runs. `goal`: that of a plain `up`."""
     ledger = ledger or Ledger()
+    if (unserved := first_aid(facts)) is not None:
+        return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return for_a_reader(without_a_node(goal, facts, ledger))
     found = plan(goal, facts, ledger)
