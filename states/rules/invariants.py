@@ -15,7 +15,7 @@ from states.links import between
 from states.machines.quorum import has_majority
 from states.machines.standing import stack_stands_on
 from states.records import is_marked_old, went_on_alone
-from states.remedy import Advice
+from states.remedy import STATUS, UP, Advice, ByHand, Task, ours, then_again
 from states.rules import config as config_rules
 from states.rules import disk as disk_rules
 from states.rules import old_copy
@@ -30,12 +30,14 @@ from states.stacks import spec
 from states.vocabulary import ConnectionState, DiskState, Layer, Metadata, Role
 from states.volumes import by_volume, numbers_of
 
-UNTIL_EQUAL = ("wait until both sides are connected and UpToDate. To see how far they are: orchestrate status. "
-               "If nothing is being copied: orchestrate up")
+UNTIL_EQUAL = Advice("if nothing is being copied", UP, first=Task(ByHand.WAIT, "wait until both sides are connected and UpToDate"))
+Found = tuple[str, str | Advice] | None
+DIVERGED = Advice(command=ours("explain", "diverged"), first=Task(ByHand.DECIDE, "decide which changes to keep"))
+LOOK_AGAIN = Advice("look again", STATUS)
 LOST_FOR_GOOD = "If that data is lost for good: orchestrate explain 'The newer data is lost for good'"
 
 
-def _layer_needs_lower(asked: Asked) -> tuple[str, str] | None:
+def _layer_needs_lower(asked: Asked) -> Found:
     node = asked.facts.node(asked.step.node)
     for name in spec(asked.step.layer).needs:
         if node.layer(name).state is not Layer.UP:
@@ -44,14 +46,14 @@ def _layer_needs_lower(asked: Asked) -> tuple[str, str] | None:
     return None
 
 
-def _promote_up_to_date(asked: Asked) -> tuple[str, str] | None:
+def _promote_up_to_date(asked: Asked) -> Found:
     side, peer = asked.side, asked.peer
     if asked.pair.shares_a_disk and asked.wanted.to:
         left, lost = (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)  # both use the disk that is left
         stale = stale_words(asked.ledger, asked.wanted.label, left)
         if left.identifiers is not None and lost.identifiers is not None and not descends(left.identifiers, lost.identifiers):
             stale = f"the lost disk of {lost.node} has data that {left.node} does not have"
-        remedy = f"repair the disk of {lost.node}. {LOST_FOR_GOOD}"
+        remedy = Advice(LOST_FOR_GOOD, first=Task(ByHand.REPLACE_DISK, f"repair the disk of {lost.node}", lost.node))
         return None if stale is None else (stale, remedy)
     if side.disk is DiskState.UP_TO_DATE and asked.pair.met:
         return None
@@ -59,25 +61,26 @@ def _promote_up_to_date(asked: Asked) -> tuple[str, str] | None:
     return seen, UNTIL_EQUAL
 
 
-def _one_node_file_system(asked: Asked) -> tuple[str, str] | None:
+def _one_node_file_system(asked: Asked) -> Found:
     """Asked before the rules about settings: nothing is written for a second Primary that there will not be."""
     if not asked.peer.ordinary:
         return None
     seen = f"{asked.peer.node} has mounted {asked.peer.ordinary}, which would be destroyed if a second node mounted it too"
-    return seen, f"write primaries = 1 in [resource.{asked.wanted.name}] of cluster.toml"
+    return seen, then_again(Task(ByHand.EDIT_CONFIG, f"write primaries = 1 in [resource.{asked.wanted.name}] of cluster.toml"))
 
 
-def _two_without_fencing(wanted: Wanted) -> tuple[str, str] | None:
+def _two_without_fencing(wanted: Wanted) -> Found:
     """Two Primaries are wanted, and nothing keeps a lost link from becoming split brain."""
     if wanted.fencing != "dont-care" or wanted.accept_no_fencing:
         return None
-    remedy = (f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, so that only one node at a time uses the data. "
-              "To have two Primaries without fencing, and risk a split brain at each lost link: accept_no_fencing = true in [cluster]")
+    words = (f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, so that only one node at a time uses the data. "
+             "To have two Primaries without fencing, and risk a split brain at each lost link: accept_no_fencing = true in [cluster]")
+    task = Task(ByHand.EDIT_CONFIG, words)
     if wanted.unused_fence:
         return ("fencing works only in a cluster with a [filesystem.NAME], so the [node.NAME.fence] in cluster.toml is not used. "
-                "Without fencing, a lost link between two Primaries becomes split brain"), remedy
+                "Without fencing, a lost link between two Primaries becomes split brain"), Advice(first=task)
     return ("no fencing is configured, so a lost link between two Primaries would become split brain",
-            f"{remedy}. To have two Primaries with fencing: orchestrate explain '[node.NAME.fence]'")
+            Advice("to have two Primaries with fencing", ours("explain", "[node.NAME.fence]"), first=task))
 
 
 def _first_copy(asked: Asked) -> bool:
@@ -86,7 +89,7 @@ def _first_copy(asked: Asked) -> bool:
     return asked.step.do in (Do.FORCE_PRIMARY, Do.CLEAR_BITMAP) or (asked.step.do is Do.CREATE_METADATA and new)
 
 
-def _dual_primary_gate(asked: Asked) -> tuple[str, str] | None:
+def _dual_primary_gate(asked: Asked) -> Found:
     pair, wanted = asked.pair, asked.wanted
     if asked.step.do is not Do.PROMOTE:  # said before hours of copying, and not after them
         return _two_without_fencing(wanted) if wanted.primaries == 2 and _first_copy(asked) else None
@@ -99,37 +102,38 @@ def _dual_primary_gate(asked: Asked) -> tuple[str, str] | None:
         for name, needed in (("allow-two-primaries", "yes"), ("protocol", "C")):
             if running.get(name) != needed:
                 seen = f"DRBD on {side.node} runs with {name} {running.get(name, 'not set')}"
-                return seen, (f"two Primaries need {name} {needed}, which a restart of DRBD sets. "
-                              "To restart it: orchestrate down, then orchestrate up")
+                return seen, Advice("to stop it", ours("down"), cost=f"two Primaries need {name} {needed}, which a restart of DRBD sets. "
+                                    "Nothing is served until `orchestrate up`")
     return _two_without_fencing(wanted)
 
 
-def _unknown_is_not_down(asked: Asked) -> tuple[str, str] | None:
+def _unknown_is_not_down(asked: Asked) -> Found:
     gone = asked.goal.gone(asked.facts)
     for name in asked.wanted.nodes:
         if not asked.facts.node(name).reachable and name not in gone:
             seen = f"{name} cannot be reached: {asked.facts.node(name).why}"
-            return seen, f"make {name} reachable. Until it is fenced, `orchestrate` assumes that it is Primary"
+            return seen, Advice("Until it is fenced, `orchestrate` assumes that it is Primary",
+                                first=Task(ByHand.MAKE_REACHABLE, f"make {name} reachable", name))
     if asked.peer.node in gone:
         return None
-    unread = f"the role of {asked.peer.node} could not be read", "look again: orchestrate status"
+    unread = f"the role of {asked.peer.node} could not be read", LOOK_AGAIN
     return unread if asked.peer.role is Role.UNKNOWN else None
 
 
-def _stop_from_top(asked: Asked) -> tuple[str, str] | None:
+def _stop_from_top(asked: Asked) -> Found:
     standing_on = stack_stands_on(asked.goal, asked.facts, asked.wanted)
     if standing_on:
         return standing_on, "first stop what uses the resource. To see it: orchestrate status"
     return losses.in_use(asked.side, asked.wanted.name) if asked.goal.stack is None else None
 
 
-def _no_start_alone_on_stale(asked: Asked) -> tuple[str, str | Advice] | None:
+def _no_start_alone_on_stale(asked: Asked) -> Found:
     """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last heard."""
     side, start_the_other = asked.side, old_copy.switch_on_newer(asked.peer.node)
     if asked.step.do is Do.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
         return f"its disk is {side.disk.value}, so its data may be old", start_the_other
     if side.identifiers is None:
-        return "its generation identifiers could not be read", "look again: orchestrate status"
+        return "its generation identifiers could not be read", LOOK_AGAIN
     stale = stale_words(_as_seen(asked), asked.wanted.label, side)
     theirs = asked.peer.identifiers if asked.wanted.is_link else None
     if theirs is not None and not theirs.just_created and not descends(side.identifiers, theirs):
@@ -168,7 +172,7 @@ def descends(own: Identifiers, known: Identifiers) -> bool:
     return any(same(known.current, one) for one in (own.current, own.bitmap, *own.history))
 
 
-def _not_the_last_good_copy(asked: Asked) -> tuple[str, str] | None:
+def _not_the_last_good_copy(asked: Asked) -> Found:
     """One node is taken down only while the other has all the data."""
     if not asked.goal.only or asked.peer.disk is DiskState.UP_TO_DATE or asked.peer.node in asked.goal.only:
         return None
@@ -177,7 +181,7 @@ def _not_the_last_good_copy(asked: Asked) -> tuple[str, str] | None:
     if asked.step.do is Do.DEMOTE and asked.wanted.to and asked.pair.shares_a_disk:  # the role moves, and this disk stays in use
         return None
     seen = f"{asked.side.node} has the only good copy: the disk of {asked.peer.node} is {asked.peer.disk.value}"
-    return seen, "wait until both disks are UpToDate, or stop both nodes: orchestrate down"
+    return seen, then_again(Task(ByHand.WAIT, "wait until both disks are UpToDate, or stop both nodes with `orchestrate down`"))
 
 
 def _outvotes_the_other(side: Side) -> bool:
@@ -186,34 +190,34 @@ def _outvotes_the_other(side: Side) -> bool:
     return votes and side.quorum and side.disk is DiskState.UP_TO_DATE and not side.connected
 
 
-def _only_beside_an_absent(asked: Asked) -> tuple[str, str] | None:
+def _only_beside_an_absent(asked: Asked) -> Found:
     if _outvotes_the_other(asked.side):
         return None
     if asked.peer.node in asked.goal.gone(asked.facts):
         return None
     if asked.facts.node(asked.peer.node).reachable:
         return (f"{asked.peer.node} is not off: it answers",
-                "start both nodes: orchestrate up")
+                Advice("start both nodes", UP))
     return f"it is not known whether {asked.peer.node} is off", or_alone(asked.goal, asked.facts, asked.peer.node)
 
 
-def _only_older_steps_down(asked: Asked) -> tuple[str, str] | None:
+def _only_older_steps_down(asked: Asked) -> Found:
     """Judges a Primary that `up` makes Secondary so that the two sides can connect. What it alone has would be overwritten."""
     side, peer = asked.side, asked.peer
     if asked.goal.direction is Direction.DOWN or (asked.wanted.to and asked.pair.shares_a_disk):
         return None
     if side.identifiers is None or peer.identifiers is None:
-        return "the generation identifiers of a side could not be read", "look again: orchestrate status"
+        return "the generation identifiers of a side could not be read", LOOK_AGAIN
     theirs = (peer.identifiers.current, peer.identifiers.bitmap, *peer.identifiers.history)
     if peer.disk is not DiskState.UP_TO_DATE or not any(same(side.identifiers.current, one) for one in theirs):
-        return f"{peer.node} does not have all of the data of {side.node}", "orchestrate explain 'diverged'"
+        return f"{peer.node} does not have all of the data of {side.node}", DIVERGED
     failed = side.on_no_quorum == "io-error" and not side.quorum and side.out_of_sync is not None  # its writes ended with an error
     if side.out_of_sync != 0 and not failed:
-        return f"{side.node} has changed {size_words(side.out_of_sync)} that {peer.node} does not have", "orchestrate explain 'diverged'"
+        return f"{side.node} has changed {size_words(side.out_of_sync)} that {peer.node} does not have", DIVERGED
     return None
 
 
-def _one_victim(asked: Asked) -> tuple[str, str] | None:
+def _one_victim(asked: Asked) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
     recovers = asked.step.do in (Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT)
     return losses.one_victim(asked.loss) if recovers else losses.every_record_read(asked.loss)
@@ -227,7 +231,7 @@ BOOT_SECONDS = 120.0
 """How much longer than this node the other one may need for its boot."""
 
 
-def _lost_for_good(asked: Asked) -> tuple[str, str | Advice] | None:
+def _lost_for_good(asked: Asked) -> Found:
     """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is known."""
     victim, side = asked.peer.node, asked.side
     node, by_hand = asked.facts.node(victim), f"only if you want to switch {victim} off: orchestrate fence {victim}"

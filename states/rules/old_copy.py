@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from states.facts import ClusterFacts, Side
-from states.goal import Ledger, Wanted
+from states.goal import Direction, Goal, Ledger, Wanted
 from states.machines.quorum import has_majority
 from states.records import is_marked_old, is_older, was_there, went_on_alone
 from states.remedy import UP, Advice, ByHand, Task, ours
 from states.rules.asked import Asked
+from states.rules.managers import manager_of
 from states.settings import discarding_policies
 from states.vocabulary import DiskState, Role
 
@@ -41,11 +42,18 @@ def switch_on_newer(other: str, why: str = "") -> Advice:
     return Advice("when it runs", UP, first=Task(ByHand.SWITCH_ON, f"{why}switch on {other}, which has the newer data. {lost}", other))
 
 
+def by_hand(goal: Goal, facts: ClusterFacts, lost: str, ledger: Ledger | None = None) -> Advice | None:
+    """With DRBD alone: the way on for the first resource that cannot be used while `lost` is away. None if there is none."""
+    pairs = [one for one in goal.resources if goal.stack is None and goal.direction is Direction.UP and lost in one.nodes and not one.links]
+    found = (promote_by_hand(facts, one, lost, ledger) for one in pairs if manager_of(facts, one.name) is None)
+    return next((advice for advice in found if advice is not None), None)
+
+
 def promote_by_hand(facts: ClusterFacts, wanted: Wanted, lost: str, ledger: Ledger | None = None) -> Advice | None:
-    """How to use the data of a resource without fencing while `lost` is away. None if a node that answers is Primary already, or none
-    answers."""
+    """How to use the data of a resource without fencing while `lost` is away. None if a node that answers is Primary already, or has
+    no copy that could serve."""
     sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost and facts.node(name).reachable]
-    if not sides or any(side.role is Role.PRIMARY for side in sides):
+    if not sides or any(side.role is Role.PRIMARY or side.identifiers is None or side.touched or side.holders for side in sides):
         return None
     side = sides[0]
     if any(is_marked_old(one) or _was_seen_newer(one, wanted, ledger or Ledger(), several=bool(side.volumes)) for one in side.each):
@@ -53,13 +61,14 @@ def promote_by_hand(facts: ClusterFacts, wanted: Wanted, lost: str, ledger: Ledg
         return switch_on_newer(lost, f"the copy on {side.node} is {state}: ")
     if was_there(side, wanted):
         cost = f"If the link broke before {lost} stopped, {side.node} lacks what {lost} wrote in between{_discards(side, wanted, lost)}"
-        return Advice("to serve from there", ("drbdadm", "primary", wanted.name), side.node, cost,
-                      Task(ByHand.SWITCH_OFF, f"make sure that {lost} has no power", lost))
+        return Advice(f"to serve without {lost}", ("drbdadm", "primary", wanted.name), side.node, cost,
+                      Task(ByHand.DECIDE, f"if you can, switch {lost} on and type `orchestrate up`. If not, make sure that it has no power",
+                           lost))
     words = (f"{side.node} has not been connected since its start, so {lost} may have newer data. If you can, switch {lost} on and type "
              f"`orchestrate up`, which loses nothing. If not, make sure that {lost} has no power")
     if not side.attached:
         words += f", and type `drbdadm up {wanted.name}` on {side.node}"
-    return Advice("to serve from there anyway", ("drbdadm", "primary", wanted.name), side.node,
+    return Advice(f"to serve without {lost} anyway", ("drbdadm", "primary", wanted.name), side.node,
                   what_is_at_risk(side.node, lost) + _discards(side, wanted, lost), Task(ByHand.DECIDE, words, lost))
 
 

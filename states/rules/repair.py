@@ -12,6 +12,8 @@ from states.goal import Direction, Do
 from states.handshake import Verdict
 from states.identifiers import Flag
 from states.machines.pair import Pair
+from states.remedy import UP as TYPE_UP
+from states.remedy import Advice, ByHand, Task, ours
 from states.table import On, Row
 from states.vocabulary import By, Metadata
 from states.vocabulary import Resource as S
@@ -44,6 +46,11 @@ def unnoted(side: Side) -> bool:
     return side.metadata is Metadata.VALID and not (side.touched and (side.mounted_behind or not mounted))
 
 
+def record_first(side: Side) -> Advice:
+    """What to type while the use of a disk is not written down. Once the use has ended, nothing shows it."""
+    return Advice(f"leave the disk as it is until {side.node} has recorded its use. To record it", TYPE_UP)
+
+
 def releasable(side: Side) -> bool:
     """Only device mapper has the disk, and nothing of that is mounted."""
     return bool(side.holders) and all(holder.startswith("dm-") for holder in side.holders)
@@ -70,15 +77,22 @@ SAFE = (Verdict.IN_SYNC, Verdict.BITMAP_SYNC, Verdict.FULL_SYNC)
 
 
 def not_trusted(label: str, side: Side) -> tuple[str, str]:
+    """`touched_disk` in words."""
+    seen, advice = touched_disk(label, side)
+    return seen, str(advice)
+
+
+def touched_disk(label: str, side: Side) -> tuple[str, Advice]:
     """What was seen of a disk that something else has used, and what to type next. Its data is kept until an operator has saved it.
     `label`: the resource, or one of several volumes (r0/1)."""
     seen = f"something else used the disk of {side.node} while DRBD was down there, so its data may differ, even if DRBD says UpToDate"
     if side.connected:
-        return seen, f"orchestrate verify {label.partition('/')[0]}, which compares both disks and trusts this one again if they are equal"
+        return seen, Advice("to compare both disks, and trust this one again if they are equal", ours("verify", label.partition("/")[0]))
     if side.let_go:
-        return seen, "orchestrate up"
+        return seen, Advice(command=TYPE_UP)
     if side.attached:
-        return seen, f"orchestrate down --node {side.node}, then orchestrate up"
+        return seen, Advice("to stop DRBD there, so that the disk can be copied again", ours("down", "--node", side.node))
     mark = f"/var/lib/orchestrate/touched/{label.replace('/', '+')}"
-    return seen, (f"`orchestrate up` will copy the other node's data over that disk. First save what you need from it; "
-                  f"then, on {side.node}: echo kept >{mark}; then: orchestrate up")
+    return seen, Advice("to allow that", ("sh", "-c", f"echo kept >{mark}"), side.node,
+                        "The next `orchestrate up` will copy the other node's data over it",
+                        Task(ByHand.DECIDE, f"save what you need from the disk of {side.node}", side.node))

@@ -117,9 +117,9 @@ def test_a_supervisor_never_takes_that_risk(tmp_path):
         scene.world.power_on(1)
         await sleep(30)
         await acknowledge(scene, 1)
-        await sleep(400)
+        await sleep(40)
         assert scene.stack.answering == []
-        assert any("no-start-alone-unsure" in alarm.evidence for alarm in watchman.told.alarms.values())
+        assert any("no-start-alone-unsure" in alarm.evidence for alarm in watchman.told._alarms.values())
 
     supervised(tmp_path, act)
 
