@@ -15,6 +15,7 @@ from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.heard import heard
 from orchestrator.transport import Exited, Transport
 from states.goal import Kind, Refused
+from states.remedy import ByHand, Task, then_again
 
 LIMIT = 60.0
 """Seconds that a node may take to answer."""
@@ -72,4 +73,4 @@ def unreachable(answers: Answers) -> Refused:
     seen = "; ".join(f"{name}: {why}" for name, why in answers.silent.items())
     first = next(iter(answers.silent), "NODE")
     return Refused("unknown-is-not-down", "reading DRBD's configuration on the nodes", f"no node answers: {seen}",
-                   f"make `ssh {first}` work, then type the same command again", Kind.UNREACHABLE)
+                   then_again(Task(ByHand.MAKE_REACHABLE, f"make `ssh {first}` work", first)), Kind.UNREACHABLE)

@@ -27,6 +27,7 @@ from states.goal import Direction, Ledger, Wanted
 from states.machines.pair import Pair
 from states.machines.resource import classify
 from states.planning.next_step import next_step
+from states.planning.remarks import remarks
 from states.remedy import STATUS, Advice, ours
 from states.rules.managers import manager_of
 from states.rules.verify import Verification
@@ -165,4 +166,6 @@ def as_document(
     watching = supervision([node.watcher for node in facts.nodes if node.reachable], digest_of(config))
     advice = advice_document(_advice(config, facts, typed), None if typed else config.path)
     return {"cluster": config.cluster.name, "served": told, "nodes": nodes, "resources": resources, **(moving if config.service else {}),
-            "supervisor": {"watches": watching.watched, "same_file": watching.same_file}, "advice": advice}
+            "supervisor": {"watches": watching.watched, "same_file": watching.same_file},
+            "differences": [{"kind": one.kind.value, "resource": one.resource, "node": one.node, "summary": one.words}
+                            for one in remarks(goal, facts)], "advice": advice}

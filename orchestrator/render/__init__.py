@@ -29,10 +29,12 @@ from states.diagnosis.words import until
 from states.facts import ClusterFacts, FencingFact, NodeFacts, Side
 from states.goal import Direction, Ledger, Wanted
 from states.machines.pair import Pair, inflated
+from states.machines.quorum import tie_breaker_is_primary
 from states.machines.resource import classify
 from states.machines.standing import layer_state, serving
 from states.planning.next_step import next_step
 from states.planning.plan import Plan
+from states.planning.remarks import About, promise_withdrawn, remarks
 from states.remedy import Advice
 from states.rules.config import unfit
 from states.rules.managers import manager_of
@@ -99,6 +101,9 @@ def draw_seen(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool 
         say(out, watching.sentence, "yellow" if watching.same_file is False else "")
     for name in config.resource:
         _draw_trouble(config, facts, name, out, why=why)
+    for remark in remarks(goal, facts):
+        until = f"; {remark.advice}" if remark.kind is About.RESOURCE else ""  # `up` does not do that, so it is not the next step
+        say(out, f"{remark.words}{until}", "bold red" if remark.kind is About.GUARD else "yellow")
     for node in facts.nodes if stack is not None else ():
         for fencing in node.fencing:
             say(out, _waits_for_fencing(node, fencing), "bold red")
@@ -129,7 +134,8 @@ def _resource_table(config: Config, facts: ClusterFacts, *, roomy: bool) -> Tabl
                 side.role.value, side.disk.value, link, "?" if side.out_of_sync is None else size_words(side.out_of_sync) + inflated(side),
             )
         if wanted.tie_breaker:
-            table.add_row("", "", wanted.tie_breaker, "tie-breaker", "none", tie_in_words(facts, wanted), "-")
+            role = "Primary" if tie_breaker_is_primary(facts, wanted) else "tie-breaker"
+            table.add_row("", "", wanted.tie_breaker, role, "none", tie_in_words(facts, wanted), "-")
     return table
 
 
@@ -213,6 +219,7 @@ def _fencing_words(config: Config, facts: ClusterFacts) -> tuple[str, str]:
         words = UNWATCHED[how]
     if not all(facts.node(name).reachable for name in config.storage) and how != "none":
         words = f"Fencing: {FENCED_BY[how]}."  # what to do now is the next step
+    words = promise_withdrawn(config.goal(Direction.UP), facts) or words
     if facts.off:
         words += f" Known to be off: {', '.join(sorted(facts.off))}."
     return words, "" if how in ("agent", "quorum") and not unwatched else "bold yellow"

@@ -14,7 +14,7 @@ from states.advice.services import Service, services
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Goal, Ledger
 from states.machines.pair import Pair
-from states.machines.quorum import lacks_quorum
+from states.machines.quorum import lacks_quorum, tie_breaker_is_primary
 from states.machines.resource import classify
 from states.stacks import Placed, Stack
 from states.vocabulary import DiskState, Layer, Resource, Role
@@ -191,7 +191,8 @@ def _file_system(node: NodeFacts, off: frozenset[str], mount: Placed, servers: l
 
 def _drbd_alone(goal: Goal, facts: ClusterFacts) -> list[Use]:
     return [_side(wanted.name, name, wanted.name, facts.node(name).side(wanted.name)) if facts.node(name).reachable
-            else _unseen(wanted.name, facts.node(name), facts.off) for wanted in goal.resources for name in wanted.nodes]
+            else _unseen(wanted.name, facts.node(name), facts.off) for wanted in goal.resources
+            for name in (*wanted.nodes, *([wanted.tie_breaker] if tie_breaker_is_primary(facts, wanted) else []))]
 
 
 def _unseen(part: str, node: NodeFacts, off: frozenset[str]) -> Use:

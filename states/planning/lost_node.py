@@ -13,6 +13,9 @@ from states.machines.quorum import lacks_quorum
 from states.planning.plan import Plan, plan
 from states.planning.purpose import purpose
 from states.remedy import STATUS, UP, Advice, ByHand, Task, ours
+from states.rules.managers import manager_of
+from states.rules.old_copy import RULE as UNSURE
+from states.rules.old_copy import promote_by_hand
 from states.rules.reach import fencing, heard_of
 from states.vocabulary import Layer, Role
 
@@ -32,13 +35,34 @@ def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
         return Advice(purpose(now), UP)
     if lost in facts.off:
         alone = plan(evolve(goal, degraded=True), facts, ledger)
-        return _serve_alone(alone, lost) if _has_steps(alone) else _bring_back(facts, lost, alone)
+        if _has_steps(alone):
+            return _serve_alone(alone, lost)
+        return alone.refused.advice if alone.refused is not None and alone.refused.rule == UNSURE else _bring_back(facts, lost, alone)
+    if goal.stack is None:
+        return _without_fencing(goal, facts, lost, ledger)
     if fencing(goal) == "none" or not _can_be_told(facts):
         return _bring_back(facts, lost)
     alone = plan(evolve(goal, degraded=True), _as_if_off(facts, lost), ledger)
     if _waits_for_fencing(facts) or (_has_steps(alone) and alone.refused is None):
         return _switch_off(goal, facts, lost)
+    if alone.refused is not None and alone.refused.rule == UNSURE:
+        return _only_at_a_risk(_switch_off(goal, facts, lost), lost, alone.refused.advice.cost)
     return _bring_back(facts, lost, alone)
+
+
+def _without_fencing(goal: Goal, facts: ClusterFacts, lost: str, ledger: Ledger) -> Advice:
+    """Nothing kept the lost node from writing alone, so only a person can choose to go on without it."""
+    ours_to_promote = (one for one in goal.resources if lost in one.nodes and not one.tie_breaker and manager_of(facts, one.name) is None)
+    found = next((advice for one in ours_to_promote if (advice := promote_by_hand(facts, one, lost, ledger)) is not None), None)
+    if found is None:
+        return _bring_back(facts, lost)
+    return _only_at_a_risk(found, lost, found.cost) if found.first is not None and found.first.kind is ByHand.SWITCH_OFF else found
+
+
+def _only_at_a_risk(advice: Advice, lost: str, cost: str) -> Advice:
+    """The same advice as a choice beside the way that loses nothing."""
+    words = f"if you can, switch {lost} on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} has no power"
+    return evolve(advice, reason=f"to go on without {lost}", cost=cost, first=Task(ByHand.DECIDE, words, lost))
 
 
 def _has_steps(found: Plan) -> bool:
@@ -78,7 +102,7 @@ def _switch_off(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
 
 def _serve_alone(alone: Plan, lost: str) -> Advice:
     promotes = any(item.step is not None and item.step.do is Do.PROMOTE_ALONE for item in alone.items)
-    cost = f"If {lost} went on alone before it failed, what it wrote then is missing here" if promotes else ""
+    cost = f"If the link broke before {lost} stopped, what {lost} wrote in between is missing" if promotes else ""
     return Advice(purpose(alone), ours("up", "--degraded"), cost=cost)
 
 

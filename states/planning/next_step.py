@@ -20,6 +20,8 @@ from states.vocabulary import Role
 
 NOT_BY_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""
+OURS_TO_END = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
+"""`recover-splitbrain` also works on a resource that another program manages."""
 
 
 def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> Advice | None:
@@ -38,7 +40,9 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> 
         return Advice(purpose(found), UP)
     if found.items:
         return Advice(command=STATUS, first=Task(ByHand.WAIT, found.items[0].what))
-    if found.refused is not None and not _only_managed(found.refused, troubles):
+    if found.refused is not None and found.refused.rule == OTHER_MANAGER and any(one.kind in OURS_TO_END for one in troubles):
+        return _advice_of(next(one for one in troubles if one.kind in OURS_TO_END))
+    if found.refused is not None and not _only_managed(found.refused, troubles, goal, facts):
         return for_a_reader(found.refused.advice)
     return for_a_reader(_advice_of(troubles[0])) if troubles else _unused(goal, facts)
 
@@ -54,9 +58,9 @@ def _advice_of(found: Diagnosis) -> Advice:
     return as_advice(getattr(found, "advice", found.type_next))
 
 
-def _only_managed(refused: Refused, troubles: list[Diagnosis]) -> bool:
+def _only_managed(refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts) -> bool:
     """Another program is in charge, and nothing is wrong."""
-    return refused.rule == OTHER_MANAGER and not troubles
+    return refused.rule == OTHER_MANAGER and not troubles and not any(_no_primary(one, facts) for one in goal.resources)
 
 
 def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
@@ -70,7 +74,7 @@ def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -
 
 def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:
     """`up` has nothing to do, because cluster.toml asks for no Primary, and so the data cannot be used."""
-    wanted = next((one for one in goal.resources if _no_primary(one, facts)), None)
+    wanted = next((one for one in goal.resources if not one.primaries and _no_primary(one, facts)), None)
     if wanted is None:
         return None
     task = Task(ByHand.EDIT_CONFIG, f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml")
@@ -81,4 +85,4 @@ def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:
 
 
 def _no_primary(wanted: Wanted, facts: ClusterFacts) -> bool:
-    return not wanted.primaries and all(side.role is not Role.PRIMARY for side in facts.sides(wanted.name, wanted.nodes))
+    return all(side.role is not Role.PRIMARY for side in facts.sides(wanted.name, wanted.nodes))

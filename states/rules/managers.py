@@ -10,6 +10,7 @@ from attrs import frozen
 
 from states.facts import ClusterFacts, ManagerFact
 from states.goal import Direction, Do, Goal, Refused, Wanted
+from states.remedy import Advice, ByHand, Task
 from states.vocabulary import Role
 
 RULE = "other-manager"
@@ -118,7 +119,7 @@ def managed(goal: Goal, facts: ClusterFacts, wanted: Wanted) -> Refused | None:
         return None
     what = f"{goal.direction.value} {wanted.name}"
     if not recovers(goal, wanted.name):
-        return Refused(RULE, what, str(found), found.what_to_type(goal.direction))
+        return Refused(RULE, what, str(found), Advice(first=Task(ByHand.DECIDE, found.what_to_type(goal.direction))))
     if found.fact.paused or found.steps_aside:
         return None
     return Refused(RULE, what, str(found), f"first make {found.fact.program} leave {wanted.name} alone: "
