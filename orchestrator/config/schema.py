@@ -59,7 +59,7 @@ def _type(kind: Any) -> dict[str, Any]:
     if typing.get_origin(kind) is dict:
         return {"type": "object", "additionalProperties": _type(typing.get_args(kind)[1])}
     if typing.get_origin(kind) in (tuple, list):
-        return {"type": "array", "items": {"type": "string"}}
+        return {"type": "array", "items": _type(typing.get_args(kind)[0])}
     return {"type": TYPES[kind]}
 
 

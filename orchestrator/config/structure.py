@@ -162,6 +162,8 @@ class Structurer:
         origin = typing.get_origin(kind)
         if origin is dict:
             return self._table(typing.get_args(kind)[1], value, at)
+        if origin is list and typing.get_args(kind) == (int,):
+            return [self._scalar(int, one, at) for one in (value if isinstance(value, list) else [value])]
         if origin in (tuple, list):
             return origin(self._texts(value, at))
         return self._scalar(kind, value, at)
