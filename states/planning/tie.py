@@ -83,11 +83,11 @@ def _lacks(run: Run, wanted: Wanted) -> Decision:
 
 
 def _unbound(side: Side, wanted: Wanted) -> bool:
-    """Its disk is up, and it does not look for the tie-breaker, or does not ask for a quorum yet. A Primary that serves alone would have
+    """Its disk is up, and it does not look for the tie-breaker. With it comes the quorum. A Primary that serves alone would have
     none, and could not write any more: the other copy comes first."""
     if side.role is Role.PRIMARY and not side.connected and side.on_no_quorum != wanted.on_no_quorum:
         return False
-    return side.attached and (side.tie is None or side.tie.connection in IDLE or side.on_no_quorum != wanted.on_no_quorum)
+    return side.attached and (side.tie is None or side.tie.connection in IDLE)
 
 
 def _judged(run: Run, wanted: Wanted, steps: tuple[Step, ...]) -> Decision | None:
@@ -151,7 +151,7 @@ def tied(side: Side, step: Step, wanted: Wanted) -> Side:
     link = ConnectionState.CONNECTING
     if step.node == wanted.tie_breaker:
         return evolve(side, configured=True, links=tuple([_link(name, link) for name in wanted.nodes]))
-    return evolve(side, tie=_link(wanted.tie_breaker, link), on_no_quorum=wanted.on_no_quorum)
+    return evolve(side, tie=_link(wanted.tie_breaker, link), on_no_quorum=wanted.on_no_quorum, in_force=None)
 
 
 def found(side: Side) -> Side:

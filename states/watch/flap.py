@@ -78,4 +78,4 @@ def machine_of(step: Step) -> str:
 
 def steps_of(steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
     """Key and machine of each that repairs something. To tell a side that it is old repairs nothing."""
-    return tuple((step.key, machine_of(step)) for step in steps if step.do is not Do.OUTDATE)
+    return tuple((step.key, machine_of(step)) for step in steps if step.do not in (Do.OUTDATE, Do.NOTE_GUARDS, Do.RECORD_SERVICE))
