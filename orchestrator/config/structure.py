@@ -82,9 +82,11 @@ class Structurer:
             if kind is Config and key in IGNORED:
                 self.note((*at, key), "ignored, because it stands above all sections")
                 continue
-            meant = near(key, known)
+            meant = key.removesuffix("_file") if key.removesuffix("_file") in known else near(key, known)
             owners = [heading for heading, section in sections().items() if key in keys_of(section)]
-            if meant and (not owners or likeness(key, meant) > 0.85):
+            if meant and key == f"{meant}_file":  # whoever took the hint would make the path the secret
+                self.wrong((*at, key), f"unknown key. {meant} cannot be read from a file: write the value itself, as {meant} = \"...\"")
+            elif meant and (not owners or likeness(key, meant) > 0.85):
                 self.wrong((*at, key), f"unknown {_noun(kind)}. Did you mean {_shown(kind, meant, value, at)}?")
                 found[meant] = _joined(value, found[meant]) if meant in found else value
                 self.places.rename((*at, key), (*at, meant))
