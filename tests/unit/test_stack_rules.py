@@ -124,7 +124,7 @@ def test_it_refuses(tmp_path: Path, rule: str, text: str, seen: Any, what: Step,
     found = [said for said in (each.check(asked) for each in LAYER_RULES if each.name == rule and each.judges is what.do) if said is not None]
     assert found
     assert evidence in found[0][0]
-    assert remedy in found[0][1]
+    assert remedy in str(found[0][1])
     assert judge_layer(seen(config), what, goal) is not None
 
 
