@@ -9,6 +9,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from orchestrator.config import Config
+from orchestrator.stack.service import watch_script
 
 PROBE_LIMIT_SECONDS = 10
 """A probe is ended after this time. follow.sh has the same number."""
@@ -27,6 +28,8 @@ class Probe:
 def probes_of(config: Config, node: str) -> tuple[Probe, ...]:
     """All probes of one node."""
     found: list[Probe] = []
+    if config.service and node in config.storage:
+        found.append(Probe("services", watch_script(config), 5))
     return tuple(found)
 
 
