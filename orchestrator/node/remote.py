@@ -234,7 +234,7 @@ class Remote:
         lines.append(self._look_call(node, connected, contents=False) if look is None else "")
         lines.append(shlex.join(("lease_wanted", holder)))  # who asked meanwhile goes before the next step
         destructive = any(step.destructive for step, _ in steps)
-        limit = sum(drbd.limit(step) for step, _ in steps) + LOOK_LIMIT
+        limit = sum(drbd.limit(step) + self._for_agents(step) for step, _ in steps) + LOOK_LIMIT
         answer = await self._round_trip(node, "\n".join(lines), Effect.DESTRUCTIVE if destructive else Effect.IDEMPOTENT, limit)
         if look is None or answer.epoch is None or answer.held is not None:
             return answer
@@ -245,6 +245,10 @@ class Remote:
         lines = [self._script, shlex.join(("lease_take", holder, str(TTL), "-")), "" if connected else "brief=yes"]
         lines.append(self._look_call(node, connected, contents=False))
         return await self._round_trip(node, "\n".join(lines), Effect.IDEMPOTENT, LOOK_LIMIT)
+
+    def _for_agents(self, step: Step) -> float:
+        """Seconds that a step may wait for fence agents."""
+        return self.config.fence_seconds(step.says) if step.do in (Do.FENCE_PEER, Do.POWER_CYCLE) else 0.0
 
     def _limit(self, zeros: bool) -> float:
         return LOOK_LIMIT * 10 if zeros and any(one.skip_initial_sync for one in self.config.resource.values()) else LOOK_LIMIT
