@@ -113,7 +113,11 @@ look_address() { # ADDRESS INTERFACE: where this node has it, or could have it
 	fi
 }
 
-setting_is() { [ -r "/proc/sys/net/$1" ] && read -r setting <"/proc/sys/net/$1" && [ "$setting" = "$2" ]; } # PATH VALUE
+setting_is() { # PATH DIGIT: dash reads byte by byte, and a sysctl ends after the first read: `read` fails although it has the digit
+	setting=''
+	[ ! -r "/proc/sys/net/$1" ] || read -r setting <"/proc/sys/net/$1"
+	[ "$setting" = "$2" ]
+}
 
 look_announcing() { # INTERFACE: without arping the kernel announces the address, but with this setting it names the node's own (ip-sysctl)
 	have arping || ! { setting_is ipv4/conf/all/arp_announce 2 || setting_is "ipv4/conf/$1/arp_announce" 2; } || printf 'unannounced\n'

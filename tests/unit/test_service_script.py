@@ -88,6 +88,61 @@ def test_an_address_of_no_network_is_refused(hosts):
     assert hosts[1].call("look_address 192.0.2.50 -") == ""
 
 
+@needs_network
+def test_a_link_without_carrier_is_seen_and_gets_no_address(hosts):
+    _, one, other = hosts
+    one.call(f"add_address {ADDRESS}/24 -")
+    sign = one.call(f"service_sign - {ADDRESS} - 90 60")
+    for host, port in ((one, "v2"), (other, "v3")):
+        run("ip", "-n", host.name.rpartition("-")[0] + "-switch", "link", "set", port, "down")
+        host.call("await 5 lacks_carrier eth0")
+        assert "no-carrier eth0" in host.call(f"look_address {ADDRESS} -")
+    assert one.call(f"service_sign - {ADDRESS} - 90 60") != sign
+    assert "eth0 has no carrier" in other.call(f"add_address {ADDRESS}/24 -", code=1)
+
+
+@needs_network
+def test_an_ipv6_address_that_the_other_node_still_had_is_added_anew(hosts):
+    _, one, other = hosts
+    add = "add_address 2001:db8::50/64 eth0"
+    one.call(add)
+    assert "dadfailed" in other.call(f"{add}; look_address 2001:db8::50 eth0")
+    one.call("remove_address 2001:db8::50 -")
+    assert "tentative" not in other.call(f"{add} && look_address 2001:db8::50 eth0")
+
+
+@needs_network
+def test_another_address_of_the_same_network_stays(hosts):
+    one = hosts[1]
+    one.call("for all in all eth0; do echo 0 >/proc/sys/net/ipv4/conf/$all/promote_secondaries; done")
+    said = one.call("add_address 192.0.2.50/24 eth0; ip addr add 192.0.2.51/24 dev eth0; remove_address 192.0.2.50 -; ip -o addr show")
+    assert ("192.0.2.50" in said, "192.0.2.51" in said) == (False, True)
+
+
+@needs_network
+def test_a_kernel_that_would_announce_another_address_is_seen(hosts):
+    said = hosts[1].call(f"echo 2 >/proc/sys/net/ipv4/conf/all/arp_announce; have() {{ false; }}; look_address {ADDRESS} -")
+    assert "unannounced" in said
+
+
+@pytest.mark.parametrize(("version", "option"), [("arping from iputils 20221126", "-s"), ("arping: invalid option -- 'V'", "-S")])
+def test_each_arping_is_told_to_send_from_the_address(tmp_path, version, option):
+    arping = f'arping() {{ if [ "$1" = -V ]; then echo "{version}"; else echo "$*" >{tmp_path}/sent; fi; }}'
+    run("sh", "-c", f"{SCRIPT}\n{arping}; tell_neighbours {ADDRESS} eth0; wait")
+    assert f" {option} {ADDRESS} " in (tmp_path / "sent").read_text()
+
+
+def test_a_unit_that_starts_at_boot_by_its_real_name_or_by_a_socket_is_found(tmp_path):
+    wants = tmp_path / "multi-user.target.wants"
+    wants.mkdir()
+    for name in ("mariadb.service", "mariadb.socket", "cron.service"):
+        (tmp_path / name).touch()
+        (wants / name).symlink_to(tmp_path / name)
+    (tmp_path / "mysql.service").symlink_to("mariadb.service")
+    said = run("sh", "-c", SCRIPT.replace("/etc/systemd/system", str(tmp_path)) + "\nother_starters mysql.service; echo $more_units")
+    assert said.split() == [f"{wants}/mariadb.service", f"{wants}/mariadb.socket"]
+
+
 def test_who_uses_a_folder_is_named_with_the_file(tmp_path):
     file = tmp_path / "letter"
     file.write_text("Dear")
