@@ -6,8 +6,9 @@ from collections.abc import Iterator
 
 from orchestrator.probes.kept import record_text
 from orchestrator.stack.sender import Sender
+from states.facts import NodeFacts
 from states.goal import Do, Step
-from states.in_force import ADDRESS, Started
+from states.in_force import ADDRESS, KINDS, Kept, Started
 from states.running import differences
 
 LIMITS = {Do.ADJUST: 60.0, Do.LEAVE_ADDRESS: 60.0, Do.NOTE_GUARDS: 30.0, Do.RECORD_SERVICE: 30.0, Do.RETIRE: 600.0}
@@ -21,7 +22,8 @@ def words(step: Step, sender: Sender) -> list[str]:
     if step.record is not None:
         if step.service is None:
             return ["keep_record", "started", step.resource, record_text(step.record)]
-        return ["retire", step.resource, record_text(step.record), "\n".join(_stops(step.service, step.record))]
+        stops = _stops(step.service, sender.facts.node(step.node), step.record)
+        return ["retire", step.resource, record_text(step.record), "\n".join(stops)]
     found = differences(sender.facts.node(step.node).side(step.resource))
     if step.do is Do.LEAVE_ADDRESS:
         moved = next(one for one in found if (one.name, one.peer) == (ADDRESS, step.peer))
@@ -37,11 +39,13 @@ def _peer_address(ends: str) -> str:
     return ends.rpartition(" ")[2].rpartition(":")[0].strip("[]")
 
 
-def _stops(service: Started, record: Started) -> Iterator[str]:
-    """The calls of `act_service.sh` that stop these parts. A person in the mount is named before anything stops."""
-    mount = next((part.name for part in service.parts if part.kind == "mount"), "-")
-    for part in service.parts:
-        yield {
-            "address": f"remove_address {part.name.partition('/')[0]} {mount}", "units": f"stop_units {mount} {part.name}",
-            "mount": f"unmount_service {part.name}", "group": f"deactivate_group {service.minor} {part.name}",
-        }[part.kind]
+def _stops(service: Started, node: NodeFacts, record: Started) -> Iterator[str]:
+    """The calls of `act_service.sh` that stop these parts. Another user of a mount among them is named before anything stops."""
+    names = {kind: [part.name for part in service.parts if part.kind == kind] for kind in KINDS}
+    users = " ".join((next(iter(names["mount"]), "-"), *reversed(names["units"])))
+    yield from (f"remove_address {name.partition('/')[0]} {users}" for name in names["address"])
+    yield from [f"stop_units {users}"] if names["units"] else []
+    yield from (f"unmount_service {name}" for name in names["mount"])
+    yield from (f"deactivate_group {service.minor} {name}" for name in names["group"])
+    before = [part for one in (node.kept or Kept()).started if one.resource == record.resource for part in one.parts]
+    yield from (f"unseal {part.name}" for part in before if part.kind == "mount" and part not in record.parts)

@@ -1,11 +1,8 @@
 # Steps that bring what runs to what is wished, and keep the records of it. After look.sh and act.sh.
 in_turn() { # LINES: each line is a call, and its words have no blanks. The first one that fails ends it
 	while read -r first_word more_words; do
-		set -f
 		# shellcheck disable=SC2086 # the words of the call
-		set -- "$first_word" $more_words
-		set +f
-		"$@" </dev/null || return
+		"$first_word" $more_words </dev/null || return
 	done <<-END
 	$1
 	END
