@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Goal, Kind, Refused, Wanted
+from states.rules.old_copy import by_hand
 from states.vocabulary import ConnectionState
 from states.volumes import by_volume
 
@@ -29,6 +30,9 @@ def or_alone(goal: Goal, facts: ClusterFacts, name: str) -> str:
         return f"{name} is running: {heard}"
     if name in facts.off:
         return f"{name} is known to be off. To continue without it: `{again}`"
+    promote = by_hand(goal, facts, name)
+    if promote is not None:
+        return f"Without fencing, `orchestrate` cannot continue while {name} is unreachable: {promote}"
     return said_off(goal, name) + (f" Then, to continue without it: `{again}`" if fencing(goal) != "none" else "")
 
 
@@ -61,17 +65,8 @@ def said_off(goal: Goal, node: str) -> str:
         "agent": f"To switch {node} off: `orchestrate fence {node}`. If {node} has no power already: `orchestrate fence-ack {node}`.",
         "manual": f"Switch {node} off by hand. When it has no power: `orchestrate fence-ack {node}`.",
         "none": f"If {node} is off, switch it on. If it hangs, switch it off and on. Without fencing, `orchestrate` cannot continue "
-                f"while {node} is unreachable{hint or _by_hand(goal, node)}",
+                f"while {node} is unreachable{hint}",
     }[fencing(goal)]
-
-
-def _by_hand(goal: Goal, node: str) -> str:
-    """How to serve from the other node if this one does not come back: only the operator knows that it has no power."""
-    found = [(wanted.name, other) for wanted in goal.resources for other in wanted.nodes if node in wanted.nodes and other != node]
-    if not found:
-        return ""
-    resource, other = found[0] if len(found) == 1 else ("all", found[0][1])
-    return f". To serve from {other} meanwhile: first make sure that {node} has no power, then type there: drbdadm primary {resource}"
 
 
 def other_name(node: NodeFacts) -> Refused:
