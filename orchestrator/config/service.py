@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from attrs import Factory, evolve, frozen
 
+from orchestrator.config.checks import CheckSection, check_problems
 from orchestrator.config.stack import LVM_NAME, FenceSection
 from states.goal import Direction, Goal
 from states.stacks import FENCES, SERVICE, LayerSpec, Placed, Stack, Volume, build, without
@@ -42,6 +43,7 @@ class ServiceSection:
     vg: str = ""
     lv: str = ""
     address_first: bool = False
+    check: CheckSection = Factory(CheckSection)
 
     def device(self, minor: int) -> str:
         """What is mounted, as the kernel lists it."""
@@ -140,6 +142,7 @@ def _service(config: Config, name: str, section: ServiceSection) -> Iterator[str
         yield f".mount: an absolute path was expected, found {section.mount!r}"
     yield from _address(section)
     yield from _volume(section)
+    yield from check_problems(section.check, section.address)
     for unit in section.units:
         if not UNIT.fullmatch(unit):
             yield f".units: the name of a systemd unit was expected, such as \"nfs-server\", found {unit!r}"
