@@ -14,6 +14,7 @@ from states.consent import NOTHING_CHANGED, Consent
 from states.facts import ClusterFacts, Generation, LayerFact, NodeFacts
 from states.goal import Direction, Do, Goal, Ledger, Step, Steps
 from states.identifiers import Flag, Identifiers
+from states.logged import LinkLog
 from states.planning.decide import decide
 from states.planning.plan import plan
 from states.rules import invariants
@@ -58,7 +59,9 @@ OTHERS_SAY_NO = tuple(sorted({**dict(WANTED.net), "allow-two-primaries": "no"}.i
 COMPARES = both(pair(), running=tuple(sorted({**dict(WANTED.net), "verify-alg": "crc32c"}.items())))
 STACK = read_stack({}, NAMES)
 HELD_BY_ONE, TOUCHED = changed(DOWN, {"holders": ("dm-0",)}), changed(DOWN, {"touched": True})
-ALONE = changed(ATTACHED.replace(evolve(ATTACHED.node(ONE), off=(OTHER,))).replace(NodeFacts(OTHER, Node.UNREACHABLE, why="no route")))
+BOOTED = ATTACHED.replace(evolve(ATTACHED.node(ONE), off=(OTHER,))).replace(NodeFacts(OTHER, Node.UNREACHABLE, why="no route"))
+PARTED = {"link": LinkLog(parted_at=10.0, saw_parting=True)}
+ALONE = changed(BOOTED, PARTED)
 """One side with its disk up, and its peer is known to be off."""
 NO_FLAGS = evolve(HEALTHY.identifiers or Identifiers(0, 0, (0, 0), frozenset()), flags=frozenset({Flag.CONSISTENT}))
 
@@ -90,10 +93,11 @@ PASSES: tuple[tuple[str, ClusterFacts, Step], ...] = (
     ("stop-from-top", pair(), Step(Do.DEMOTE, ONE, "r0")),
     ("only-older-steps-down", pair(), Step(Do.DEMOTE, ONE, "r0")),
     ("quorum-unsupported", BLANK, Step(Do.START_LAYER, ONE, "r0", "config")),
-    ("guards-in-force", away(ATTACHED), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
+    ("guards-in-force", away(changed(ATTACHED, PARTED)), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
     ("tie-breaker-is-primary", pair(), Step(Do.PROMOTE, ONE, "r0")),
     ("verify-at-rest", COMPARES, Step(Do.VERIFY, ONE, "r0")),
-    ("fence-the-lost-only", away(ATTACHED), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
+    ("no-start-alone-unsure", ALONE, Step(Do.PROMOTE_ALONE, ONE, "r0")),
+    ("fence-the-lost-only", away(changed(ATTACHED, PARTED)), Step(Do.FENCE_PEER, ONE, "r0", says=OTHER)),
 )
 
 REFUSES: tuple[tuple[str, ClusterFacts, Do, str, str, str], ...] = (
@@ -114,7 +118,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, Do, str, str, str], ...] = (
     ("look-before-connect", CASES["split-brain-zero-changes"].facts, Do.CONNECT, ONE, "split brain, unresolved", "explain split-brain"),
     ("look-before-connect", CASES["unrelated"].facts, Do.CONNECT, ONE, "unrelated", "nothing was connected"),
     ("same-settings", changed(ATTACHED, None, {"running": OTHERS_SAY_NO}), Do.CONNECT, ONE, f"DRBD on {OTHER} runs with", "down"),
-    ("no-lvm-under-drbd", changed(DOWN, {"holders": ("dm-0",)}), Do.ATTACH, ONE, "in use by dm-0", "vgchange -an"),
+    ("no-lvm-under-drbd", changed(DOWN, {"holders": ("dm-0",)}), Do.ATTACH, ONE, "in use by dm-0", "To record it: orchestrate up"),
     ("backing-touched", changed(DOWN, None, {"touched": True}), Do.ATTACH, ONE, f"the disk of {OTHER}", "echo kept"),
     ("backing-touched", changed(ATTACHED, {"touched": True}), Do.CONNECT, ONE, "while DRBD was down", "orchestrate down --node"),
     ("no-force-primary", changed(NEW, None, {"contents": Contents.DATA}), Do.FORCE_PRIMARY, ONE, f"the disk of {OTHER}", "explain 'both inconsistent'"),
@@ -135,7 +139,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, Do, str, str, str], ...] = (
     ("verify-at-rest", changed(COMPARES, {"connection": ConnectionState.CONNECTING}), Do.VERIFY, ONE, "Connecting", "connected and UpToDate"),
     ("unknown-is-not-down", away(COMPARES), Do.VERIFY, ONE, f"{OTHER} cannot be reached", "make"),
     ("verify-at-rest", changed(COMPARES, {"suspended": True}), Do.VERIFY, ONE, "IO is suspended", "orchestrate status"),
-    ("only-unused-volumes", changed(DOWN, {"holders": ("dm-0", "mount:/opt")}), Do.RELEASE, ONE, "mount:/opt", "umount"),
+    ("only-unused-volumes", changed(DOWN, {"holders": ("dm-0", "mount:/opt")}), Do.RELEASE, ONE, "mount:/opt", "To record it: orchestrate up"),
     ("peer-has-all", changed(TOUCHED, {"mounted_behind": True}), Do.DISTRUST, ONE, "was mounted behind DRBD's back", "explain 'LVM under DRBD'"),
     ("peer-has-all", both(DOWN, touched=True), Do.DISTRUST, ONE, f"backing disk of {OTHER} was also in use", "explain 'LVM under DRBD'"),
     ("peer-has-all", changed(TOUCHED, None, {"holders": ("dm-0",)}), Do.DISTRUST, ONE, f"backing disk of {OTHER}", "explain 'LVM under DRBD'"),
@@ -150,6 +154,8 @@ REFUSES: tuple[tuple[str, ClusterFacts, Do, str, str, str], ...] = (
     ("fence-the-lost-only", away(changed(ATTACHED, {"disk": DiskState.OUTDATED})), Do.FENCE_PEER, ONE, "Outdated", "newer data"),
     ("only-older-steps-down", changed(pair(), {"out_of_sync": 4}), Do.DEMOTE, ONE, f"{ONE} has changed 4 KiB", "diverged"),
     ("only-older-steps-down", changed(pair(), None, {"identifiers": None}), Do.DEMOTE, ONE, "could not be read", "look again"),
+    ("no-start-alone-unsure", BOOTED, Do.PROMOTE_ALONE, ONE, f"cannot know whether {OTHER} wrote later", "--risk-old-data"),
+    ("fence-the-lost-only", away(ATTACHED), Do.FENCE_PEER, ONE, "cannot know", f"switch {OTHER} on"),
     ("alone-needs-fenced-peer", pair(), Do.PROMOTE_ALONE, ONE, f"{OTHER} is not off: it answers", "orchestrate up"),
     ("alone-needs-fenced-peer", away(ATTACHED), Do.PROMOTE_ALONE, ONE, f"not known whether {OTHER} is off", "Without fencing"),
 )
@@ -164,6 +170,7 @@ ONLY = Goal(Direction.DOWN, (WANTED,), only=frozenset({ONE}))
 DOWN_ALL = Goal(Direction.DOWN, (WANTED,), stack=STACK)
 GOALS = {
     # what is asked for, where the rule is about that
+    "no-start-alone-unsure": DEGRADED,
     "no-start-alone-on-stale": DEGRADED, "alone-needs-fenced-peer": DEGRADED, "never-stop-the-only-good": ONLY, "stop-from-top": goal(),
     "nobody-asked": Goal(Direction.UP, (WANTED,), unasked=True),
 }
@@ -211,7 +218,7 @@ def test_it_refuses(rule: str, seen: ClusterFacts, do: Do, node: str, evidence: 
     found = RULES[rule].check(Asked(seen, Step(do, node, "r0"), WANTED, goal()))
     assert found is not None
     assert evidence in found[0]
-    assert remedy in found[1]
+    assert remedy in str(found[1])
     assert judge(seen, Step(do, node, "r0"), WANTED, goal()) is not None
 
 
