@@ -57,7 +57,7 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test check lab-test lab-counts torture sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
+.PHONY: help demo test check lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
 
 SEEDS ?=
 STATE ?=
@@ -115,6 +115,9 @@ torture: $(INSTALLED) $(TOOLS) ## EVENTS=300 random faults on real kernels while
 
 sim: $(INSTALLED) ## SEEDS=10000: seeds with faults on every core; STATE=FILE makes a long run resumable
 	$(PY) -m fixtures.sim $(if $(SEEDS),--seeds $(SEEDS)) $(if $(STATE),--state $(STATE))
+
+obedient: $(INSTALLED) ## an administrator who types only what is advised, from every simulated situation and fault; SEED=0
+	$(PY) -m fixtures.obedient $(if $(SEED),--seed $(SEED))
 
 search: $(INSTALLED) ## every joint state of two nodes and the orchestrator, to a fixed point
 	$(PY) -m fixtures.search
