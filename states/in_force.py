@@ -36,6 +36,18 @@ class InForce:
 
 
 @frozen
+class Growth:
+    """A device has grown by `kib`, and DRBD has marked the new part. `uncopied`: it grew while the sides met, so no resync began."""
+
+    kib: int
+    uncopied: bool = False
+
+    def explains(self, marked: int) -> bool:
+        """These KiB are the new part and nothing else. DRBD marks blocks of 4 KiB."""
+        return abs(marked - self.kib) < 8
+
+
+@frozen
 class Part:
     """One part of a service. `kind`: its layer: group, mount, units or address. `name`: the volume group, path, unit or address."""
 

@@ -32,7 +32,7 @@ RECORDED = Path(__file__).parents[2] / "fixtures/captures/tie-breaker"
 ONE, OTHER, THIRD = NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
 TOML = "[cluster]\nname = 'nas'\n" + "".join(
     f"[node.{name}]\naddress = '10.98.0.{11 + at}'\n{'storage = false' if at == 2 else ''}\n" for at, name in enumerate(NAMES)
-) + "[resource.r0]\ndisk = '/dev/ubdb'\nminor = 1\nprimaries = 1\n"
+) + "[resource.r0]\ndisk = '/dev/ubdb'\nminor = 1\nprimaries = 1\n[resource.r0.resync]\nc_plan_ahead = 0\n"
 
 
 @pytest.fixture(scope="module")
