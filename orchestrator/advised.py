@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from attrs import asdict
 
-from states.remedy import PROGRAM, Advice, as_advice
+from states.remedy import PROGRAM, Advice
 
 if TYPE_CHECKING:
     from states.advice.finding import Finding
@@ -62,5 +62,4 @@ def advice_document(advice: Advice | None, path: Path | None) -> dict[str, objec
 def finding_document(found: Finding, path: Path | None) -> dict[str, object]:
     """A finding of `check`, for --json."""
     plain = asdict(found, filter=lambda one, _: one.name != "advice")
-    advice = as_advice(getattr(found, "advice", found.remedy))
-    return {**plain, "weight": found.weight.value, "remedy": with_file(found.remedy, path), "advice": advice_document(advice, path)}
+    return {**plain, "weight": found.weight.value, "remedy": with_file(found.remedy, path), "advice": advice_document(found.advice, path)}

@@ -64,7 +64,7 @@ def _servers(config: Config) -> str:
 
 def _fencing(config: Config) -> str:
     if config.service:
-        by_agent = "`orchestrate supervise` or `orchestrate fence NODE` switches a lost node off"
+        by_agent = "a supervisor, or the command `fence`, switches a lost node off"
         return by_agent if config.fencing == "agent" else "a lost node is switched off by hand"
     if not config.filesystem:
         return "none, because there is no [filesystem.NAME] and no [service.NAME]"

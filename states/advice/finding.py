@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from enum import Enum
 
-from attrs import frozen
+from attrs import field, frozen
+
+from states.remedy import Advice, as_advice
 
 
 class Weight(Enum):
@@ -23,4 +25,9 @@ class Finding:
     where: str
     what: str
     evidence: str
-    remedy: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)

@@ -69,7 +69,7 @@ def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -
     if stuck is not None:
         return _advice_of(stuck)
     fencing = next(((node.name, one.victim) for node in facts.nodes for one in node.fencing), None)
-    return None if fencing is None else as_advice(until_off(goal, facts, *fencing))
+    return None if fencing is None else until_off(goal, facts, *fencing)
 
 
 def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:

@@ -12,10 +12,11 @@ from typing import Any, TextIO
 from unittest import mock
 
 import click
-from attrs import asdict, evolve
+from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
+from orchestrator.advised import finding_document
 from orchestrator.cli import fence, maintenance, service
 from orchestrator.cli.explain import explain
 from orchestrator.cli.extract import extract
@@ -61,7 +62,7 @@ def documents(folder: Path) -> dict[str, Any]:
         "status": _status(loaded(folder, FENCED)) | _status(loaded(folder, SERVICE)),
         "plan": plan_document(plan(planned.goal, planned.facts, planned.ledger), planned.facts),
         "plan --to": _printed(lambda out: show_move(loaded(folder, OLD_STACK), None, as_json=True, stream=out)),
-        "check": [asdict(Finding(Weight.NOTE, "r0", "", "", ""))],
+        "check": [finding_document(Finding(Weight.NOTE, "r0", "", "", ""), None)],
         "up": _outcome(loaded(folder)),
         "verify": verify_document(Verified("r0", ONE, seven, 28, 1.0, ((0, seven), (1, seven)))),
         "recover-splitbrain --plan": [{**_assessed(name), "files": _files()} for name in SPLIT],

@@ -78,7 +78,7 @@ def test_whenever_the_data_cannot_be_used_there_is_a_next_step():
     assert not lacking
 
 
-@pytest.mark.parametrize("name", ["there", "stack-there", "service-serves", "pacemaker-in-charge"])
+@pytest.mark.parametrize("name", ["there", "stack-there", "one-primary-there"])
 def test_a_pair_that_runs_has_no_next_step(name):
     situation = load(HERE / name)
     assert next_step(plain_up(situation), situation.facts) is None

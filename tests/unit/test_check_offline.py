@@ -46,7 +46,7 @@ def test_without_fencing_it_says_why(tmp_path: Path) -> None:
     ("", "a lost node is switched off by hand"),
     (
         "".join(f'[node.{name}.fence]\nmethod = "agent"\nagent = "fence_ipmilan"\n' for name in (ONE, OTHER)),
-        "`orchestrate supervise` or `orchestrate fence NODE` switches a lost node off",
+        "a supervisor, or the command `fence`, switches a lost node off",
     ),
 ])
 def test_fencing_of_a_service_is_shown(tmp_path: Path, fences: str, said: str) -> None:

@@ -48,7 +48,7 @@ def test_of_two_nodes_that_answer_neither_is_to_be_switched_off(fencing: str, li
     frozen = frozen.replace(evolve(frozen.node(ONE), fencing=(FencingFact(OTHER, 100.0),)))
     alarms = {one.name: one for one in alarms_of(Run(wanted, frozen), frozenset(), frozenset())}
     assert says in alarms["frozen"].remedy
-    assert way_out(wanted, frozen, WANTED, Resource.FROZEN)[1] == alarms["frozen"].remedy
+    assert way_out(wanted, frozen, WANTED, Resource.FROZEN)[1] == alarms["frozen"].advice
     assert says in diagnose(Pair.of(frozen, WANTED, Ledger()), frozen).type_next
     assert [one for one in alarms.values() if "orchestrate fence" in one.remedy or "To switch" in one.remedy] == []
 
@@ -57,8 +57,8 @@ def test_frozen_io_that_waits_for_a_silent_node_names_it() -> None:
     frozen = away(changed(pair(), {"suspended": True, "connection": ConnectionState.CONNECTING}))
     remedies = {fencing: way_out(evolve(goal(), stack=read_stack({"fencing": fencing}, NAMES)), frozen, WANTED, Resource.FROZEN)[1]
                 for fencing in ("agent", "none")}
-    assert f"To switch {OTHER} off: `orchestrate fence {OTHER}`" in remedies["agent"]
-    assert ("orchestrate fence" in remedies["none"], "drbdadm resume-io r0" in remedies["none"]) == (False, True)
+    assert remedies["agent"].command == ("orchestrate", "fence", OTHER)
+    assert (remedies["none"].machine, remedies["none"].command) == (ONE, ("drbdadm", "resume-io", "r0"))
 
 
 @pytest.mark.parametrize("values", [{"answers": True}, {}])
