@@ -24,7 +24,7 @@ kernel."""
 
 def read_proc(text: str, minor: int, side: Side) -> Side:
     """A side from its minor's lines. No line: the kernel does not know the minor."""
-    lines = _lines(text, minor)
+    lines = lines_of_minor(text, minor)
     if lines is None:
         return absent(side)
     word = re.match(r"cs:(\S+)", lines)
@@ -41,7 +41,7 @@ def read_proc(text: str, minor: int, side: Side) -> Side:
     )
 
 
-def _lines(text: str, minor: int) -> str | None:
+def lines_of_minor(text: str, minor: int) -> str | None:
     """The lines of one minor, without `MINOR: `; None if the kernel has no such minor."""
     return _minors(text).get(minor)
 
