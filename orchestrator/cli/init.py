@@ -9,11 +9,13 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.adopt.adopt import others_of
 from orchestrator.adopt.ask import Answers, ask_nodes, unreachable
 from orchestrator.adopt.describe import Typed, as_toml, described, node_names, reached_by
 from orchestrator.adopt.serving import service_lines
+from orchestrator.advised import as_typed
 from orchestrator.cli.common import look_at_all, make_transport, reaching
 from orchestrator.cli.status import as_document
 from orchestrator.config import Config
@@ -33,7 +35,7 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
 
     NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes nothing there, and
     shows what it found."""
-    from orchestrator.render import draw_status
+    from orchestrator.render import draw_seen
 
     path = obj["config"] or Path("cluster.toml")
     if path.exists():
@@ -54,11 +56,11 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
     except OSError as error:
         raise ConfigError(f"{path} cannot be written: {error.strerror}") from error
     if as_json:
-        document = {"file": str(path), "left_out": list(left), "status": as_document(config, facts, {})}
+        document = {"file": str(path), "left_out": list(left), "status": as_document(evolve(config, path=path), facts, {})}
         click.echo(json.dumps(document, indent=2))
         return 0
-    draw_status(config, facts, sys.stdout)
-    click.echo(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan")
+    draw_seen(config, facts, sys.stdout)
+    click.echo(as_typed(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
     return 0
 
 

@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import click
-from attrs import asdict
 
+from orchestrator.advised import finding_document
 from orchestrator.config.load import Understood, understand
 from orchestrator.config.mistakes import Mistake, printable
 from orchestrator.errors import ConfigError
@@ -25,7 +25,7 @@ def check_offline(path: Path, as_json: bool) -> int:
             *(_finding(path, one, Weight.PROBLEM) for one in found.mistakes),
             *(_finding(path, one, Weight.NOTE) for one in found.notes),
         ]
-        click.echo(json.dumps([{**asdict(one), "weight": one.weight.value} for one in findings], indent=2))
+        click.echo(json.dumps([finding_document(one, path) for one in findings], indent=2))
     else:
         _draw(path, found)
     return ConfigError.code if found.mistakes else 0
