@@ -9,6 +9,7 @@ from states.advice.access import access_findings
 from states.advice.boot import BootFacts
 from states.advice.boot_order import order_findings
 from states.advice.finding import Finding, Weight
+from states.advice.running import running_findings
 from states.advice.services import TAKE_OVER, stopped_by
 from states.diagnosis.stuck import trouble
 from states.evolve import evolve
@@ -236,4 +237,4 @@ def exit_code(found: tuple[Finding, ...]) -> int:
 
 Check = Callable[[Goal, ClusterFacts], Iterator[Finding]]
 CHECKS: tuple[Check, ...] = (_reachable, _versions, _managers, _boot, _backing, _ports, _never_synced, _programs, _volumes, _pairs,
-                             _records, _fencing, _samba)
+                             _records, _fencing, _samba, running_findings)
