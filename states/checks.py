@@ -139,7 +139,8 @@ class Record:
         fault = self._answered(found, starting=starting) if found.reached else self._silent(found, dark=dark)
         if fault is None:
             return evolve(known.paused(), well_at=at)
-        same = self.last is not None and self.last.route == found.route
+        last = self.last
+        same = last is not None and last.route == found.route and (last.state is Layer.UNKNOWN) is (fault.state is Layer.UNKNOWN)
         return evolve(known, failures=self.failures + 1 if same else 1, last=evolve(fault, at=at))
 
     def _answered(self, found: Round, *, starting: bool) -> Failing | None:

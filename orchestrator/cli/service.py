@@ -8,13 +8,17 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.cli import completing
 from orchestrator.cli.common import known_node, known_service, look_once, read_config
 from orchestrator.cli.run import go, opened
+from orchestrator.config import Config
 from orchestrator.config.service import goal_of_move
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
 from orchestrator.render.screen import Screen
+from orchestrator.run.journal import Journal
+from states.checks import moving_layers
 from states.goal import Do, Refused, Step
 from states.machines.standing import home
 from states.vocabulary import Layer
@@ -39,6 +43,32 @@ class Timed(Screen):
         self.ended = time.monotonic()
         if key == self._first and self.began is not None:  # clients are served until the address is gone
             self.began, self._first = self.began + seconds, ""
+
+
+def _runs_on(config: Config, service: str) -> str:
+    """The node on which a fresh look shows all of the service Up; "" if there is none."""
+    layers = moving_layers(goal_of_move(config, service), config.service[service].resource)
+    nodes = anyio.run(look_once, config).nodes
+    return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
+
+
+def _move_back(config: Config, service: str, way: tuple[str, str], error: RefusedError, journal: Journal, screen: Screen) -> None:
+    """After a move that ended with an error: start the service where it was, unless it runs somewhere. `way`: from, to."""
+    here, there = way
+    node = _runs_on(config, service)
+    if node:
+        click.echo(f"{service} {'still ' if node == here else ''}runs on {node}.", err=True)
+        return
+    screen.note(f"{service} cannot run on {there}. Starting it again on {here}.")
+    back = goal_of_move(config, service, here)
+    try:
+        go(config, evolve(back, resources=tuple(evolve(one, forced=True) for one in back.resources)), journal, screen)
+    except OrchestrateError as again:
+        if _runs_on(config, service) != here:
+            raise StepFailedError(f"{service} was stopped, and may not run on any node now.\n"
+                                  f"  seen: on {there}: {error.refused.evidence}; on {here}: {again}\n"
+                                  "  next: remove these causes; then: orchestrate up") from error
+    click.echo(f"{service} runs on {here} again.", err=True)
 
 
 @click.command()
@@ -67,16 +97,8 @@ def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: boo
         try:
             _, _, sent = go(config, goal_of_move(config, service, there), journal, screen)
         except RefusedError as error:
-            if screen.began is None:  # nothing was stopped
-                raise
-            screen.note(f"{service} cannot run on {there}. Starting it again on {here}.")
-            try:
-                go(config, goal_of_move(config, service, here), journal, screen)
-            except OrchestrateError as again:
-                raise StepFailedError(f"{service} was stopped, and may not run on any node now.\n"
-                                      f"  seen: on {there}: {error.refused.evidence}; on {here}: {again}\n"
-                                      "  next: remove these causes; then: orchestrate up") from error
-            click.echo(f"{service} runs on {here} again.", err=True)
+            if screen.began is not None:  # else no stop was sent
+                _move_back(config, service, (here, there), error, journal, screen)
             raise
     pause = None if screen.began is None else round(screen.ended - screen.began, 1)
     if as_json:

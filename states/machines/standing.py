@@ -5,7 +5,7 @@ from __future__ import annotations
 from states.facts import ClusterFacts, LayerFact, Side
 from states.goal import Direction, Goal, Ledger, Wanted
 from states.machines.pair import Pair
-from states.machines.quorum import outvotes, unconfirmed
+from states.machines.quorum import lacks_quorum, outvotes, unconfirmed
 from states.machines.resource import classify
 from states.stacks import NO_STACK, Placed, Stack
 from states.vocabulary import DiskState, Layer, Resource, Role
@@ -56,8 +56,9 @@ def side_serves(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) -> b
         return placed.resource == ""
     side = facts.node(node).side(placed.resource)
     if placed.spec.single:  # it served before the other node went away, or was promoted when that was allowed
-        primaries = [name for name in wanted.nodes if facts.node(name).side(placed.resource).role is Role.PRIMARY]
-        return primaries == [node] and (side.disk is DiskState.UP_TO_DATE or _through_the_peer(side))
+        sides = [facts.node(name).side(placed.resource) for name in wanted.nodes]
+        writers = [one.node for one in sides if one.role is Role.PRIMARY and not (unconfirmed(one) and outvotes(side))]
+        return writers == [node] and not lacks_quorum(side) and (side.disk is DiskState.UP_TO_DATE or _through_the_peer(side))
     if any(one in goal.gone(facts) for one in wanted.nodes):  # alone: nobody else can have written
         return side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE
     return (side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE

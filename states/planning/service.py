@@ -16,9 +16,11 @@ from states.machines.standing import home, is_down, stack_stands_on, successor
 from states.planning.alone import last_good_copy
 from states.planning.expect import after_step
 from states.planning.stack import decide_stack
+from states.planning.tie import promote_by_majority
+from states.remedy import STATUS, UP, Advice, ByHand, Task, ours
 from states.rules.asked import REPAIR_NODE, Asked, repair_there
 from states.rules.invariants import RULES, judge
-from states.stacks import Stack
+from states.stacks import Placed, Stack
 from states.vocabulary import DiskState, Layer, Role
 from states.volumes import by_volume
 
@@ -44,18 +46,24 @@ def take_over(run: Run, wanted: Wanted) -> Decision | None:
     lacking = _lacking(run, wanted, other)
     if lacking is not None:  # the lost one may come back by itself, and serve
         return _lacks(run, f"take {wanted.name} over on {other}", lacking, other)
-    step = Step(Do.FENCE_PEER, other, wanted.name, because=f"{lost[0]} is lost, and has to be off before {other} may serve", says=lost[0],
-                event="fence_peer", expect="")
+    return _fence(run, wanted, other, lost[0], f"{lost[0]} is lost, and has to be off before {other} may serve")
+
+
+def _fence(run: Run, wanted: Wanted, node: str, victim: str, because: str) -> Decision | None:
+    """Have one node switch the other one off. None if that has failed, and DRBD's quorum is enough."""
+    facts = run.facts
+    step = Step(Do.FENCE_PEER, node, wanted.name, because=because, says=victim, event="fence_peer", forced=facts.node(victim).reachable)
     if step.key in run.ledger.in_flight:
         return Waiting("answers", "steps are being carried out", None, wanted.name)
-    if facts.node(other).side(wanted.name).identifiers is None and not facts.node(other).fresh:
-        return Look((other,), "its generation identifiers have to be read before it may take over", urgent=True)
+    if facts.node(node).side(wanted.name).identifiers is None and not facts.node(node).fresh:
+        return Look((node,), "its generation identifiers have to be read before it may take over", urgent=True)
     said = dict(run.ledger.failed).get(step.key)
-    if said is not None and outvotes(facts.node(other).side(wanted.name)):
-        return None  # its power switch may have failed with it, and the quorum is enough
+    if said is not None and outvotes(facts.node(node).side(wanted.name)):
+        return None  # its power switch may have failed with it
     if said is not None:
-        return Refused("step-failed", step.words, said, f"switch {lost[0]} off by hand; then: orchestrate fence-ack {lost[0]}", Kind.FAILED)
-    violation = judge(facts, step, wanted, goal, ledger=run.ledger)
+        by_hand = Advice(command=ours("fence-ack", victim), first=Task(ByHand.SWITCH_OFF, f"switch {victim} off by hand", victim))
+        return Refused("step-failed", step.words, said, by_hand, Kind.FAILED)
+    violation = judge(facts, step, wanted, run.goal, ledger=run.ledger)
     return Steps((step,)) if violation is None else violation.refuses(step)
 
 
@@ -130,20 +138,53 @@ def leave_others(run: Run, wanted: Wanted) -> Decision | None:
     outvoted = bool(own) and successor(facts, wanted) == to
     leaves = (evolve(goal, still=False) if outvoted else goal).leaves  # the resource itself cannot go on before they have stopped
     for node in goal.acting(wanted.nodes, facts) if own else ():
-        running = [one for one in own if one.spec.stop and not leaves(one.name, node)
-                   and not is_down(facts.node(node).layer(one.name))]
+        running = [one for one in own if one.spec.stop and not is_down(facts.node(node).layer(one.name))]
         side = facts.node(node).side(wanted.name)
         serves = side.role is Role.PRIMARY and not outvoted
-        if node == to or not running or (serves and not side.connected and not wanted.to):
+        if node == to or (serves and not side.connected and not wanted.to):
             continue  # two that served without each other are split: people decide what stays
+        held = _held(run, wanted, node, running)
+        if held is not None or (outvoted and any(leaves(one.name, node) for one in running)):
+            around = _without_stopping(run, wanted, node, to, outvoted=outvoted)
+            if around is not None or held is not None:
+                return around or held
+        if not running or any(leaves(one.name, node) for one in running):
+            continue
         if serves and not run.ledger.in_flight:
             unfit = unfit_to_serve(run, wanted, to)
             if unfit is not None:
                 return unfit
-        there = evolve(goal.for_victim(node), stack=evolve(goal.stack, layers=own))
-        answer = decide_stack(evolve(run, goal=there))
-        return Steps(tuple(evolve(step, because=f"{to} is to serve") for step in answer.steps)) if isinstance(answer, Steps) else answer
+        answer = decide_stack(evolve(run, goal=evolve(goal.for_victim(node), stack=evolve(goal.stack, layers=own))))
+        if isinstance(answer, Steps):
+            forced = goal.unasked or outvoted or wanted.forced
+            return Steps(tuple(evolve(step, because=f"{to} is to serve", forced=forced) for step in answer.steps))
+        hangs = outvoted and not run.ledger.in_flight and not isinstance(answer, Look)  # clients do not wait for a node that cannot write
+        return (_without_stopping(run, wanted, node, to, outvoted=outvoted) if hangs else None) or answer
     return None
+
+
+def _held(run: Run, wanted: Wanted, node: str, running: list[Placed]) -> Refused | None:
+    """The stop or demotion that has failed on a node in this run, while what it was to end is still there."""
+    steps = [Step(Do.STOP_LAYER, node, "", one.name) for one in running]
+    steps += [Step(Do.DEMOTE, node, wanted.name)] if run.facts.node(node).side(wanted.name).role is Role.PRIMARY else []
+    failed = dict(run.ledger.failed)
+    step = next((step for step in steps if step.key in failed), None)
+    if step is None:
+        return None
+    return Refused("step-failed", step.words, failed[step.key], repair_there(run.facts.node(node)), Kind.FAILED,
+                   f"{step.layer} on {node}" if step.layer else "")
+
+
+def _without_stopping(run: Run, wanted: Wanted, node: str, to: str, *, outvoted: bool) -> Decision | None:
+    """The way to serve although a node cannot stop the service: fence it, or go on by DRBD's quorum. None if there is no such way."""
+    side = run.facts.node(to).side(wanted.name)
+    if node in run.facts.node(to).off and run.ledger.began(Step(Do.FENCE_PEER, to, wanted.name).key) is not None:
+        return Waiting("answers", f"{node} was switched off, and DRBD has to notice that", None, wanted.name)
+    if run.goal.fences and side.role is not Role.PRIMARY and run.facts.node(node).side(wanted.name).role is Role.PRIMARY:
+        fencing = _fence(run, wanted, to, node, f"{node} cannot stop the service, and has to be off before {to} may serve")
+        if fencing is not None and not isinstance(fencing, Refused):
+            return fencing
+    return promote_by_majority(run, wanted, side) if outvoted else None
 
 
 def unfit_to_serve(run: Run, wanted: Wanted, to: str) -> Refused | None:
@@ -152,13 +193,14 @@ def unfit_to_serve(run: Run, wanted: Wanted, to: str) -> Refused | None:
     for facts in by_volume(run.facts, wanted.name):
         found = RULES["promote-up-to-date"].check(Asked(facts, Step(Do.PROMOTE, to, wanted.name), asked_for, run.goal, run.ledger))
         if found is None and facts.node(to).side(wanted.name).disk is DiskState.DISKLESS and _serves_elsewhere(run, wanted, to):
-            found = f"its disk is {DiskState.DISKLESS.value}", f"repair or replace the disk of {to}; then: orchestrate up"
+            found = f"its disk is {DiskState.DISKLESS.value}", Advice(
+                command=UP, first=Task(ByHand.REPLACE_DISK, f"repair or replace the disk of {to}", to))
         if found is not None:
             return Refused("promote-up-to-date", what, *found)
         ill = next((name for name in wanted.nodes if facts.node(name).side(wanted.name).disk not in SERVED_FROM), "")
         if ill:  # stopped, the service might start nowhere
             return Refused("promote-up-to-date", what, f"the disk of {ill} is {facts.node(ill).side(wanted.name).disk.value}",
-                           f"wait until {ill} has all the data; to see its state: orchestrate status")
+                           Advice("to see its state", STATUS, first=Task(ByHand.WAIT, f"wait until {ill} has all the data", ill)))
     lacking = _lacking(run, wanted, to)
     return None if lacking is None else _lacks(run, what, lacking, to)
 

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from functools import cached_property
 
+from attrs import evolve
+
 from states.facts import ClusterFacts, LayerFact, NodeFacts
-from states.goal import Decision, Direction, Do, Goal, Kind, Ledger, Look, Reached, Refused, Run, Step, Steps, Waiting
+from states.goal import Decision, Direction, Do, Goal, Kind, Ledger, Look, Reached, Refused, Run, Step, Steps, Waiting, Wanted
 from states.machines import layer as layers
-from states.machines.standing import is_down, layer_state, serving, side_serves
+from states.machines.standing import home, is_down, layer_state, serving, side_serves
 from states.planning.one_at_a_time import CLAIM_DEADLINE
 from states.rules.asked import KEEP_DATA, REPAIR_NODE, repair_there
 from states.rules.reach import or_alone, other_name
@@ -30,8 +32,36 @@ def decide_stack(run: Run) -> Decision:
     if strange is not None:
         return other_name(strange)
     if goal.direction is Direction.UP:
-        return _Way(goal, facts, run.ledger, serving(goal, facts)).up()
+        return _restart(run, stack) or _Way(goal, facts, run.ledger, serving(goal, facts)).up()
     return _Way(goal, facts, run.ledger, stack).down()
+
+
+def _restart(run: Run, stack: Stack) -> Decision | None:
+    """Stop the layers that are to be restarted, once in a run. The way up then starts them. None if none has to stop."""
+    goal, facts = run.goal, run.facts
+    for wanted in goal.resources if stack.profile == "service" and not goal.still else ():
+        node = home(goal, facts, wanted)
+        lowest = wanted.restart or _gave_up(run, stack, wanted, node)
+        if not lowest or run.ledger.began(Step(Do.STOP_LAYER, node, "", lowest).key) is not None:
+            continue
+        own = (stack.placed(lowest), *stack.above(lowest))
+        if any(goal.leaves(one.name, node) for one in own) or is_down(facts.node(node).layer(lowest)):
+            continue
+        answer = _Way(goal.for_victim(node), facts, run.ledger, evolve(stack, layers=own)).down()
+        if not isinstance(answer, Steps):
+            return answer
+        because = f"{lowest} does not work, and is started again"
+        return Steps(tuple(evolve(step, because=because, forced=goal.unasked) for step in answer.steps))
+    return None
+
+
+def _gave_up(run: Run, stack: Stack, wanted: Wanted, node: str) -> str:
+    """The mount of a service that takes no write, if a person's `up` can mount it anew; else "". A supervisor would rather move it."""
+    goal, facts = run.goal, run.facts
+    known = all(facts.node(name).reachable for name in goal.acting(wanted.nodes, facts))
+    mounts = (one for one in stack.on(wanted.name) if one.spec.name == "mount" and known and not goal.unasked)
+    failed = (one for one in mounts if facts.node(node).layer(one.name).state is Layer.FAILED)
+    return next((one.name for one in failed if side_serves(goal, facts, one, node)), "")
 
 
 class _Way:
@@ -259,7 +289,9 @@ class _Way:
             return Steps(tuple(steps))
         if not missing:
             silent = next((node for node in self.goal.acting(self.stack.nodes, self.facts) if self._silent(node)), None)
-            return Reached(self._warnings()) if silent is None else self._unseen(silent)
+            if silent is None or self.stack.profile == "service":  # a service has no layer on its tie-breaker
+                return Reached(self._warnings())
+            return self._unseen(silent)
         if self.ledger.in_flight:
             return Waiting("answers", "steps are being carried out", None)
         if waiting is not None:

@@ -61,7 +61,7 @@ def _lacks(run: Run, wanted: Wanted) -> Decision:
     node = facts.node(name)
     if not node.reachable:
         seen = f"the tie-breaker {name} cannot be reached: {node.why}"
-        if goal.unasked or goal.degraded:
+        if goal.unasked or goal.degraded or wanted.to:
             return Reached((f"{seen}. If another node is lost, {wanted.name} stops",))
         return Refused("unknown-is-not-down", f"up {wanted.name} on {name}", seen,
                        f"{wanted.name} works without it until another node is lost. Make {name} reachable, then run the same command again",
@@ -127,7 +127,11 @@ def _by_majority(run: Run, wanted: Wanted) -> Decision | None:
     seen = [run.facts.node(name).side(wanted.name) for name in wanted.nodes if run.facts.node(name).reachable]
     if run.goal.direction is Direction.DOWN or not wanted.primaries or len(seen) != 1:
         return None
-    side = seen[0]
+    return promote_by_majority(run, wanted, seen[0])
+
+
+def promote_by_majority(run: Run, wanted: Wanted, side: Side) -> Decision | None:
+    """Make this side Primary without the other one. None if DRBD's quorum is not with it."""
     service = run.goal.stack is not None and run.goal.stack.profile == "service" and run.goal.stack.on(wanted.name)
     if not (outvotes(side) if service else has_majority(side)):
         return None

@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 from attrs import field, frozen
 
-from states.facts import ClusterFacts, LayerFact
+from states.facts import ClusterFacts, LayerFact, Side
 from states.goal import Direction, Do, Goal, Kind, Step
-from states.remedy import Advice, as_advice
+from states.remedy import UP, Advice, ByHand, Task, as_advice
 from states.rules.asked import KEEP_DATA
 from states.rules.config import APPLY
 from states.rules.managers import other_manager
@@ -65,7 +65,7 @@ class LayerAsked:
         return next((fact for fact in seen if fact.state is Layer.UP), self.facts.node(self.step.node).layer(need))
 
 
-Found = tuple[str, str] | None
+Found = tuple[str, str | Advice] | None
 
 
 def _needs_lower(asked: LayerAsked) -> Found:
@@ -84,6 +84,9 @@ def _own_side_serves(asked: LayerAsked) -> Found:
         return None
     side = asked.facts.node(asked.step.node).side(asked.placed.resource)
     through = asked.placed.spec.single and side.disk is DiskState.DISKLESS and side.connected and side.peer_disk is DiskState.UP_TO_DATE
+    if asked.placed.spec.single and side.role is Role.PRIMARY and not all(one.quorum for one in side.each):
+        cables = Task(ByHand.REPAIR_NETWORK, f"repair the replication network of {asked.step.node}", asked.step.node)
+        return f"{asked.placed.resource} on {asked.step.node} has no quorum, so it cannot write", Advice(command=UP, first=cables)
     if side.role is Role.PRIMARY and (side.disk is DiskState.UP_TO_DATE or through):
         return None
     seen = f"{asked.placed.resource} on {asked.step.node} is {side.role.value} and {side.disk.value}"
@@ -141,10 +144,17 @@ def _needs_nobody(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) ->
     return (placed.spec.single and majority) or serves_already(goal, facts, placed, node)
 
 
+def _cannot_write(side: Side) -> bool:
+    """Each write fails at once, so what is still mounted there changes no data."""
+    return side.on_no_quorum == "io-error" and not side.connected and not any(one.quorum for one in side.each)
+
+
 def elsewhere(goal: Goal, facts: ClusterFacts, placed: Placed, node: str) -> LayerFact | None:
     """This layer on another node, if it runs there or may. `placed` may be where it is to be; all its nodes are asked."""
     nodes = goal.stack.placed(placed.name).nodes if goal.stack is not None and placed.spec.stop else ()
     away = goal.gone(facts) | {one.name for one in facts.nodes if not one.reachable and _needs_nobody(goal, facts, placed, node)}
+    if placed.spec.name != "address" and _needs_nobody(goal, facts, placed, node):
+        away |= {other for other in nodes if _cannot_write(facts.node(other).side(placed.resource))}
     others = (facts.node(other).layer(placed.name) for other in nodes if other != node and other not in away)
     return next((fact for fact in others if fact.state is not Layer.DOWN), None)
 

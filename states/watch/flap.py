@@ -52,6 +52,10 @@ class History:
         kept = tuple(one for one in self.given_up if one[1] not in machines)
         return self if kept == self.given_up else evolve(self, given_up=kept)
 
+    def gave_up(self, key: str, machine: str) -> History:
+        """That step waits for a human, or until its machine is well."""
+        return evolve(self, given_up=tuple({**dict(self.given_up), key: machine}.items()))
+
     def human(self) -> History:
         """A human has been at work: everything may be tried again."""
         return History(self.limit, self.window)

@@ -6,23 +6,27 @@ what is none of a supervisor's business. What may not be repaired is left as it 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from attrs import Factory, field, frozen
 
 from states.alarm import Alarm, Severity
+from states.checks import Failing, deserted, first_aid, with_checks
 from states.consent import NOTHING_CHANGED, Consent
 from states.evolve import evolve
 from states.facts import ClusterFacts
-from states.goal import Decision, Goal, Kind, Ledger, Look, Refused, Run, Steps, Wanted
+from states.goal import Decision, Do, Goal, Kind, Ledger, Look, Reached, Refused, Run, Steps, Wanted
 from states.machines.pair import Pair
 from states.machines.recovery import nothing_to_lose
 from states.planning.assessment import agreed, consent_for
 from states.planning.decide import decide
 from states.planning.plan import describe
 from states.planning.service import unfit_to_serve
+from states.remedy import STATUS, UP, Advice, ByHand, Task
 from states.rules.managers import RULE as OTHER_MANAGER
 from states.stacks import NO_STACK, Stack
+from states.vocabulary import Layer
+from states.watch.cure import Case, GiveUp
 from states.watch.flap import History, machine_of, steps_of
 from states.watch.watchful import alarms_of, in_order, unclear
 
@@ -70,15 +74,19 @@ class Verdict:
     unclear: frozenset[str] = frozenset()
 
 
-def judge(policies: Policies, goal: Goal, facts: ClusterFacts, ledger: Ledger, history: History, now: float, busy: str = "") -> Verdict:
+def judge(
+    policies: Policies, goal: Goal, facts: ClusterFacts, ledger: Ledger, history: History, now: float, busy: str = "",
+    failing: tuple[Failing, ...] = (),
+) -> Verdict:
     """`goal`: everything up, as a human would ask for it. `busy`: who is at work under the lease, "" if nobody is. `now`: seconds
-    since the epoch."""
-    kept, run = frozenset(node.name for node in facts.nodes if node.maintenance), Run(goal, facts, ledger)
+    since the epoch. `failing`: services whose checks fail."""
+    kept, run = frozenset(node.name for node in facts.nodes if node.maintenance), Run(goal, with_checks(goal, facts, failing), ledger)
     history = history.seen_well(in_order(run)) if history.given_up else history
     mine = _Unasked(policies, goal, facts, ledger, history, now, kept)
+    history = mine.cure(failing)
     verdict = _verdict(mine, mine.decide(), history, now, busy)
     off = _with_policy(policies, goal, OFF)
-    alarms = (*_explained(alarms_of(run, kept, off), mine.refused), *mine.stopped)
+    alarms = (*_explained(alarms_of(run, kept, off), mine.refused), *mine.stopped, *_of_checks(run, failing, kept, off))
     if history.failures and alarms:
         alarms = (*alarms, _failed(history))
     return evolve(verdict, alarms=alarms, unclear=unclear(run, kept, off))
@@ -99,6 +107,27 @@ def _verdict(mine: _Unasked, decision: Decision, history: History, now: float, b
     machines = tuple(dict.fromkeys(machine_of(step) for step in decision.steps))
     words = "; ".join(f"{describe(step)} ({step.resource or step.layer}) on {step.node}" for step in decision.steps)
     return evolve(verdict, repair=Repair(mine.goal, machines, words))
+
+
+def _of_checks(run: Run, failing: tuple[Failing, ...], kept: frozenset[str], off: frozenset[str]) -> Iterator[Alarm]:
+    """What no layer of a node that answers shows: checks that cannot be asked, and a silent address of a node without SSH."""
+    for one in failing:
+        service, asker, server = one.route.service, one.route.asker, one.route.server
+        if kept & {asker, server} or one.route.resource in off:
+            continue
+        machine = f"address {service} on {server}"
+        if deserted(run.facts, server, service):
+            yield Alarm("layer-failed", machine, Severity.CRITICAL, f"clients do not reach {service} on {server}", one.words,
+                        first_aid(run.facts, machine) or Advice(command=STATUS))
+        elif one.state is Layer.UNKNOWN:
+            yield Alarm("layer-unseen", f"checks {service} on {asker}", Severity.WARNING, f"{asker} cannot check {service}", one.words,
+                        Advice(command=STATUS, first=Task(ByHand.REPAIR_NODE, f"remove the cause on {asker}", asker)))
+
+
+def _flapping(machine: str, evidence: str) -> Alarm:
+    cause = Task(ByHand.REPAIR_NODE, "find out why, and remove the cause", machine.partition(" on ")[2])
+    return Alarm("flapping", machine, Severity.CRITICAL, f"{machine} does not stay up, so it is not repaired any more", evidence,
+                 Advice("to allow repairs again", UP, first=cause))
 
 
 def _failed(history: History) -> Alarm:
@@ -135,8 +164,9 @@ def _explained(alarms: tuple[Alarm, ...], refused: Mapping[str, Refused]) -> tup
         found.append(evolve(alarm, evidence=f"{alarm.evidence}{why} (rule {no.rule})", remedy=no.advice))
     about = {alarm.about for alarm in alarms}
     for machine, no in refused.items():
-        if machine not in about and no.kind is not Kind.UNREACHABLE and no.rule != OTHER_MANAGER:  # that alone is no trouble
-            found.append(Alarm("refused", machine, Severity.WARNING, f"{machine} is not repaired: {no.what}",
+        waits = no.rule == "layer-needs-lower" and bool(no.machine)  # what it waits for has an alarm of its own
+        if machine not in about and no.kind is not Kind.UNREACHABLE and no.rule != OTHER_MANAGER and not waits:
+            found.append(Alarm("refused", machine, Severity.WARNING, f"a repair is refused: {no.what}",
                                f"{no.evidence} (rule {no.rule})", no.advice))
     return tuple(found)
 
@@ -175,19 +205,36 @@ class _Unasked:
         found = consent_for(goal, self._facts, wanted.name, victim, NOTHING_CHANGED) if victim is not None else None
         return (found,) if found is not None else ()
 
+    def cure(self, failing: tuple[Failing, ...]) -> History:
+        """Wish for a restart or a move of each service that serves nobody. Returns the history with what was given up."""
+        history, faults = self._history, {one.route.resource: one for one in failing}
+        for wanted in self.goal.resources if self._stack.profile == "service" else ():
+            found = Case(Run(self.goal, self._facts, self._ledger), wanted, history, self._now).cure(faults.get(wanted.name))
+            if isinstance(found, GiveUp):
+                history = history.gave_up(found.key, found.machine)
+                self.stopped.append(_flapping(found.machine, f"{found.why}; earlier repairs have not helped"))
+            elif found != wanted:
+                self.goal = evolve(self.goal, resources=tuple(found if one is wanted else one for one in self.goal.resources))
+        return history
+
     def decide(self) -> Decision:
         """What is to be done of what may be done."""
         answers = [self._try_alone(wanted) for wanted in self.goal.resources if wanted.name not in self.goal.leave]
         known = answers[0] if len(answers) == 1 and not self._stack.layers and not self.refused else None  # alone it is all there is
-        machines = len(self.goal.resources) + sum(len(placed.nodes) for placed in self._stack.layers)
-        for _ in range(machines + 2):  # each round leaves one of them out
+        while True:  # each round leaves a machine out or moves a service, and there are only so many of them
+            before = self.goal
             decision, known = known or decide(self.goal, self._facts, self._ledger), None
             if isinstance(decision, Refused):
                 if not self._leave_out(decision):
                     return decision
             elif not isinstance(decision, Steps) or not self._leave_stopped(decision):
                 return decision
-        raise RuntimeError(f"no end after {machines + 2} rounds: {sorted(self.goal.leave)}")
+            elif self.goal == before:  # a step of the resource asks for what was left out
+                return self._without_stopped(decision)
+
+    def _without_stopped(self, found: Steps) -> Decision:
+        steps = tuple(step for step in found.steps if not self._history.stopped(step.key, self._now))
+        return Steps(steps) if steps else Reached()
 
     def _try_alone(self, wanted: Wanted) -> Decision:
         """One resource that is refused must not hold back the others."""
@@ -225,7 +272,7 @@ class _Unasked:
         layer, _, node = machine.partition(" on ")
         placed = next((one for one in self._stack.layers if one.name == layer and one.spec.single), None)
         wanted = None if placed is None else self.goal.resources.find(placed.resource)
-        if wanted is None or wanted.to:
+        if wanted is None or wanted.to or not key.startswith(Do.START_LAYER.value):
             return False
         other = next(name for name in wanted.nodes if name != node)
         kept = self._history.stopped(f"{key.removesuffix(node)}{other}", self._now) or not self._facts.node(other).reachable
@@ -242,10 +289,8 @@ class _Unasked:
             if self._move(key, machine):
                 continue
             self._leave(machine)
+            if any(alarm.about == machine for alarm in self.stopped):
+                continue
             times, window = self._history.times(key, self._now), self._history.window
-            self.stopped.append(Alarm(
-                "flapping", machine, Severity.CRITICAL,
-                f"{machine} does not stay up, so it is not repaired any more",
-                f"the step {key} was sent {times} times within {window:.0f} s",
-                "find out why; then: orchestrate up, which allows repairs again"))
+            self.stopped.append(_flapping(machine, f"the step {key} was sent {times} times within {window:.0f} s"))
         return bool(over)

@@ -1,0 +1,133 @@
+"""Service checks: the real script between two network namespaces, what a supervisor makes of its rounds, and the section's mistakes."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+import time
+
+import pytest
+from attrs import evolve
+
+from orchestrator.config.checks import CheckSection, check_problems
+from orchestrator.config.service import ServiceSection
+from orchestrator.probes import checks
+from states.checks import FAILED_ROUNDS, Cure, Heard, Record, Reply, Round, Route
+from states.vocabulary import Layer
+
+ADDRESS, ROUTER, ROUTE = "10.99.0.50", "10.99.0.1", Route("files", "r0", "nas01", "nas02")
+SERVER = """
+import http.server, socket
+class Page(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200 if (self.path, self.headers["Host"]) == ("/a%20b?k=$(x)'", "files.example") else 503)
+        self.end_headers()
+deaf = socket.create_server(("", 445))
+web = http.server.HTTPServer(("", 80), Page)
+print(flush=True)
+web.serve_forever()
+"""
+
+
+def ip(*words):
+    subprocess.run(["ip", *words], check=True, timeout=30)
+
+
+@pytest.fixture
+def network():
+    """The namespace that asks, and the one with the address, the router and a server."""
+    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping", "bash"))):
+        pytest.skip("it needs root, ip, ping and bash")
+    asker, server = (f"checks-{name}-{os.getpid()}-{time.monotonic_ns()}" for name in "as")
+    try:
+        ip("netns", "add", asker)
+        ip("netns", "add", server)
+        ip("-n", asker, "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", server)
+        for space, address in ((asker, "10.99.0.12"), (server, ROUTER), (server, ADDRESS)):
+            ip("-n", space, "addr", "add", f"{address}/24", "dev", "eth0")
+            ip("-n", space, "link", "set", "eth0", "up")
+        ip("-n", asker, "route", "add", "default", "via", ROUTER)
+        yield asker, server
+    finally:
+        for space in (asker, server):
+            subprocess.run(["ip", "netns", "del", space], check=False, timeout=30)
+
+
+def asked(space, units=(), **keys):
+    section = ServiceSection("r0", "/srv", f"{ADDRESS}/24", list(units), check=CheckSection(timeout=3, **keys))
+    done = subprocess.run(["ip", "netns", "exec", space, "sh", "-c", checks.asking_script(section)], capture_output=True, text=True,
+                          timeout=90, check=True)
+    return checks.read_round(done.stdout, section, ROUTE)
+
+
+def test_each_kind_of_check_is_asked_at_the_address(network):
+    asker, server = network
+    with subprocess.Popen(["ip", "netns", "exec", server, sys.executable, "-c", SERVER], stdout=subprocess.PIPE) as process:
+        try:
+            process.stdout.readline()
+            found = asked(asker, ["smbd"], ports=[80, 81], urls=["http://files.example/a%20b?k=$(x)'", "http://files.example"],
+                          commands=[f'[ "$ADDRESS" = {ADDRESS} ]', "echo no; exit 3", "no-such-program"])
+        finally:
+            process.kill()
+    assert [one.heard for one in found.replies] == [
+        Heard.PASSED, Heard.REFUSED, Heard.HUNG, Heard.PASSED, Heard.REFUSED, Heard.PASSED, Heard.FAILED, Heard.NOT_ASKED]
+    assert (found.replies[4].said, found.replies[6].said) == ("answers with status 503", "ended with 3: no")
+    assert "k=" not in found.replies[3].check
+
+
+def test_a_silent_address_is_told_from_a_node_that_is_cut_off(network):
+    asker, server = network
+    assert asked(server) is None, "a node does not ask itself"
+    ip("-n", server, "addr", "del", f"{ADDRESS}/24", "dev", "eth0")
+    found = asked(asker)
+    assert (found.reached, found.witness) == (False, True)
+    ip("-n", server, "addr", "del", f"{ROUTER}/24", "dev", "eth0")
+    assert not asked(asker).witness
+
+
+def heard(how, *, automatic=False, **more):
+    return Round(ROUTE, ADDRESS, (Reply("port", how, "fails", automatic),), **{"pinged": True, **more})
+
+
+def verdict(first, then, rounds=FAILED_ROUNDS):
+    record = Record()
+    for at, found in enumerate((*first, *[then] * rounds)):
+        record = record.after(found, 60, 1000.0 + at, dark=False)
+    return record.failing and (record.failing.state, record.failing.cure)
+
+
+WELL, SILENT = [heard(Heard.PASSED)], heard(Heard.SILENT, pinged=False, witness=True)
+
+
+@pytest.mark.parametrize(("first", "then", "expected"), [
+    (WELL, heard(Heard.REFUSED), (Layer.FAILED, Cure.RESTART)),
+    ([], heard(Heard.REFUSED), (Layer.FAILED, Cure.NONE)),
+    ([], heard(Heard.REFUSED, automatic=True), None),
+    ([], heard(Heard.HUNG, automatic=True), (Layer.FAILED, Cure.RESTART)),
+    (WELL, heard(Heard.REFUSED, age=0.5), (Layer.STARTING, Cure.NONE)),
+    (WELL, heard(Heard.REFUSED, age=30), (Layer.FAILED, Cure.RESTART)),
+    (WELL, heard(Heard.NOT_ASKED), (Layer.UNKNOWN, Cure.NONE)),
+    (WELL, SILENT, (Layer.FAILED, Cure.MOVE)),
+    ([], SILENT, (Layer.FAILED, Cure.NONE)),
+    ([], evolve(SILENT, unresolved=True), (Layer.FAILED, Cure.MOVE)),
+    (WELL, evolve(SILENT, witness=False), (Layer.UNKNOWN, Cure.NONE)),
+])
+def test_only_a_fault_that_lasts_and_is_proved_is_repaired(first, then, expected):
+    assert verdict(first, then) == expected
+    assert verdict(first, then, FAILED_ROUNDS - 1) is None
+
+
+def test_rounds_of_a_node_that_was_cut_off_do_not_count_against_the_other_one():
+    cut_off = [evolve(SILENT, witness=False)] * FAILED_ROUNDS
+    assert verdict([*WELL, *cut_off], SILENT, 1) is None
+
+
+@pytest.mark.parametrize(("keys", "key"), [
+    ({"ports": [0]}, "ports"), ({"urls": ["ftp://a"]}, "urls"), ({"urls": ["http://a/b c"]}, "urls"),
+    ({"urls": ["http://a:99999"]}, "urls"),
+    ({"urls": ["http://a/\\r"]}, "urls"), ({"commands": [" "]}, "commands"), ({"timeout": 0}, "timeout"), ({"grace": -1}, "grace"),
+])
+def test_mistakes_name_their_key(keys, key):
+    assert [text.partition(":")[0] for text in check_problems(CheckSection(**keys), ADDRESS)] == [f".check.{key}"]
