@@ -20,11 +20,12 @@ from tests.sim.test_service import served
 ONE, OTHER = NAMES
 
 
-def supervised(tmp_path, act, config=None, seed=1, harms=()):
+def supervised(tmp_path, act, config=None, seed=1, harms=(), before=lambda scene: None):
     """As `served`, with a supervisor that has watched for a while."""
     watchmen = []
 
     async def live(scene):
+        before(scene)
         watchman = Watchman(scene, tmp_path)
         scene.world.goals[watchman.name] = scene.world.config.goal(Direction.UP, degraded=True)  # for the judges
         watchmen.append(watchman)
