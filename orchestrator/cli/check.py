@@ -14,14 +14,13 @@ import click
 from orchestrator.advised import finding_document
 from orchestrator.cli.common import look_at_all, reaching, read_config
 from orchestrator.cli.offline import check_offline
-from orchestrator.commands import Command, Effect
 from orchestrator.config import Config
-from orchestrator.heard import heard
+from orchestrator.config.doubts import refusals, unfilled
 from orchestrator.names import NotPublishedError, addresses_of, back_end, in_order
 from orchestrator.node.hiding import Secrets
 from orchestrator.node.remote import Remote
 from orchestrator.render import draw_findings
-from orchestrator.transport import Exited
+from orchestrator.run.fencing import ALL_OFF, Power, ask_agents, correct_agent
 from orchestrator.written import FENCE_PATH
 from states.advice.boot import BootFacts
 from states.advice.check import exit_code, findings
@@ -63,7 +62,7 @@ async def _check(config: Config, test_fencing: bool) -> tuple[Finding, ...]:
     async with reaching(config) as remote:
         facts = await look_at_all(remote, zeros=True)
         tested = await _test_fencing(remote, facts) if test_fencing else ()
-        beside = (*tested, *old_ssh(config), *read_by_all(config), *page_elsewhere(config), *await published(config))
+        beside = (*doubts(config), *tested, *old_ssh(config), *read_by_all(config), *page_elsewhere(config), *await published(config))
         boots = await _boots(remote, facts)
         return (*beside, *pace(config, boots), *findings(config.goal(Direction.UP), facts, boots))
 
@@ -155,32 +154,50 @@ async def _test_fencing(remote: Remote, facts: ClusterFacts) -> tuple[Finding, .
         return (Finding(Weight.NOTE, "fencing", "there is no fencing to test", "no [filesystem.NAME] and no [service.NAME]",
                         "nothing: fencing works only with one of them"),)
     found: list[Finding] = []
-    delay = remote.config.corosync.fence_delay
 
     async def ask(shooter: str, victim: str) -> None:
         began = anyio.current_time()
-        outcome = await remote.transport.run(Command(shooter, (FENCE_PATH, "--status", victim), Effect.READ, 60.0))
-        took = anyio.current_time() - began
-        if isinstance(outcome, Exited) and outcome.code == 0:
-            if took + SLACK > delay:
-                found.append(Finding(Weight.PROBLEM, shooter, f"the fence agent for {victim} is slow, so both nodes may switch each "
-                                                              f"other off",
-                                     f"it took {took:.1f} s to answer, and fence_delay is {delay:g} s",
-                                     f"write fence_delay = {took + 2 * SLACK:.0f} or more in [corosync]"))
-            return
-        if isinstance(outcome, Exited) and outcome.code in (126, 127):
-            found.append(Finding(Weight.PROBLEM, shooter, "its fence agents cannot be tested yet", f"{FENCE_PATH} is not there",
-                                 "type `orchestrate up`, which puts it there, then test again"))
-            return
-        words = heard(outcome.stderr or outcome.stdout).strip() if isinstance(outcome, Exited) else str(outcome)
-        written = facts.node(shooter).layer("files").state is Layer.UP
-        then = "then test again" if written else "then type `orchestrate up --apply-config` (the node has other options), and test again"
-        found.append(Finding(Weight.DANGER, shooter, f"it cannot fence {victim}", words or "the agent printed nothing",
-                             f"correct [node.{victim}.fence], its power device or the network to it, {then}"))
+        power = await ask_agents(remote, shooter, victim)
+        found.extend(_of_agents(remote.config, facts, shooter, victim, power, anyio.current_time() - began))
 
     async with anyio.create_task_group() as group:
         for node in facts.nodes:
             for victim in remote.config.names:
-                if node.reachable and node.name != victim:
+                if node.reachable and node.name != victim and node.name in remote.config.storage:
                     group.start_soon(ask, node.name, victim)
     return tuple(found)
+
+
+def _of_agents(config: Config, facts: ClusterFacts, shooter: str, victim: str, power: Power, took: float) -> Iterator[Finding]:
+    """What follows from the answers of one node's agents. `took`: seconds, for all of them."""
+    older = power.code == 0 and victim in config.agents and not power.on and not power.off
+    if older or power.code in (126, 127):
+        yield Finding(Weight.PROBLEM, shooter, "its fence agents cannot be tested yet",
+                      f"{FENCE_PATH} is {'of an earlier release' if older else 'not there'}",
+                      "type `orchestrate up`, which puts it there, then test again")
+        return
+    if power.off and (facts.node(victim).reachable or facts.node(victim).answers):
+        yield Finding(Weight.DANGER, shooter, f"its fence agent says that {victim} is off, but {victim} is running. Fencing would not "
+                      "stop it", f"{' and '.join(power.off)} says OFF, and {victim} answers", str(correct_agent(victim)))
+    if power.code != 0 and (power.trouble or power.code != ALL_OFF):
+        written = facts.node(shooter).layer("files").state is Layer.UP
+        then = "then test again" if written else "then type `orchestrate up --apply-config` (the node has other options), and test again"
+        what = f"one of its fence agents for {victim} fails" if power.on or power.off else f"it cannot fence {victim}"
+        yield Finding(Weight.DANGER, shooter, what, power.trouble or "the agent printed nothing",
+                      f"correct [node.{victim}.fence], its power device or the network to it, {then}")
+    elif took + SLACK > config.corosync.fence_delay and config.filesystem:
+        yield Finding(Weight.PROBLEM, shooter, f"the fence agent for {victim} is slow, so both nodes may switch each other off",
+                      f"it took {took:.1f} s to answer, and fence_delay is {config.corosync.fence_delay:g} s",
+                      f"write fence_delay = {took + 2 * SLACK:.0f} or more in [corosync]")
+
+
+def doubts(config: Config) -> Iterator[Finding]:
+    """Fence agents that are refused, and secrets that look like variables."""
+    distrusted = {f"node.{name}.fence.": name for name, node in config.node.items() if node.fence is not None and node.fence.distrust}
+    for weight, texts in ((Weight.PROBLEM, refusals(config)), (Weight.NOTE, unfilled(config))):
+        for text in texts:
+            key, _, rest = text.partition(": ")
+            what, _, remedy = rest.rpartition(". ")
+            node = next((name for start, name in distrusted.items() if key.startswith(start) and weight is Weight.PROBLEM), "")
+            unused = f". The agent is not used, so {node} has to be switched off by hand" if node else ""
+            yield Finding(Weight.DANGER if node else weight, config.path.name, what + unused, key, remedy[0].lower() + remedy[1:])

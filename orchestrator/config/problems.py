@@ -7,9 +7,10 @@ import re
 
 from orchestrator.config.copies import copies_problems
 from orchestrator.config.drbd_values import resource_value_problems
+from orchestrator.config.fence import fence_problems
 from orchestrator.config.sections import Config, ResourceSection
 from orchestrator.config.service import service_problems
-from orchestrator.config.stack import NO_STORAGE, Parts, fence_problems, nfs_problems, rhcs_problems, stack_problems
+from orchestrator.config.stack import NO_STORAGE, Parts, nfs_problems, rhcs_problems, stack_problems
 from orchestrator.config.supervise import address_problems, layer_problems, supervise_problems
 from orchestrator.config.volumes import volume_problems
 from states.stacks import STACKS
@@ -49,7 +50,7 @@ def problems(config: Config) -> list[str]:
         found += wrong or [f"resource.{name}.{text}" for text in _resource_problems(config, name, section)]
     found += volume_problems(config) or _clashes(config)
     parts = Parts(config.storage, dict.fromkeys(config.resource, config.storage), config.voters)
-    found += [text for name, node in config.node.items() for text in fence_problems(name, node.fence)]
+    found += [text for name, node in config.node.items() for text in fence_problems(name, node.fence, config.cluster.profile)]
     found += [f"node.{name}.fence.options.{key}: no blanks at its end were expected: the agents of profile rhcs do not get them"
               for name, node in config.node.items() if node.fence is not None and config.cluster.profile == "rhcs"
               for key, value in node.fence.options.items() if value != value.rstrip()]
@@ -59,9 +60,10 @@ def problems(config: Config) -> list[str]:
     if config.cluster.profile == "rhcs":
         found += rhcs_problems(config.cluster.name, config.filesystem, config.samba, config.voters)
     if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
-        found.append("cluster.name: with a file system, at most 32 letters, digits, _ and - were expected")
+        found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")
     elif not NAME.fullmatch(config.cluster.name):
-        found.append(f"cluster.name: letters, digits, _ . - were expected (it names the journal's folder), found {config.cluster.name!r}")
+        found.append(f"cluster.name: letters a to z, digits, _ . - were expected (it names the journal's folder), "
+                     f"found {config.cluster.name!r}")
     found += supervise_problems(config.supervise, config.names, tuple(config.resource))
     found += address_problems(config.supervise.names, {name: config.node[name].address for name in config.storage})
     if config.supervise.layers and not found:

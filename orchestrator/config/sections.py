@@ -247,12 +247,18 @@ class Config:
         fences = [self.node[name].fence for name in self.storage]
         if any(fence is None for fence in fences):
             return "none"
-        return "manual" if any(fence is not None and fence.method == "manual" for fence in fences) else "agent"
+        return "manual" if any(fence is not None and not fence.automatic for fence in fences) else "agent"
 
     def has_agent(self, node: str) -> bool:
         """A program can switch that node off and on again. cman's `fence_node` does only what its fenced would."""
         fence = self.node[node].fence
-        return fence is not None and fence.method == "agent" and self.cluster.profile != "rhcs"
+        return fence is not None and fence.automatic and self.cluster.profile != "rhcs"
+
+    def fence_seconds(self, node: str) -> float:
+        """How long it can take to switch that node off. Two rounds of its agents, because another caller may be at work already, or the
+        node is switched on again; then the cluster has to notice."""
+        fence = self.node[node].fence
+        return 2 * (fence.longest_seconds if fence is not None else 0.0) + self.lost_after + 30
 
     @property
     def lost_after(self) -> float:

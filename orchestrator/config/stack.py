@@ -1,4 +1,4 @@
-"""The sections of cluster.toml for what stands on DRBD: fencing, corosync, file systems, shares.
+"""The sections of cluster.toml for what stands on DRBD: corosync, file systems, shares.
 
 A cluster.toml with a [filesystem.NAME] has the whole stack; without one it is DRBD only. Kept apart from `config` so that
 each page can be read at once; `config` reads and checks both.
@@ -9,6 +9,9 @@ from __future__ import annotations
 import re
 
 from attrs import Factory, define, field, frozen
+
+from orchestrator.config.fence import CONTROL
+from orchestrator.config.fence import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
 
 NAME = re.compile(r"[a-z0-9][a-z0-9_]{0,29}")
 """A file system's name: GFS2 takes 30 characters, and it is part of device and lockspace names."""
@@ -21,31 +24,12 @@ MOST_GROUP, MOST_MAPPED = 59, 127
 FOLDERS = frozenset({"block", "bus", "char", "cpu", "disk", "drbd", "fd", "input", "mapper", "mqueue", "net", "pts", "shm", "snd", "vfio"})
 """Folders in /dev. vgcreate refuses a group of such a name, because it needs a folder there."""
 SIZE = re.compile(r"[1-9][0-9]*[MGT]|(100|[1-9]?[0-9])%(FREE|VG)")
-CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-"""What no line of text has; a tab may be."""
-OPTION = re.compile(r"[A-Za-z][A-Za-z0-9_-]*")
 SHARE = re.compile(r"[A-Za-z0-9][A-Za-z0-9 ._$-]{0,79}")
 SMB_OPTION = re.compile(r"[A-Za-z][A-Za-z0-9 :_-]*")
 SMB_SPECIAL = ("global", "homes", "printers", "ipc$")
 """Sections of smb.conf that are no shares, and one that Samba makes itself."""
 NO_STORAGE = "node {node} has storage = false"
-MODES = ("agent", "manual")
 CLUSTERINGS = ("plain", "ctdb", "none")
-ACTIONS = ("off", "reboot")
-
-
-@frozen
-class FenceSection:
-    """[node.NAME.fence]: how this node is switched off. `agent`: a program of fence-agents, `options` as its man page has them.
-
-    `method = "manual"`: a human does it and says so with `orchestrate fence-ack NAME`. `timeout`: seconds one try may take.
-    """
-
-    method: str = "agent"
-    agent: str = ""
-    options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
-    action: str = "off"
-    timeout: float = 20.0
 
 
 @frozen
@@ -224,33 +208,6 @@ def _share(share: ShareSection, filesystems: dict[str, FilesystemSection]) -> li
 def _one_line(text: str) -> bool:
     """One line of text that does not end in a backslash, after which Samba would continue the line."""
     return not CONTROL.search(text) and not text.rstrip().endswith("\\")
-
-
-def fence_problems(node: str, fence: FenceSection | None) -> list[str]:
-    """What is wrong in one [node.NAME.fence]."""
-    if fence is None:
-        return []
-    at = f"node.{node}.fence"
-    found = []
-    if fence.agent == "fence_manual":
-        found.append(f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". After you '
-                     f'have '
-                     f"switched {node} off, confirm that with `orchestrate fence-ack {node}`")
-    if fence.method not in MODES:
-        found.append(f"{at}.method: agent or manual was expected, found {fence.method!r}")
-    if fence.method == "agent" and not re.fullmatch(r"fence_[a-z0-9_]+", fence.agent):
-        found.append(f"{at}.agent: a program like fence_ipmilan was expected, found {fence.agent!r}")
-    if fence.action not in ACTIONS:
-        found.append(f"{at}.action: off or reboot was expected, found {fence.action!r}")
-    if not 1 <= fence.timeout <= 300:
-        found.append(f"{at}.timeout: 1 to 300 seconds were expected, found {fence.timeout:g}")
-    if "action" in fence.options:
-        found.append(f"{at}.options.action: write it as {at}.action")
-    found += [f"{at}.options.{key}: remove it, because orchestrate sets it" for key in ("name", "agent") if key in fence.options]
-    for key, value in fence.options.items():
-        if not OPTION.fullmatch(key) or CONTROL.search(value):
-            found.append(f"{at}.options.{key}: a name and one line of text were expected")
-    return found
 
 
 def rhcs_problems(cluster: str, filesystems: dict[str, FilesystemSection], samba: SambaSection, voters: tuple[str, ...]) -> list[str]:

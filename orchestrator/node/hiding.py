@@ -46,7 +46,7 @@ class Secrets:
     @classmethod
     def of(cls, config: Config) -> Secrets:
         """Shared secrets, whatever a fence agent is given for a password, and the path of a webhook."""
-        fences = [node.fence.options for node in config.node.values() if node.fence is not None]
+        fences = [one.options for node in config.node.values() if node.fence is not None for one in node.fence.written.values()]
         found = {section.shared_secret for section in config.resource.values()}
         found |= {value for options in fences for name, value in options.items() if re.search("pass|secret|key|token|community", name)}
         found.add(config.supervise.alerts.webhook)

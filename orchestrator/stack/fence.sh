@@ -6,10 +6,12 @@
 #   orchestrate-fence --drbd          for DRBD: 7 when the peer is off (drbd.conf(5), fence-peer)
 #   orchestrate-fence --node NAME     by hand: `orchestrate fence NAME`, without a delay
 #   orchestrate-fence --cycle NAME    for `orchestrate recover-splitbrain`: off, and on again: a node whose file system hangs
-#   orchestrate-fence --status NAME   by hand: `orchestrate check --test-fencing`: can the agent reach the power switch
+#   orchestrate-fence --status NAME   by hand: `orchestrate check --test-fencing`: what each agent says. 3: the node is off; 1: one fails
 #   orchestrate-fence --ack NAME      by hand: `orchestrate fence-ack NAME`: a human has switched it off, or seen that it is
 # With a third node that only votes, DRBD's side waits for the majority: who is cut off alone shoots nobody.
-# /etc/orchestrate/fence/nodes: ID NAME METHOD AGENT ACTION TIMEOUT DELAY [votes]; options of an agent: /etc/orchestrate/fence/NAME
+# /etc/orchestrate/fence/nodes: ID NAME METHOD AGENT ACTION TIMEOUT DELAY [votes]
+# +devices there: NAME LEVEL AGENT OPTIONS TIMEOUT. OPTIONS is a file there; TIMEOUT 0: the agent's own. All of a level have to succeed.
+# +addresses there: NAME ADDRESS...: a node that answers at one of them is not off, whoever says so.
 HOME_OF=/etc/orchestrate/fence RUN=/run/orchestrate
 COROSYNC=/etc/corosync/corosync.conf
 [ -d $RUN ] || mkdir -p $RUN
@@ -69,12 +71,119 @@ known_off() { # what was kept of an earlier time does not count once the node wa
 	if membership; then off_since $(((joined + 1) * 100)); else [ -r "$RUN/off.$name" ]; fi
 }
 
-agent_says() { # ACTION. Its last line is told: of the switch, not of the agent's source
-	{ cat "$HOME_OF/$name"; printf 'action=%s\n' "$1"; } | PYTHONWARNINGS=ignore sh -c 'echo $$ >"$0"; exec timeout -k 5 "$@"' \
-		"$RUN/agent.$name.pid" "$limit" "$agent" >"$RUN/agent.$name" 2>&1
-	set -- $?
-	rm -f "$RUN/agent.$name.pid"
-	return "$1"
+devices() { # of $name, in the order of their levels: LEVEL:AGENT:OPTIONS:TIMEOUT, one word for each
+	[ -r $HOME_OF/+devices ] || { echo "1:$agent:$name:$limit"; return; }
+	while read -r of level program options seconds; do
+		[ "$of" != "$name" ] || echo "$level:$program:$options:$seconds"
+	done <$HOME_OF/+devices
+}
+
+take_device() { # WORD of `devices`, into its variables. $called: how people know it
+	level=${1%%:*} seconds=${1##*:} program=${1#*:}
+	options=${program#*:} program=${program%%:*}
+	options=${options%:*} called=$program
+	[ "$options" = "$name" ] || called="$program (${options#*+})"
+}
+
+own_limit() { # ACTION: seconds that the agent allows itself, by its metadata and its options, and ten more; 300 at most
+	{ echo action=metadata | timeout -k 1 9 "$program" 2>/dev/null; cat "$HOME_OF/$options"; } | {
+		key='' before=0 login=5 shell=3 power=20 after=0
+		while read -r line; do
+			case $line in
+			'<parameter name="'*) key=${line#*'"'}; key=${key%%'"'*}; continue ;;
+			'<content '*'default="'*) value=${line#*'default="'}; value=${value%%'"'*} ;;
+			[a-z]*=*) key=${line%%=*} value=${line#*=} ;;
+			*) continue ;;
+			esac
+			value=${value%%.*}
+			case $value in '' | *[!0-9]* | 0?* | ??????*) continue ;; esac
+			case $key in
+			delay) before=$value ;; login[-_]timeout) login=$value ;; shell[-_]timeout) shell=$value ;;
+			power[-_]timeout) power=$value ;; power[-_]wait) after=$value ;;
+			esac
+		done
+		switching=$((power + after))
+		[ "$1" != reboot ] || switching=$((switching * 2))
+		value=$((before + login + shell + switching + 10))
+		if [ $value -gt 300 ]; then echo 300; else echo $value; fi
+	}
+}
+
+agent_says() { # ACTION, of the device that was taken. $said: its last line, which tells of the switch, not of the agent's source
+	[ "$seconds" != 0 ] || seconds=$(own_limit "$1")
+	{ cat "$HOME_OF/$options"; printf 'action=%s\n' "$1"; } | PYTHONWARNINGS=ignore sh -c 'echo $$ >"$0"; exec timeout -k 5 "$@"' \
+		"$RUN/agent.$name.pid" "$seconds" "$program" >"$RUN/agent.$name.$$" 2>&1
+	set -- "$1" $?
+	said='' state=''
+	while read -r line || [ -n "$line" ]; do
+		said=${line:-$said}
+		case $1$2$line in "status2Status: OFF"*) state=OFF ;; esac
+	done <"$RUN/agent.$name.$$"
+	[ "$1$2" != status0 ] || state=ON
+	rm -f "$RUN/agent.$name.pid" "$RUN/agent.$name.$$"
+	case $2 in 124|137) said="no answer within $seconds s${said:+; $said}" ;; esac
+	said="$called $1 failed: ${said:-exit $2}"
+	return "$2"
+}
+
+by_levels() { # FUNCTION ARGS...: it succeeds for all devices of some level
+	last='' good=no
+	for device in $(devices); do
+		take_device "$device"
+		if [ "$level" != "$last" ]; then
+			[ $good = no ] || return 0
+			last=$level good=yes
+		fi
+		[ $good = no ] || "$@" || good=no
+	done
+	[ $good = yes ]
+}
+
+says_off() { seconds=$1; agent_says status; [ "$state" = OFF ]; } # SECONDS
+says_anything() { agent_says status; case $? in 0|2) ;; *) return 1 ;; esac; } # 2: the node is off (fence agents' status)
+
+pings() { # [ONLY]: the node answers, at $address. ONLY: at DRBD's address, which is its own for certain
+	[ -r $HOME_OF/+addresses ] || return 1
+	while read -r of addresses; do [ "$of" != "$name" ] || break; done <$HOME_OF/+addresses
+	[ "$of" = "$name" ] || return 1
+	for address in $addresses; do
+		! timeout 3 ping -q -c 1 -W 1 "$address" >/dev/null 2>&1 || return 0
+		[ $# = 0 ] || return 1
+	done
+	return 1
+}
+
+falls_silent() { # [ONLY]: within three seconds
+	for _ in 1 2 3; do pings "$@" || return 0; sleep 1; done
+	! pings "$@"
+}
+
+listen() { # beside the agents, so that a dead node costs no time: each address at which it answers leaves a mark
+	rm -f "$RUN/answered.$name"
+	[ -r $HOME_OF/+addresses ] || return 0
+	while read -r of addresses; do
+		[ "$of" = "$name" ] || continue
+		for address in $addresses; do
+			(exec 9>&-; timeout 3 ping -q -c 1 -W 1 "$address" && : >"$RUN/answered.$name") </dev/null >/dev/null 2>&1 &
+		done
+	done <$HOME_OF/+addresses
+}
+
+switch_level() { # LEVEL ACTION STAMP: each of its devices, until one fails or a human says it. $did: who did it
+	did=''
+	for device in $(devices); do
+		take_device "$device"
+		[ "$level" = "$1" ] || continue
+		! off_since "$3" && agent_says "$2" || return
+		did="${did:+$did, }$called $2"
+	done
+}
+
+switch_on() { # every device that was told to switch off: $tried has their levels. 1 if one of the last level fails
+	for device in $(devices); do
+		take_device "$device"
+		case " $tried " in *" $level "*) agent_says on || [ "$level" != "${tried##* }" ] || return 1 ;; esac
+	done
 }
 
 call_off() { # a human has said it: an agent that still waits for a dead power switch would switch the node off again when it is back
@@ -114,20 +223,31 @@ shoot() { # STAMP: the other path may be at it: who comes second takes over what
 	return "$1"
 }
 
-shoot_once() { # STAMP
+shoot_once() { # STAMP. $why: what each level failed with
 	off_since "$1" && return 0
-	agent_says "$action" && { is_off "$agent $action"; return; }
-	set -- "$1" $?
-	off_since "$1" && return 0 # a human said so meanwhile
-	failed "$2"
+	listen
+	tried='' why='' how=$action
+	all=$(devices)
+	case $all in *"
+"*) how=off ;; esac # two power supplies that restart one after the other never leave the node without power
+	for next in $all; do
+		next=${next%%:*}
+		[ "$next" != "${tried##* }" ] || continue
+		tried="$tried $next"
+		if switch_level "$next" "$how" "$1"; then
+			if [ ! -e "$RUN/answered.$name" ] || falls_silent; then
+				is_off "$did" || return
+				[ "$how" = "$action" ] || [ -n "${cycles:-}" ] || switch_on || told "$name stays off: $said"
+				return 0
+			fi
+			said="$did succeeded, but $name still answers at $address. The agent switches something else, or only one power supply"
+		fi
+		off_since "$1" && return 0 # a human said so meanwhile
+		why="${why:+$why; }$said"
+		told "$name: $said"
+	done
+	echo "$why" >"$RUN/failed.$name"
 	return 1
-}
-
-failed() { # CODE of the agent
-	words=$(tail -n 1 "$RUN/agent.$name")
-	case $1 in 124|137) words="no answer within $limit s; ${words:-it said nothing}" ;; esac
-	echo "$agent $action failed: ${words:-exit $1}" >"$RUN/failed.$name"
-	told "$name: $agent $action failed: ${words:-exit $1}"
 }
 
 lost_for_good() { # DRBD alone lost its peer for a moment, and the cluster never did: then nobody is shot, and DRBD goes on by itself
@@ -156,21 +276,27 @@ head_start() { # STAMP: $delay seconds for the first node. None if it is off: th
 	waits=$RUN/waits.$$
 	: >"$waits"
 	(sleep "$delay"; rm -f "$waits") &
-	(limit=$delay; agent_says status) # after a power cut the switch says that it is off, and then it cannot shoot first
-	[ $? != 2 ] || ! grep -q '^Status: OFF' "$RUN/agent.$name" || return 0
+	! by_levels says_off "$delay" || return 0 # after a power cut the switch says that it is off, and then it cannot shoot first
 	while [ -e "$waits" ] && ! off_since "$1"; do sleep 0.3; done
 }
 
 fence() { # STAMP: by the rule
 	[ "$method" = agent ] || { off_since "$1"; return; } # a human says so: orchestrate fence-ack
-	if [ "$delay" != 0 ] && [ -r "$RUN/failed.$name" ]; then answers || return 1; fi # the delay begins when the power switch is there again
+	if [ "$delay" != 0 ] && [ -r "$RUN/failed.$name" ]; then by_levels says_anything || return 1; fi # the delay begins when the power switch is there again
 	head_start "$1"
 	shoot "$1"
 }
 
-answers() { # the power switch itself: 2 says that the node is off (fence agents' status)
-	agent_says status
-	case $? in 0|2) ;; *) return 1 ;; esac
+report() { # a line for each device. 1: an agent fails; 3: all devices of a level say that the node is off
+	code=0 off='' on=''
+	for device in $(devices); do
+		take_device "$device"
+		agent_says status
+		if [ -n "$state" ]; then echo "$called says $state"; else echo "$said" >&2; code=1; fi
+		if [ "$state" = OFF ]; then off="$off $level"; else on="$on $level"; fi
+	done
+	for level in $off; do case "$on " in *" $level "*) ;; *) return 3 ;; esac; done
+	return $code
 }
 
 said_off() { # STAMP SECONDS: a human's word is heard at once; tools and agents are asked again only then, for the node has better to do
@@ -202,7 +328,7 @@ for_drbd() {
 		if outvoted "$begun"; then said_off "$since" 1 && { nobody_asks; exit 7; }; continue; fi
 		: >"$RUN/trying.$$"
 		try "$since" &
-		tries=600 # three minutes: longer than any agent may take
+		tries=600 # three minutes; a further try waits for the lock of one that takes longer
 		while [ -e "$RUN/trying.$$" ] && [ $tries -gt 0 ]; do off_since "$since" && { nobody_asks; exit 7; }; tries=$((tries - 1)); sleep 0.3; done
 		said_off "$since" 3 && { nobody_asks; exit 7; }
 		delay=$again
@@ -218,20 +344,26 @@ case ${1:-} in
 --node|--cycle)
 	of_node name "$2" || exit 1
 	[ "$method" = agent ] || { echo "$2 has no fence agent: switch it off by hand, then: orchestrate fence-ack $2" >&2; exit 1; }
-	shoot "$uptime" || { cat "$RUN/agent.$2" >&2; exit 1; }
+	[ "$1" != --cycle ] || cycles=yes
+	shoot "$uptime" || { echo "$why" >&2; exit 1; }
 	is_lost && stamp && release_locks || exit # what the lock manager is told before it has lost the node it asks again
 	nobody_asks # last: the lock manager kills its helper when it is told, and with it whoever would have taken the question away
 	[ "$1" = --cycle ] || exit 0
 	rm -f "$RUN/off.$2" # from here on it may run again
-	agent_says on || { cat "$RUN/agent.$2" >&2; exit 1; }
-	told "$2 is on again ($agent on)"
+	[ -n "${tried:-}" ] || tried=1 # another caller has switched it off
+	switch_on || { echo "$said" >&2; exit 1; }
+	told "$2 is on again ($called on)"
 	;;
 --status)
 	of_node name "$2" || exit 1
 	[ "$method" = agent ] || exit 0
-	agent_says status || grep -q "^Status: OFF" "$RUN/agent.$2" || { cat "$RUN/agent.$2" >&2; exit 1; } # 2: it is off
+	report
 	;;
---ack) of_node name "$2" && is_lost && is_off "a human says so" && call_off && release_locks && nobody_asks ;;
+--ack)
+	of_node name "$2" || exit 1
+	falls_silent only || { echo "$2 still answers at $address, so it is not off" >&2; exit 1; }
+	is_lost && is_off "a human says so" && call_off && release_locks && nobody_asks
+	;;
 *)
 	wanted=
 	while IFS='=' read -r key value; do [ "$key" = node ] && wanted=$value; done

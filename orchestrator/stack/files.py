@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 from pathlib import Path
 
 from attrs import field, frozen
@@ -45,7 +46,7 @@ def programs(config: Config, node: str) -> tuple[str, ...]:
     if config.share and config.samba.clustering != "none":
         wanted += ["smbd", *(["ctdbd", "samba/vfs/fileid.so"] if config.samba.clustering == "ctdb" else [])]
     wanted += ["exportfs"] if config.nfs.node == node else []
-    agents = {node.fence.agent for node in config.node.values() if node.fence is not None and node.fence.method == "agent"}
+    agents = {one.agent for node in config.node.values() if node.fence is not None for one in node.fence.devices.values()}
     return (*wanted, *sorted(agents))
 
 
@@ -120,20 +121,57 @@ def samba_conf(config: Config) -> str:
 
 
 def fence_files(config: Config) -> list[NodeFile]:
-    """The fencing program, its list of nodes, and the options of each agent. All nodes get the same files, so a
+    """The fencing program, its lists of nodes, devices and addresses, and the options of each agent. All nodes get the same files, so a
     node also finds its own line there."""
-    table, found = [], []
+    devices, found = [], []
+    for name, node in config.node.items():
+        for label, device in node.fence.written.items() if node.fence is not None else ():
+            file = f"{name}+{label}" if label else name
+            options = "".join(f"{key}={as_agents_read(value)}\n" for key, value in device.options.items())
+            as_written = "".join(f"{key}={value}\n" for key, value in device.options.items())
+            found.append(NodeFile(f"{FENCE_FOLDER}{file}", options, "0600", secret=True, earlier=(as_written,)))
+            if node.fence is not None and node.fence.automatic:
+                devices.append(f"{name} {device.level} {device.agent} {file} {device.timeout:g}\n")
+    addresses = (" ".join((name, *own_addresses(config, name))) + "\n" for name in config.names)
+    return [
+        NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True),
+        NodeFile(f"{FENCE_FOLDER}nodes", _nodes(config), earlier=(_nodes(config, trusting=True),)),
+        NodeFile(f"{FENCE_FOLDER}+devices", "".join(devices), ours=True),
+        NodeFile(f"{FENCE_FOLDER}+addresses", "".join(addresses), ours=True),
+        *found,
+    ]
+
+
+def _nodes(config: Config, *, trusting: bool = False) -> str:
+    """The list of nodes, in the form that the scripts of earlier releases read, too: one of them may be running. `trusting`: with every
+    agent, as these releases wrote it."""
+    table = []
     for number, (name, node) in enumerate(config.node.items(), 1):
         fence, votes = node.fence, "" if node.storage else " votes"
         if fence is None:
             table += [f"{number} {name} manual - off 20 0{votes}\n"] if votes else []
             continue
         delay = config.corosync.fence_delay if name == config.storage[0] else 0.0
-        table.append(f"{number} {name} {fence.method} {fence.agent or '-'} {fence.action} {fence.timeout:g} {delay:g}{votes}\n")
-        options = "".join(f"{key}={as_agents_read(value)}\n" for key, value in fence.options.items())
-        as_written = "".join(f"{key}={value}\n" for key, value in fence.options.items())
-        found.append(NodeFile(f"/etc/orchestrate/fence/{name}", options, "0600", secret=True, earlier=(as_written,)))
-    return [NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True), NodeFile("/etc/orchestrate/fence/nodes", "".join(table)), *found]
+        method = fence.method if trusting or fence.automatic else "manual"
+        table.append(f"{number} {name} {method} {fence.agent or '-'} {fence.action} {fence.timeout or 20:g} {delay:g}{votes}\n")
+    return "".join(table)
+
+
+def own_addresses(config: Config, node: str) -> tuple[str, ...]:
+    """Addresses at which only this node can answer, DRBD's first. An address for SSH with another port, or behind a proxy, may be that
+    of a router, which still answers when the node is off."""
+    section = config.node[node]
+    direct = section.port == 22 and not config.ssh.proxy_command
+    drbd = (config.place(name, node).address for name in config.resource if node in config.storage)
+    return tuple(one for one in dict.fromkeys((next(drbd, ""), section.address if direct else "")) if _is_of_one_machine(one))
+
+
+def _is_of_one_machine(address: str) -> bool:
+    try:
+        found = ipaddress.ip_address(address)
+    except ValueError:  # a name: the nodes may resolve it in another way, or not at all
+        return False
+    return not (found.is_loopback or found.is_unspecified or found.is_link_local)
 
 
 def as_agents_read(value: str) -> str:

@@ -368,7 +368,7 @@ def test_a_human_s_word_is_kept_and_lets_the_lock_manager_go_on(fence: Fence) ->
 
 
 @pytest.mark.parametrize(("says", "code"), [
-    ("echo 'Status: ON'; exit 0", 0), ("echo 'Status: OFF'; exit 2", 0), ("echo 'Connection timed out'; exit 1", 1), ("exit 2", 1),
+    ("echo 'Status: ON'; exit 0", 0), ("echo 'Status: OFF'; exit 2", 3), ("echo 'Connection timed out'; exit 1", 1), ("exit 2", 1),
 ])
 def test_whether_the_agent_reaches_the_power_switch(fence: Fence, says: str, code: int) -> None:
     """fence_ipmilan exits 2 where the node is off. Nothing is remembered of it."""

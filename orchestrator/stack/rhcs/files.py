@@ -21,7 +21,7 @@ PROGRAMS = ("cman_tool", "fence_tool", "ccs_config_validate", "clvmd", "vgs", "m
 def programs(config: Config) -> tuple[str, ...]:
     """The programs that each node needs."""
     smbd = ("smbd",) if config.share and config.samba.clustering != "none" else ()
-    agents = {node.fence.agent for node in config.node.values() if node.fence is not None and node.fence.method == "agent"}
+    agents = {node.fence.agent for node in config.node.values() if node.fence is not None and node.fence.automatic}
     return (*PROGRAMS, *smbd, *sorted(agents))
 
 
@@ -38,8 +38,8 @@ def files_of(config: Config) -> tuple[NodeFile, ...]:
         found.append(NodeFile("/etc/samba/orchestrate.conf", samba_conf(config)))
     if config.fencing != "none":
         found.append(NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True))
-        methods = (f"{number} {name} {node.fence.method if node.fence is not None else 'manual'}\n"
-                 for number, (name, node) in enumerate(config.node.items(), 1))
+        methods = (f"{number} {name} {'manual' if _agent(config, name) is None else 'agent'}\n"
+                 for number, name in enumerate(config.node, 1))
         found.append(NodeFile("/etc/orchestrate/fence/nodes", "".join(methods)))
     return tuple(found)
 
@@ -70,7 +70,7 @@ def cluster_conf(config: Config, version: int = 1) -> str:
 
 def _agent(config: Config, name: str) -> FenceSection | None:
     fence = config.node[name].fence
-    return fence if fence is not None and fence.method == "agent" else None
+    return fence if fence is not None and fence.automatic else None
 
 
 def _cluster_node(config: Config, name: str, number: int) -> str:

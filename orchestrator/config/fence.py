@@ -1,0 +1,164 @@
+"""[node.NAME.fence]: the agents that switch a node off, and those that cannot be trusted with it."""
+
+from __future__ import annotations
+
+import re
+
+from attrs import field, frozen
+
+CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+"""What no line of text has; a tab may be."""
+OPTION = re.compile(r"[A-Za-z][A-Za-z0-9_-]*")
+MODES = ("agent", "manual")
+ACTIONS = ("off", "reboot")
+LONGEST_TRY_SECONDS = 300.0
+AROUND_A_TRY_SECONDS = 25.0
+"""What fence.sh adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node to fall silent."""
+MOST_DEVICES = 8
+
+_SHARED_DISK = "only blocks shared storage, and DRBD writes to the node's own disks"
+CUT_NO_POWER = {
+    "fence_sbd": "only leaves a message on a disk. The daemon that obeys it runs with Pacemaker",
+    "fence_watchdog": "only waits for sbd's watchdog, which runs with Pacemaker",
+    "fence_sanlock": "only leaves a message on a disk, for a daemon that orchestrate does not watch",
+    **dict.fromkeys(("fence_scsi", "fence_mpath", "fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_mcdata", "fence_vixel"),
+                    _SHARED_DISK),
+    **dict.fromkeys(("fence_ifmib", "fence_aws_vpc_net"), "only cuts a network, and the node goes on writing to its own disks"),
+    "fence_heuristics_ping": "only tests the network",
+    "fence_kdump": "only waits for a message of a kernel that has crashed",
+    "fence_crosslink": "takes a node for off if one cable does not answer",
+    **dict.fromkeys(("fence_compute", "fence_evacuate"), "only tells OpenStack that a node is down"),
+    "fence_ack_manual": "only passes on what a person says",
+}
+"""Programs of fence-agents that report success while the node runs on, each with what it does instead."""
+
+
+@frozen
+class FenceDeviceSection:
+    """[node.NAME.fence.device.NAME]: a further BMC or power strip. All devices of one `level` have to switch the node off. If one of
+    them fails, the next level is tried."""
+
+    agent: str
+    options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
+    level: int = 1
+    timeout: float = 0.0
+
+
+@frozen
+class FenceSection:
+    """[node.NAME.fence]: how this node is switched off. `agent`: a program of fence-agents, `options` as its man page has them.
+
+    `method = "manual"`: a human does it and says so with `orchestrate fence-ack NAME`. `timeout`: seconds one try may take; 0: as long
+    as the agent's own time limits allow.
+    """
+
+    method: str = "agent"
+    agent: str = ""
+    options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
+    action: str = "off"
+    timeout: float = 0.0
+    device: dict[str, FenceDeviceSection] = field(factory=dict)
+
+    @property
+    def written(self) -> dict[str, FenceDeviceSection]:
+        """Every device by its name, in the order in which they are tried. The section's own agent has the name "", and level 1."""
+        own = {"": FenceDeviceSection(self.agent, self.options, 1, self.timeout)} if self.agent or not self.device else {}
+        return dict(sorted({**own, **self.device}.items(), key=lambda item: item[1].level))
+
+    @property
+    def distrust(self) -> str:
+        """Why the agent's success would not prove that the node is off; "" if it does."""
+        if self.method != "agent":
+            return ""
+        if self.agent in CUT_NO_POWER:
+            return _no_power(self.agent)
+        return CYCLE if self.action == "reboot" and _cycles(self.options) else ""
+
+    @property
+    def automatic(self) -> bool:
+        """Agents switch the node off. An agent that is not trusted is never called: a person has to do its work."""
+        return self.method == "agent" and not self.distrust
+
+    @property
+    def devices(self) -> dict[str, FenceDeviceSection]:
+        """The devices that are used."""
+        return self.written if self.automatic else {}
+
+    @property
+    def longest_seconds(self) -> float:
+        """How long it can take to try every device once."""
+        return sum((one.timeout or LONGEST_TRY_SECONDS) + AROUND_A_TRY_SECONDS for one in self.devices.values())
+
+
+CYCLE = 'with method = "cycle", an agent may report success before the power is gone'
+
+
+def _no_power(agent: str) -> str:
+    return f"{agent} cuts no power: it {CUT_NO_POWER[agent]}"
+
+
+def _cycles(options: dict[str, str]) -> bool:
+    return options.get("method", "").strip().lower() == "cycle"
+
+
+def fence_problems(node: str, fence: FenceSection | None, profile: str = "") -> list[str]:
+    """What is wrong in one [node.NAME.fence], each as `key: what was expected`."""
+    if fence is None:
+        return []
+    at = f"node.{node}.fence"
+    found = []
+    if fence.agent == "fence_manual":
+        found.append(f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". After you '
+                     f"have switched {node} off, confirm that with `orchestrate fence-ack {node}`")
+    if fence.method not in MODES:
+        found.append(f"{at}.method: agent or manual was expected, found {fence.method!r}")
+    if fence.action not in ACTIONS:
+        found.append(f"{at}.action: off or reboot was expected, found {fence.action!r}")
+    for name, device in fence.written.items():
+        found += _device_problems(node, name, device, needs_agent=fence.method == "agent")
+    if not fence.device:
+        return found
+    if not fence.agent and (fence.options or fence.timeout):
+        found.append(f"{at}.agent: options and timeout of this section need an agent. Each device has its own")
+    if profile == "rhcs":
+        found.append(f"{at}.device: profile rhcs has one agent for each node")
+    if len(fence.device) > MOST_DEVICES:
+        found.append(f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}")
+    return [*found, *fence_refusals(node, fence)]
+
+
+def _key(node: str, device: str) -> str:
+    return f"node.{node}.fence.device.{device}" if device else f"node.{node}.fence"
+
+
+def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_agent: bool) -> list[str]:
+    at, found = _key(node, name), []
+    if name and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}", name):
+        found.append(f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected")
+    if needs_agent and not re.fullmatch(r"fence_[a-z0-9_]+", device.agent):
+        found.append(f"{at}.agent: a program like fence_ipmilan was expected, found {device.agent!r}")
+    if device.timeout and not 1 <= device.timeout <= LONGEST_TRY_SECONDS:
+        found.append(f"{at}.timeout: 1 to {LONGEST_TRY_SECONDS:g} seconds were expected, found {device.timeout:g}")
+    if not 1 <= device.level <= 9:
+        found.append(f"{at}.level: a number from 1 to 9 was expected, found {device.level}")
+    if "action" in device.options:
+        found.append(f"{at}.options.action: write it as node.{node}.fence.action")
+    found += [f"{at}.options.{key}: remove it, because orchestrate sets it" for key in ("name", "agent") if key in device.options]
+    return found + [f"{at}.options.{key}: a name and one line of text were expected"
+                    for key, value in device.options.items() if not OPTION.fullmatch(key) or CONTROL.search(value)]
+
+
+def fence_refusals(node: str, fence: FenceSection | None) -> list[str]:
+    """Agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them, so a file with a single
+    agent for the node is still read: its owner needs `status` and `up`."""
+    found = []
+    for name, device in fence.written.items() if fence is not None and fence.method == "agent" else ():
+        at = _key(node, name)
+        if device.agent in CUT_NO_POWER:
+            found.append(f"{at}.agent: {_no_power(device.agent)}. Name an agent for the node's BMC, power strip or hypervisor, or write "
+                         'method = "manual"')
+        if _cycles(device.options):
+            found.append(f"{at}.options.method: {CYCLE}. Remove this option")
+        found += [f"{at}.options.{key}: only Pacemaker reads this option. Remove it, and write the outlet or virtual machine of {node} "
+                  'as plug = "..." if the agent needs one' for key in device.options if key.startswith("pcmk_")]
+    return found
