@@ -9,8 +9,9 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import socket
 from collections.abc import Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 FILES = frozenset({"identityfile", "certificatefile", "identityagent", "userknownhostsfile", "globalknownhostsfile"})
@@ -18,7 +19,7 @@ FILES = frozenset({"identityfile", "certificatefile", "identityagent", "userknow
 USED = FILES | {"host", "match", "include", "hostname", "port", "user", "tag", "proxyjump", "proxycommand",
                 "hostkeyalias", "identitiesonly"}
 CONDITIONS = frozenset({"all", "host", "originalhost", "user", "localuser", "exec", "tagged"})
-"""Of Match, those that asyncssh can evaluate everywhere. `final` only says when, and we read the files once."""
+"""Of Match, those that asyncssh can evaluate everywhere. `final` is decided here."""
 HELD = str.maketrans({"%": "\x01", "$": "\x02"})
 FREED = str.maketrans({"\x01": "%", "\x02": "$"})
 PIPE = "|"
@@ -31,11 +32,15 @@ class Copies:
 
     `tokens` are for the commands of `Match exec`. Without them, blocks whose command needs some are left out, and
     `waiting` is True: the files have to be read again when the host and the user are known.
+
+    `wants_final`: a block is for ssh's second pass. Copies that are made while `final` is set are those of that pass.
     """
 
     def __init__(self, held: ExitStack, tokens: Mapping[str, str] | None) -> None:
         self.notes: list[str] = []
         self.waiting = False
+        self.wants_final = False
+        self.final = False
         self._tokens = tokens
         self._held = held
         self._originals: dict[str, Path] = {}
@@ -72,7 +77,17 @@ class Copies:
             return self._include(_split(value, place), folder, depth)
         if option == "match":
             return self._match(_split(value, place), place)
+        if option == "host":
+            return self._host(_split(value, place))
+        if option == "port" and value.strip()[:1].isalpha():
+            with suppress(OSError):  # asyncssh names the line of a port that does not exist
+                value = str(socket.getservbyname(value.strip(), "tcp"))
         return f"{option} {value.translate(HELD) if option in FILES else value}"
+
+    def _host(self, patterns: list[str]) -> str:
+        """For ssh a comma is a part of a pattern, so that no host matches it. The second pass compares with the name after HostName."""
+        kept = [one for one in patterns if "," not in one] or ["!*"]
+        return f"Match host {shlex.quote(','.join(kept))}" if self.final else f"Host {shlex.join(kept)}"
 
     def _include(self, patterns: list[str], folder: Path, depth: int) -> str:
         found = []
@@ -89,9 +104,12 @@ class Copies:
             word = words.pop(0)
             condition = word.removeprefix("!").lower()
             if condition == "final":
+                self.wants_final = True
+                if word.startswith("!") is self.final:
+                    return "Host !*"
                 continue
             if condition not in CONDITIONS or (condition != "all" and not words):
-                self.notes.append(f"{place} is not used, because of its condition {word!r}")
+                self.notes += [] if self.final else [f"{place} is not used, because of its condition {word!r}"]
                 return "Host !*"
             kept += [word] if condition == "all" else [word, words.pop(0)]
             if condition == "exec":

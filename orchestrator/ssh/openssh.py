@@ -77,7 +77,11 @@ def resolve(target: Target, identity: Identity) -> Route:
 def _read(target: Target, left: frozenset[str], tokens: Mapping[str, str] | None) -> tuple[SSHConfig, Copies]:
     with ExitStack() as held:
         copies = Copies(held, tokens)
-        files = [copies.of(path, path.parent) for path in user_files() if os.access(path, os.R_OK)]
+        paths = [path for path in user_files() if os.access(path, os.R_OK)]
+        files = [copies.of(path, path.parent) for path in paths]
+        if copies.wants_final:  # as ssh does: all files once more, and the first value of an option counts
+            copies.final = True
+            files += [copies.of(path, path.parent) for path in paths]
         try:
             options = asyncssh.SSHClientConnectionOptions(
                 host=target.address, config=files, username=() if "user" in left else target.user,
@@ -116,7 +120,7 @@ def _identity(target: Target, given: Identity, said: SSHConfig) -> Identity:
 
     def files(option: str, *defaults: str | Path) -> tuple[Path, ...]:
         values = said.get(option)
-        return tuple(_path(str(one), tokens) for one in (values if isinstance(values, list) else defaults))
+        return tuple(dict.fromkeys(_path(str(one), tokens) for one in (values if isinstance(values, list) else defaults)))
 
     known_hosts = given.known_hosts
     if "known_hosts" in left:

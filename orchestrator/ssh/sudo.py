@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shlex
 import termios
 from contextlib import suppress
@@ -31,6 +32,9 @@ IS_ROOT = '[ "$(id -u)" != 0 ] || { echo root; exit; }; '
 QUESTION = "LC_ALL=C; export LC_ALL; exec sudo {forget} -n -- sh -c :"
 ANSWER = "LC_ALL=C; export LC_ALL; exec sudo {forget} -S -p '' -- sh -c :"
 """`sh`, because a sudoers file may allow only that. `forget` is -k: otherwise a password counts that was typed before."""
+WANTS_PASSWORD = "password|interactive authentication"
+WRONG_PASSWORD = "(?i)incorrect password|try again|authentication failed|incorrect authentication"
+"""In the words of sudo, and of sudo-rs."""
 
 
 @frozen
@@ -61,7 +65,7 @@ async def become_root(
     code, said = await _run(connection, question if target.sudo else IS_ROOT + question, b"", seconds)
     if code == 0:
         return None if said == "root" else Root()
-    if "password" in said:
+    if re.search(WANTS_PASSWORD, said):
         root = await _with_password(target, connection, known, seconds)
         if isinstance(root, Root):
             return root
@@ -69,7 +73,8 @@ async def become_root(
     if target.sudo is None:
         return None
     why = said or f"exit {code}"
-    told = f"{target.name}: {target.user} cannot become root with sudo: {why}. {advice(target)}"
+    remedy = _without_tty(target) if "must have a tty" in said else advice(target)
+    told = f"{target.name}: {target.user} cannot become root with sudo: {why}. {remedy}"
     return NotSent(Why.AUTHENTICATION, told)
 
 
@@ -81,6 +86,11 @@ def advice(target: Target) -> str:
     """What to do without a terminal."""
     return (f'Write user = "root" in [ssh], or let {target.user} use sudo without a password: on {target.name}, type '
             f"`visudo -f /etc/sudoers.d/orchestrate` and write: {target.user} ALL=(root) NOPASSWD: ALL")
+
+
+def _without_tty(target: Target) -> str:
+    """What to do about `requiretty` in sudoers: our commands have no terminal."""
+    return f"On {target.name}, type `visudo -f /etc/sudoers.d/orchestrate` and write: Defaults:{target.user} !requiretty"
 
 
 async def _with_password(
@@ -100,7 +110,7 @@ async def _with_password(
                 known.value = password
                 return Root(password)
             known.value = None
-            if "incorrect password" not in said and "try again" not in said.lower():
+            if not re.search(WRONG_PASSWORD, said):
                 break
     return said
 

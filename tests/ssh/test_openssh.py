@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import getpass
 import re
 import subprocess
 from collections.abc import Callable
@@ -86,7 +87,7 @@ async def test_match(home: Home, sshd: Sshd) -> None:
         'Match originalhost nas exec "exit 1"', "Port 1",
         "Match !host nas", "Port 2",
         "Match all", f"User {sshd.user}",
-        f"Match final host nas user {sshd.user}", f"Port {sshd.port}",
+        f"Match host nas user {sshd.user}", f"Port {sshd.port}",
         way(sshd).replace("Port", "#"),
     )))
     assert await home.says() == YES
@@ -319,3 +320,17 @@ def test_names_of_jump_hosts(home: Home, text: str, jump: tuple[str, int]) -> No
     first, _ = way_to(Target("a", "nas", left_open=ASKED), Identity(()))
     assert (first.target.address, first.target.port) == jump
     assert (first.target.user == "me") == ("me@" in text)
+
+
+@pytest.mark.parametrize("text", [
+    "Match final all\nUser late\nHost nas\nUser early\n", "Match !final all\nUser first\nMatch final all\nUser late\nPort 99\n",
+    "Host nas\nHostName real\nHost real\nUser again\nMatch final host other\nPort 99\n", "Host nas,other\nUser wrong\n", "Port ssh\n",
+], ids=["final comes last", "not final", "Host in the second pass", "a comma", "a port by name"])
+def test_user_and_port_are_those_of_ssh_itself(home: Home, text: str) -> None:
+    from orchestrator.ssh.openssh import resolve
+
+    path = home.write("config", text)
+    done = subprocess.run(["ssh", "-G", "-F", path, "nas"], capture_output=True, text=True, check=True)
+    said = dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
+    found = resolve(Target("nas", "nas", 22, getpass.getuser(), left_open=ASKED), Identity(())).target
+    assert (found.user, found.port) == (said["user"], int(said["port"]))

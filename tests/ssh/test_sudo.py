@@ -202,3 +202,19 @@ def test_asked_once_on_the_terminal_and_not_shown(new_node: Callable[[str], Sshd
 def test_interrupted_at_the_question(new_node: Callable[[str], Sshd]) -> None:
     code, screen = on_a_terminal(new_node(PASSWORD), b"\x03")
     assert (code, screen.splitlines()[-1]) == (-signal.SIGINT, "KeyboardInterrupt")
+
+
+@pytest.mark.parametrize(("refusal", "told"), [
+    ("sudo: sorry, you must have a tty to run sudo", "!requiretty"), ("sudo-rs: interactive authentication is required", None),
+], ids=["requiretty", "sudo-rs"])
+async def test_refusals_in_other_words(new_node: Callable[[str], Sshd], tmp_path: Path, refusal: str, told: str | None) -> None:
+    password = SudoPassword()
+    password.value = PASSWORD.encode()
+    node, program = Node(new_node(PASSWORD), password), tmp_path / "bin" / "sudo"
+    program.write_text(program.read_text().replace("sudo: a password is required", refusal))
+    async with node.reach() as nodes:
+        said = await nodes.run(sh(WHO))
+    if told is None:
+        assert said == Exited(0, b"root\n", b"")
+    else:
+        not_sent(said, Why.AUTHENTICATION, told)
