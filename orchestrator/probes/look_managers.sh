@@ -42,7 +42,7 @@ look_pacemaker() { # the CIB is one file on every node; it has no line breaks th
 	for cib in /var/lib/pacemaker/cib/cib.xml /var/lib/heartbeat/crm/cib.xml; do
 		[ -r $cib ] || continue
 		printf 'read %s\n' $cib
-		grep -oE '</?(primitive|template|clone|master|group|bundle)( [^>]*)?>|<nvpair [^>]*(drbd|maintenance)[^>]*>' $cib
+		grep -oE '</?(primitive|template|clone|master|group|bundle|cluster_property_set|meta_attributes|rule)( [^>]*)?>|<nvpair [^>]*(drbd|maintenance)[^>]*>' $cib
 		return 0
 	done
 }

@@ -19,6 +19,12 @@ from states.facts import ManagerFact
 
 TAG = re.compile(r"<(/?)([a-z]+)([^>]*?)(/?)>")
 ATTRIBUTE = re.compile(r"""([\w-]+)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
+SET = re.compile(r"<(cluster_property_set|meta_attributes)\b[^>]*(?<!/)>.*?</\1>", re.DOTALL)
+NO_RESOURCE = frozenset({"cluster", "meta", "rule"})
+"""How TAG reads the names of sets and rules."""
+OPENS_A_DEVICE = frozenset({"Filesystem", "LVM", "LVM-activate", "VirtualDomain", "Xen", "iSCSILogicalUnit", "ZFS", "crypt", "Raid1",
+                            "nvmet-namespace"})
+"""Resource agents that DRBD 9 promotes a device for, although they may name only a UUID, a volume group or a virtual machine."""
 TRUE = frozenset({"true", "yes", "on", "1", "y"})
 OF_GANETI = re.compile(r"/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\.disk\d+(?:_data)?$")
 OF_PROXMOX = re.compile(r"(?:drbdmanage_)?(?:vm|base|subvol)-\d+-\w+(?:-\w+)*|pm-[0-9a-f]{8}")
@@ -36,7 +42,8 @@ class Ours:
     @property
     def devices(self) -> tuple[str, ...]:
         """The names by which others may refer to the DRBD device."""
-        return f"/dev/drbd{self.minor}", f"/dev/drbd/by-res/{self.name}", f"/dev/drbd_{self.name}"
+        by_disk = f"/dev/drbd/by-disk/{self.disk.removeprefix('/dev/')}"
+        return f"/dev/drbd{self.minor}", f"/dev/drbd/by-res/{self.name}", f"/dev/drbd_{self.name}", by_disk
 
 
 Found = ManagerFact | None
@@ -66,8 +73,9 @@ def _pacemaker(sections: Sections, ours: Ours) -> Found:
     inside: list[str] = []  # clones and groups are around what they are made of
     uses: dict[str, tuple[str, ...]] = {}  # resources that use the DRBD device, and what each of them is inside of
     has: dict[str, tuple[str, ...]] = {}  # resources that are the DRBD resource itself
-    paused = set()
-    for ends, tag, words, empty in TAG.findall(text):
+    paused, opens = set(), set()
+    always = SET.sub(lambda found: "" if "<rule" in found[0] else found[0], text)  # a rule can end a maintenance at any time
+    for ends, tag, words, empty in (one for one in TAG.findall(always) if one[1] not in NO_RESOURCE):
         if ends:
             del inside[-1:]
             continue
@@ -77,6 +85,7 @@ def _pacemaker(sections: Sections, ours: Ours) -> Found:
             inside.append(about.get("id", ""))
             if about.get("class") != "ocf" and _unit_has(about.get("type", ""), ours):
                 has[inside[-1]] = tuple(inside)
+            opens |= {inside[-1]} if about.get("type") in OPENS_A_DEVICE else set()
             if empty:
                 inside.pop()
         elif name == "maintenance-mode" or (name == "maintenance" and inside):  # of a node, it is not about all of them
@@ -86,6 +95,9 @@ def _pacemaker(sections: Sections, ours: Ours) -> Found:
             has[inside[-1]] = tuple(inside)
         elif inside and any(value == device or value.startswith(f"{device}/") for device in ours.devices):
             uses[inside[-1]] = tuple(inside)
+        opens -= set(inside[-1:]) if value.startswith("/dev/drbd") else set()
+    if opens and not has and not uses and '"drbd_resource"' not in text:
+        return ManagerFact("Pacemaker", ours.name, sure=False, paused="" in paused)
     called, around = next(iter({**has, **uses}.items()), ("", ()))
     return ManagerFact("Pacemaker", ours.name, called, paused=bool(paused & {"", *around})) if called else None
 

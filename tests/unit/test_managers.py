@@ -30,6 +30,9 @@ SET = '<nvpair id="x" name="maintenance" value="true"/>'
 CLONE, MOUNT = '<nvpair id="ms_drbd_r0-meta-clone-max"', '<nvpair id="fs_data-instance_attributes-device"'
 USER = '<primitive id="first"><nvpair id="x" name="device" value="/dev/drbd1"/></primitive>'
 DRBD = '<nvpair id="drbd_r0-instance_attributes-drbd_resource" name="drbd_resource" value="r0"/>'
+BY_UUID = '<primitive id="fs" class="ocf" type="Filesystem"><nvpair id="x" name="device" value="UUID=3f2a"/></primitive>'
+MODE = '<nvpair id="cib-bootstrap-options-maintenance-mode"'
+AT_NIGHT = '<rule id="night" score="0"><date_expression id="d" operation="lt" end="2020-01-01"/></rule>'
 
 
 async def seen_by(unit: str, files: dict[str, str], ours: Ours, runs: bool = True) -> tuple[ManagerFact, ...]:
@@ -50,6 +53,10 @@ async def seen_by(unit: str, files: dict[str, str], ours: Ours, runs: bool = Tru
     ("pacemaker", {CIB_PATH: CIB}, PACEMAKER),
     ("pacemaker", {CIB_PATH: CIB.replace("\n", "")}, PACEMAKER),
     ("pacemaker", {CIB_PATH: CIB.replace(DRBD, "<nvpair value='r0' name='drbd_resource' id='x'/>")}, PACEMAKER),
+    ("pacemaker", {CIB_PATH: BY_UUID}, UNSURE),
+    ("pacemaker", {CIB_PATH: BY_UUID.replace("UUID=3f2a", "/dev/drbd/by-disk/sdb1")}, evolve(PACEMAKER, called="fs")),
+    ("pacemaker", {CIB_PATH: BY_UUID.replace("UUID=3f2a", "/dev/drbd7")}, None),
+    ("pacemaker", {CIB_PATH: PAUSED.replace(MODE, AT_NIGHT + MODE)}, PACEMAKER),
     ("pacemaker", {CIB_PATH: PAUSED}, evolve(PACEMAKER, paused=True)),
     ("pacemaker", {CIB_PATH: CIB.replace(CLONE, SET + CLONE)}, evolve(PACEMAKER, paused=True)),
     ("pacemaker", {CIB_PATH: CIB.replace(DRBD, DRBD + SET)}, evolve(PACEMAKER, paused=True)),
