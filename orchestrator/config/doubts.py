@@ -16,6 +16,17 @@ def refusals(config: Config) -> list[str]:
     return [text for name, node in config.node.items() for text in fence_refusals(name, node.fence)]
 
 
+def not_brought_up(config: Config) -> list[str]:
+    """What `plan` and `up` would refuse on any nodes that do not run like this already, in the same form."""
+    if config.cluster.accept_no_fencing:
+        return []
+    if config.filesystem and config.fencing == "none":
+        return [f"node.{name}: `plan` and `up` will refuse to start a file system without fencing. Write a [node.{name}.fence]"
+                for name in config.storage if config.node[name].fence is None]
+    return [f"resource.{name}: `plan` and `up` will refuse two Primaries without fencing (rule dual-primary-gate). Write primaries = 1"
+            for name, section in config.resource.items() if section.primaries == 2 and name not in config.open and not config.filesystem]
+
+
 def unfilled(config: Config) -> list[str]:
     """Secrets that look like the name of a variable, in the same form. The value is not shown, because it may be the secret."""
     return [f"{key}: it looks like a variable, but cluster.toml has none: the text is used as it is written. Write the value itself"

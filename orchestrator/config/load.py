@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.config.doubts import refusals, unfilled
+from orchestrator.config.doubts import not_brought_up, refusals, unfilled
 from orchestrator.config.habits import split_addresses, with_names_of_nodes
 from orchestrator.config.mistakes import Mistake, MistakesError
 from orchestrator.config.problems import MOST_RESOURCES, problems
@@ -67,7 +67,7 @@ def understand(path: Path) -> Understood:
     if reading.whole:
         mistakes += _at_their_lines(problems(config), places, {one.line for one in mistakes})
         refused = tuple(_at_their_lines(refusals(config), places, {one.line for one in mistakes}))
-    notes = (*structurer.notes, *_at_their_lines(unfilled(config), places, set()))
+    notes = (*structurer.notes, *_at_their_lines([*unfilled(config), *([] if mistakes else not_brought_up(config))], places, set()))
     return Understood(config, tuple(sorted((*mistakes, *refused), key=lambda one: one.line)), notes, refused)
 
 

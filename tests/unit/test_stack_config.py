@@ -32,7 +32,7 @@ def test_the_defaults(tmp_path: Path) -> None:
     assert config.node[ONE].fence is None
     fence = loaded(tmp_path, FENCED).node[ONE].fence
     assert fence is not None
-    assert (fence.method, fence.action, fence.timeout) == ("agent", "off", 20.0)
+    assert (fence.method, fence.action, fence.timeout) == ("agent", "off", 0.0)
 
 
 def test_names_of_group_and_volume_follow_the_file_systems(tmp_path: Path) -> None:
@@ -128,7 +128,7 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     ('agent = "fence_ipmilan"', 'method = "agent"',                                     f"node.{ONE}.fence.agent: a program like fence_ipmilan was expected, found ''"),
     ('agent = "fence_ipmilan"', 'method = "hope"',                                      f"node.{ONE}.fence.method: agent or manual was expected, found 'hope'"),
     ('agent = "fence_ipmilan"', 'agent = "fence_ipmilan"\naction = "on"',               f"node.{ONE}.fence.action: off or reboot was expected, found 'on'"),
-    ('agent = "fence_ipmilan"', 'agent = "fence_ipmilan"\ntimeout = 0',                 f"node.{ONE}.fence.timeout: 1 to 300 seconds were expected, found 0"),
+    ('agent = "fence_ipmilan"', 'agent = "fence_ipmilan"\ntimeout = 0.5',               f"node.{ONE}.fence.timeout: 1 to 300 seconds were expected, found 0.5"),
     ('agent = "fence_ipmilan"', 'agent = "fence_ipmilan"\npassword = "hush-hush"',      f"node.{ONE}.fence.password: unknown key"),
     ('username = "admin"',   'username = "admin\\naction=on"',                          f"node.{ONE}.fence.options.username: a name and one line of text"),
     ('username = "admin"',   'username = "a\\u0001b"',                               f"node.{ONE}.fence.options.username: a name and one line of text"),

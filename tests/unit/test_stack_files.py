@@ -45,7 +45,7 @@ def test_the_shared_files_are_the_same_on_every_node(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("text", "says", "paths"), [
     (PLAIN, "enable_fencing=0", 0),
-    (FENCED, f"enable_fencing=1\nfence_all {FENCE_PATH}", 4),
+    (FENCED, f"enable_fencing=1\nfence_all {FENCE_PATH}", 6),
 ])
 def test_the_lock_manager_is_told_how_to_fence(tmp_path: Path, text: str, says: str, paths: int) -> None:
     found = files(loaded(tmp_path, text))
