@@ -32,8 +32,8 @@ IS_ROOT = '[ "$(id -u)" != 0 ] || { echo root; exit; }; '
 QUESTION = "LC_ALL=C; export LC_ALL; exec sudo {forget} -n -- sh -c :"
 ANSWER = "LC_ALL=C; export LC_ALL; exec sudo {forget} -S -p '' -- sh -c :"
 """`sh`, because a sudoers file may allow only that. `forget` is -k: otherwise a password counts that was typed before."""
-WANTS_PASSWORD = "password|interactive authentication"
-WRONG_PASSWORD = "(?i)incorrect password|try again|authentication failed|incorrect authentication"
+SUDO_ASKS = "password|interactive authentication"
+SUDO_ASKS_AGAIN = "(?i)incorrect password|try again|authentication failed|incorrect authentication"
 """In the words of sudo, and of sudo-rs."""
 
 
@@ -65,7 +65,7 @@ async def become_root(
     code, said = await _run(connection, question if target.sudo else IS_ROOT + question, b"", seconds)
     if code == 0:
         return None if said == "root" else Root()
-    if re.search(WANTS_PASSWORD, said):
+    if re.search(SUDO_ASKS, said):
         root = await _with_password(target, connection, known, seconds)
         if isinstance(root, Root):
             return root
@@ -110,7 +110,7 @@ async def _with_password(
                 known.value = password
                 return Root(password)
             known.value = None
-            if not re.search(WRONG_PASSWORD, said):
+            if not re.search(SUDO_ASKS_AGAIN, said):
                 break
     return said
 
