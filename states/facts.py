@@ -15,7 +15,7 @@ from attrs import field, frozen
 from states.consent import Record
 from states.evolve import evolve
 from states.identifiers import Identifiers
-from states.in_force import InForce, Kept
+from states.in_force import Growth, InForce, Kept
 from states.logged import LinkLog, Trouble
 from states.named import Named, Pairs
 from states.remedy import Advice
@@ -136,6 +136,7 @@ class Side:
     forgotten: int = 0
     bitmaps: tuple[tuple[str, int], ...] = ()
     alone_since: int | None = None  # by its node's record: the generation after which it served while the other node was off
+    growth: Growth | None = None  # why blocks are marked, if the device has grown since they were last copied
     in_force: InForce | None = None  # the settings in the kernel; None if they were not seen
 
     @property

@@ -58,6 +58,7 @@ class Do(Enum):
     UNTIE = "stop-tie-breaker"
     ADJUST = "adjust-settings"
     LEAVE_ADDRESS = "leave-old-address"
+    COPY_GROWTH = "copy-new-part"
     NOTE_GUARDS = "note-guards"
     RECORD_SERVICE = "record-service"
     RETIRE = "stop-leftovers"

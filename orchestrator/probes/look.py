@@ -21,6 +21,7 @@ from orchestrator.probes.disk import read_disk
 from orchestrator.probes.events2 import absent, apply, may_have_rotated, parse_line, read_dump
 from orchestrator.probes.firewall import Port, Way, read_ports
 from orchestrator.probes.forgotten import forgotten
+from orchestrator.probes.grown import read_growth
 from orchestrator.probes.kept import read_kept
 from orchestrator.probes.kernel_log import trouble
 from orchestrator.probes.link_log import link_log
@@ -37,7 +38,8 @@ from states.facts import ClaimFact, FencingFact, Generation, LayerFact, NodeFact
 from states.vocabulary import ConnectionState, Layer, Node
 
 SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8")
-                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_kept.sh", "look_watcher.sh"))
+                   for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_kept.sh",
+                                "look_grown.sh", "look_watcher.sh"))
 
 
 @frozen
@@ -250,7 +252,7 @@ def _volume(node: str, sections: Sections, one: Expected, read: Read, label: str
     shown = sections.get(f"show {one.resource}") or ""
     return evolve(
         side, running=read_show(shown), on_no_quorum=read_quorum(shown), links=links, **read_disk(disk, _line_of_peer(side)),
-        in_force=read_in_force(shown, node, read.wished, read.ends),
+        in_force=read_in_force(shown, node, read.wished, read.ends), growth=read_growth(sections.get("grown") or "", place.minor),
         **_logged(kernel, marks, tuple(other for other in others if other != side.peer), connected=side.connected),
     )
 

@@ -202,6 +202,7 @@ look() {
 	look_claims
 	look_managers
 	look_kept
+	look_grown
 	look_watcher
 	look_definitions "$@"
 	resource=''

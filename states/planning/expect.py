@@ -172,7 +172,7 @@ def after_step(facts: ClusterFacts, step: Step, wanted: Wanted | None, stack: St
     """The facts one step is expected to leave behind. `wanted`: the step's resource, None for the stack's own."""
     if step.record is not None:
         return after_record(facts, step)
-    if step.do in (Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS) and wanted is not None:
+    if step.do in (Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS, Do.COPY_GROWTH) and wanted is not None:
         return after_setting(facts, step, wanted)
     return _after_step(facts, step, wanted, stack)
 
