@@ -138,6 +138,7 @@ class Side:
     alone_since: int | None = None  # by its node's record: the generation after which it served while the other node was off
     growth: Growth | None = None  # why blocks are marked, if the device has grown since they were last copied
     in_force: InForce | None = None  # the settings in the kernel; None if they were not seen
+    stalled_at: int | None = None  # KiB out of sync at which DRBD said that its resync has not advanced for minutes
 
     @property
     def each(self) -> tuple[Side, ...]:
@@ -166,6 +167,11 @@ class Side:
         return evolve(self, peer=link.peer, connection=link.connection, replication=link.replication, peer_role=link.peer_role,
                       peer_disk=link.peer_disk, out_of_sync=link.out_of_sync, identifiers=link.identifiers, trouble=link.trouble,
                       link=link.link, forgotten=link.forgotten)
+
+    @property
+    def stalled(self) -> bool:
+        """DRBD said that its resync has stalled, and nothing was copied since."""
+        return self.stalled_at is not None and self.stalled_at == self.out_of_sync
 
     @property
     def attached(self) -> bool:
@@ -218,6 +224,7 @@ class LayerFact:
     since: float | None = None
     used: int | None = None
     notes: tuple[tuple[str, Advice], ...] = ()
+    commands: tuple[str, ...] = ()  # shell commands that would bring it Up, for a layer that may be left to its owner
 
 
 @frozen
@@ -311,6 +318,7 @@ class NodeFacts:
     kept: Kept | None = None  # its records of services and of unguarded peers; None if they were not seen
     watcher: Watcher | None = None  # the supervisor that watches it
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
+    unwatched: tuple[str, ...] = ()  # resources that DRBD runs here, and that cluster.toml does not name
 
     @property
     def reachable(self) -> bool:

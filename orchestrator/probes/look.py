@@ -30,12 +30,14 @@ from orchestrator.probes.proc_drbd import read_proc
 from orchestrator.probes.sections import Sections, seconds
 from orchestrator.probes.service import programs_of_units
 from orchestrator.probes.stack import ExpectedStack, missing_programs, open_sessions, read_stack
+from orchestrator.probes.stalled import resync_stalled
+from orchestrator.probes.unwatched import unwatched
 from orchestrator.probes.watcher import read_watcher
 from states.consent import Record
 from states.distributions import distribution
 from states.evolve import evolve
 from states.facts import ClaimFact, FencingFact, Generation, LayerFact, NodeFacts, Side, joined
-from states.vocabulary import ConnectionState, Layer, Node
+from states.vocabulary import NO_MODULE, ConnectionState, Layer, Node
 
 SCRIPT = "\n".join(Path(__file__).with_name(name).read_text("utf-8")
                    for name in ("look.sh", "look_definition.sh", "look_disk.sh", "look_managers.sh", "look_kept.sh",
@@ -97,6 +99,7 @@ def read_sections(
         leased=_leased(sections.get("lease") or "", head["boot_id"], seconds(head.get("uptime", ""))), sessions=open_sessions(sections),
         watcher=read_watcher(sections.get("watcher") or ""),
         user=head.get("user", ""), to_install=_to_install(sections, bool(expected), stack),
+        unwatched=unwatched(name, sections, {place.minor for one in expected for _, place in one.volumes}, read),
         managers=read_managers(sections, tuple(Ours(one.resource, one.minor, one.disk) for one in expected)),
     )
 
@@ -177,7 +180,7 @@ def _layers(sections: Sections, expected: tuple[Expected, ...], read: dict[str, 
     said = (sections.get("proc-drbd") or "").partition("\n")[0]
     if said.startswith("absent"):
         version = said.removeprefix("absent").strip()
-        said = f"the kernel module is not loaded ({version} is installed)" if version else "the kernel module is not installed"
+        said = NO_MODULE if version in ("", "none") else f"the kernel module is not loaded ({version} is installed)"
     facts = {"module": LayerFact("module", Layer.UP if loaded else Layer.DOWN, said)}
     boot = sections.get("boot")
     facts["boot"] = _boot(boot)
@@ -212,7 +215,7 @@ def _boot(text: str | None) -> LayerFact:
 
 def _port(sections: Sections, one: Expected) -> LayerFact:
     port = port_of(sections, one)
-    return LayerFact("port", port.state, port.detail)
+    return LayerFact("port", port.state, port.detail, commands=port.commands)
 
 
 def port_of(sections: Sections, one: Expected) -> Port:
@@ -249,6 +252,8 @@ def _volume(node: str, sections: Sections, one: Expected, read: Read, label: str
     links = tuple(evolve(link, identifiers=read_disk(disk, at).get("identifiers"), **_logged(
         kernel, marks, tuple(other for other in others if other != link.peer), connected=link.connection is ConnectionState.CONNECTED,
     )) for at, link in enumerate(side.links))
+    if resync_stalled(sections.get("proc-drbd") or "", place.minor, sections.get(f"progress {one.resource}") or "", place.number):
+        side = evolve(side, stalled_at=side.out_of_sync)
     shown = sections.get(f"show {one.resource}") or ""
     return evolve(
         side, running=read_show(shown), on_no_quorum=read_quorum(shown), links=links, **read_disk(disk, _line_of_peer(side)),

@@ -2,6 +2,7 @@
 # 20-200 ms on a small node). Prints sections, "==NAME ARGS" and then raw text; the parsing is done by the orchestrator.
 # Reads only. Arguments: for each volume of a resource NAME[/VOLUME] MINOR DISK PORT ZEROS; its number is there if it has several.
 # ZEROS=1 asks to read a whole blank disk, 0 to sample it, - not to read it (that was done before, and creating metadata does it again).
+export DRBD_DONT_WARN_ON_VERSION_MISMATCH=1 # or drbdadm 9 begins each of its errors on DRBD 8.4 with a harmless notice about versions
 say() { printf '\n==%s\n' "$*"; }
 copy() { while IFS= read -r line || [ -n "$line" ]; do printf '%s\n' "$line"; done <"$1"; }
 first() { read -r line <"$1" && printf '%s\n' "$line"; }
@@ -21,6 +22,8 @@ look_node() {
 	have "$adm" || printf 'missing drbdadm\n'
 	say proc-drbd
 	if [ -r /proc/drbd ]; then copy /proc/drbd; else printf 'absent %s\n' "$version"; fi
+	say devices
+	printf '%s\n' /sys/class/block/drbd*
 	say boot
 	for unit in /etc/systemd/system/*.wants/drbd* /etc/systemd/system/*.requires/drbd* /etc/rc[2-5].d/S[0-9]*drbd $more_units; do
 		[ -e "$unit" ] || [ -L "$unit" ] || continue
@@ -143,6 +146,10 @@ resource_9() { # NAME[/VOLUME]
 		say events "$resource"
 		events=$($setup events2 --now --statistics "$resource" 2>&1) || printf 'failed %s\n' $?
 		printf '%s\n' "$events"
+		case ${brief:-no}$events in no*" replication:Sync"*)
+			say progress "$resource"
+			$setup status --json "$resource" 2>&1 | grep -E '"(volume|rs-dt1-ms)"' ;;
+		esac
 	fi
 	case $events in *"exists resource"*) known=yes ;; esac
 	seen=$events
