@@ -15,13 +15,13 @@ groups:
           summary: No supervisor answers
           description: Nothing is repaired and nobody is told. What runs goes on running. See `systemctl status orchestrate`.
       - alert: OrchestrateNotSupervised
-        expr: orchestrate_supervised == 0
+        expr: orchestrate_supervised == 0 unless orchestrate_standing_by
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the supervisor runs, and does not watch this cluster"
-          description: Its log says why, as `ended`; it is tried again every ten seconds.
+          description: Its page, /readyz and its log say why.
       - alert: OrchestrateBlind
         expr: time() - orchestrate_picture_timestamp_seconds > 660
         for: 1m

@@ -7,6 +7,7 @@ logged and the old one stays in force.
 from __future__ import annotations
 
 import gc
+import math
 import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -19,20 +20,26 @@ from attrs import define, field
 from orchestrator.adopt.ask import whole
 from orchestrator.config import Config, load
 from orchestrator.config.supervise import PageSection
-from orchestrator.errors import ConfigError, OrchestrateError, RefusedError
+from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
 from orchestrator.node.lease import who_we_are
 from orchestrator.node.remote import Remote
 from orchestrator.run.journal import Journal, close_open, newest
 from orchestrator.run.verified import Verifications
 from orchestrator.supervisor import systemd
+from orchestrator.supervisor.observe.lock import Standby
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.observe.turns import Turns
+from orchestrator.supervisor.on_disk import COMPARE_SECONDS, FileOnDisk
 from orchestrator.supervisor.supervisor import Supervisor, alarms_from_journal, marks_of, remembered
 from orchestrator.supervisor.tell.compared import VerifyAlarms
 from orchestrator.supervisor.tell.listener import Listener
 from orchestrator.supervisor.tell.metrics import Board
+from orchestrator.supervisor.unwatched import Unwatched, not_watched, readable_part
 from orchestrator.transport import Transport
+from states.alarm import Severity
 from states.goal import Direction, Ledger
+from states.remedy import Advice, ByHand, Task
+from states.supervision import reload_advice
 
 KEPT = "correct the file, then send SIGHUP. Until then the old configuration stays in use"
 """What to do about a mistake in a file that was valid before."""
@@ -53,7 +60,8 @@ HANG_UP = 0.75
 @define(eq=False)
 class Service:
     """`paths`: cluster.toml files. `transport`, `journal`: how a cluster's nodes are reached, and where its journal is. `holder`: this
-    process, as leases name it. `clock`: seconds since the epoch. `log`: a structlog logger."""
+    process, as leases name it. `clock`: seconds since the epoch. `log`: a structlog logger. `standby`: do not end when other
+    supervisors watch every cluster."""
 
     paths: tuple[Path, ...]
     transport: Callable[[Config], Transport]
@@ -61,6 +69,7 @@ class Service:
     holder: str
     clock: Callable[[], float]
     log: Any
+    standby: bool = False
     _configs: dict[Path, Config] = field(factory=dict)
     _scopes: dict[Path, anyio.CancelScope] = field(factory=dict)
     _board: Board = field(factory=Board)
@@ -68,12 +77,24 @@ class Service:
     _ended: dict[Path, OrchestrateError] = field(factory=dict)
     _listens: tuple[str, PageSection, Path] | None = None
     _pages: anyio.CancelScope | None = None
+    _broke_at: dict[Path, float] = field(factory=dict)
+    _unwatched: Unwatched = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._unwatched = Unwatched(self._board, self.journal, self.clock, self.log)
 
     async def run(self) -> None:
         """Supervise until SIGTERM. An error in one cluster does not end the others. If no cluster is left, the last error is raised:
         ConfigError, JournalError, or LeaseHeldError if another supervisor watches."""
-        self._configs = read_all(self.paths, self._refuse)
+        try:
+            self._configs = read_all(self.paths, self._refuse)
+        except ConfigError:
+            async with anyio.create_task_group() as group:
+                await self._end(group)
+            raise
         async with anyio.create_task_group() as group:
+            self._name_the_refused()
+            group.start_soon(self._look_for_unwatched, group)
             await group.start(self._signals, group)
             group.start_soon(systemd.watchdog)
             group.start_soon(tidy)
@@ -84,6 +105,43 @@ class Service:
         systemd.notify("STOPPING=1")
         if self._ended and self._ended.keys() == self._configs.keys():
             raise list(self._ended.values())[-1]
+
+    async def _end(self, group: TaskGroup) -> None:
+        """No cluster is left. Say so while this process still can."""
+        self._name_the_refused()
+        self._unwatched.publish(self._configs.values(), group)
+        await self._unwatched.deliver()
+        group.cancel_scope.cancel()
+
+    def _name_the_refused(self) -> None:
+        """Give each refused file its cluster's name, if that can be read and is not taken. Else it keeps the file's name."""
+        taken = {config.cluster.name for config in self._configs.values()}
+        for path, one in self._unwatched.blind.items():
+            if path not in self._configs:
+                name = one.config.cluster.name if one.config is not None and one.config.cluster.name not in taken else path.name
+                name = str(path) if name in taken else name
+                self._unwatched.blind[path] = not_watched(name, one.alarm.evidence, one.alarm.advice, one.config, one.alarm.severity)
+                taken.add(name)
+
+    async def _look_for_unwatched(self, group: TaskGroup) -> None:
+        """Tell of files that nobody watches, also new ones in a folder, and take that back when they are watched or gone."""
+        blind = self._unwatched.blind
+        while True:
+            there = {one for path in self.paths for one in (path.glob("*.toml") if path.is_dir() else (path,))}
+            for path in there - self._configs.keys() - blind.keys():
+                if path.exists():
+                    blind[path] = not_watched(path.name, f"{path} was added after the supervisor had read its files", reload_advice(),
+                                              None, Severity.WARNING)
+            for path in [path for path in blind if self._is_watched(path) or path not in there | self._configs.keys()]:
+                del blind[path]
+            self._unwatched.publish(self._configs.values(), group)
+            await anyio.sleep(COMPARE_SECONDS)
+
+    def _is_watched(self, path: Path) -> bool:
+        """True if the cluster has a picture, and its supervision has lasted longer than a fault that comes at every start lets it."""
+        name = self._configs[path].cluster.name if path in self._configs else ""
+        seen = self._board.shown.get(name) is not None or name in self._board.standing_by
+        return seen and anyio.current_time() - self._broke_at.get(path, -math.inf) > 2 * AGAIN
 
     def _status(self) -> str:
         return f"supervising {', '.join(config.cluster.name for config in self._configs.values())}"
@@ -104,6 +162,9 @@ class Service:
     def _refuse(self, path: Path, error: ConfigError) -> None:
         remedy = KEPT if path in self._configs else "correct the file, then send SIGHUP or restart the supervisor"
         self.log.warning("config_refused", file=str(path), seen=str(error), remedy=remedy)
+        if path not in self._configs:
+            advice = reload_advice(reason="correct the file")
+            self._unwatched.blind[path] = not_watched(path.name, " ".join(str(error).split()), advice, readable_part(path))
 
     def _read_again(self, group: TaskGroup) -> None:
         """Read every file again. Restart clusters whose file has changed, start new ones, and drop those whose file was removed. A file
@@ -130,10 +191,14 @@ class Service:
             old = self._configs.get(path)
             self.log.info("config_read", file=str(path), changed=new != old)
             self._configs[path] = new
+            if old is None:
+                self._unwatched.blind.pop(path, None)
             if old is None and path not in self._scopes:  # one that was left and is still ending goes on with it
                 self._start(path, group)
             elif new != old:
                 self._scopes[path].cancel()  # it is begun again with the new one
+        self._name_the_refused()
+        self._unwatched.publish(self._configs.values(), group)
         self._serve_pages(group)
         systemd.ready(self._status())
 
@@ -149,59 +214,93 @@ class Service:
             config = self._configs[path]
             with anyio.CancelScope() as self._scopes[path]:
                 try:
-                    await self._supervise(config)
+                    await self._supervise(config, group)
                 except OrchestrateError as error:
                     self.log.warning("ended", cluster=config.cluster.name, seen=str(error))
-                    self._ended[path] = error
-                    if self._ended.keys() >= self._configs.keys():
-                        group.cancel_scope.cancel()
-                    await self._unwatched(config)
+                    self._broke_off(config, str(error), group)
+                    await self._end_if_last(path, error, group)
+                    await anyio.sleep(AGAIN)
                 except Exception as error:  # a bug met in one cluster ends no other's supervision
                     self.log.warning("broke_off", cluster=config.cluster.name, seen=f"{type(error).__name__}: {error}", exc_info=error)
-                    await self._unwatched(config)
+                    self._broke_off(config, f"a bug in orchestrate ({type(error).__name__}); the supervisor's log has more", group)
+                    await anyio.sleep(AGAIN)
             self._ended.pop(path, None)
             if self._configs.get(path) is not config:
                 self._board.forget(config.cluster.name)
             await anyio.lowlevel.checkpoint()
         del self._scopes[path]
 
-    async def _unwatched(self, config: Config) -> None:
-        """Wait before the next attempt, and show in the metrics that the cluster is not supervised."""
-        self._board.show(config.cluster.name, None)
-        await anyio.sleep(AGAIN)
+    async def _end_if_last(self, path: Path, error: OrchestrateError, group: TaskGroup) -> None:
+        self._ended[path] = error
+        if self._ended.keys() >= self._configs.keys():
+            await self._end(group)
 
-    async def _supervise(self, config: Config) -> None:
-        transport, name = self.transport(config), config.cluster.name
+    def _broke_off(self, config: Config, why: str, group: TaskGroup) -> None:
+        """Say everywhere that the cluster is not watched."""
+        advice = Advice(first=Task(ByHand.REPAIR_NODE, f"remove that cause; the supervisor tries again every {AGAIN:.0f} s"))
+        self._board.show(config.cluster.name, None)
+        self._broke_at[config.path] = anyio.current_time()
+        self._unwatched.blind[config.path] = not_watched(config.cluster.name, " ".join(why.split()), advice, config)
+        self._unwatched.publish(self._configs.values(), group)
+
+    async def _supervise(self, written: Config, group: TaskGroup) -> None:
+        """Watch a cluster, and stand by whenever another supervisor does."""
+        transport, silent = self.transport(written), dict[str, str]()
         try:
-            config = await self._whole(config, transport)
-            with Journal(self.journal(config), self.clock) as journal:
-                for intent in close_open(journal):
-                    self.log.info("left_open", cluster=name, step=intent.key, node=intent.node, why="an earlier run ended before it knew")
-                section = config.supervise
-                history = remembered(journal.past, self.clock(), section.flaps, section.flap_window)
-                ledger = Ledger(newest=newest(journal.past))
-                marks, alarms = marks_of(journal.past), alarms_from_journal(journal.past)
-                journal.forget()
-                remote = Remote(config, transport, anyio.current_time, who=who_we_are("supervise", self.clock()))
-                observer = Observer(remote, config.goal(Direction.UP), self.clock, self.holder, ledger=ledger, marks=marks,
-                                    write=lambda **record: journal.write({"run": "supervise", **record}, note=True), turns=self._turns)
-                told = listeners(config, self._board, self.clock, self.log, self.journal(config))
-                told += (VerifyAlarms(Verifications(self.journal(config)), tuple(config.resource)),)
-                supervisor = Supervisor(config, remote, journal, observer, told, self.holder, self.clock, bugs(self.log, name), history,
-                                        alarms=alarms)
-                await until_hung_up(supervisor.run, transport)
+            config = await self._whole(written, transport, group)
+            while True:
+                try:
+                    return await self._watch(config, written, transport, silent)
+                except LeaseHeldError as error:
+                    silent = await self._stand_by(config, transport, error, group)
         finally:
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE):
                 await transport.aclose()
 
-    async def _whole(self, config: Config, transport: Transport) -> Config:
+    async def _stand_by(self, config: Config, transport: Transport, error: LeaseHeldError, group: TaskGroup) -> dict[str, str]:
+        """Wait until the other supervisor has ended or vanished. Returns the nodes that do not answer, and why."""
+        name, other = config.cluster.name, str(error).partition("\n")[0]
+        if not self.standby:
+            self.log.warning("ended", cluster=name, seen=str(error))
+            await self._end_if_last(config.path, error, group)
+            await anyio.lowlevel.checkpoint()
+        self.log.info("standing_by", cluster=name, seen=other)
+        self._board.standing_by[name] = f"{other} This supervisor stands by."
+        self._board.show(name, None)
+        try:
+            silent = await Standby(transport, config.names).wait()
+        finally:
+            del self._board.standing_by[name]
+        self._ended.pop(config.path, None)
+        self.log.info("taking_over", cluster=name)
+        return silent
+
+    async def _watch(self, config: Config, written: Config, transport: Transport, silent: dict[str, str]) -> None:
+        name, section = config.cluster.name, config.supervise
+        with Journal(self.journal(config), self.clock) as journal:
+            for intent in close_open(journal):
+                self.log.info("left_open", cluster=name, step=intent.key, node=intent.node, why="an earlier run ended before it knew")
+            history = remembered(journal.past, self.clock(), section.flaps, section.flap_window)
+            ledger = Ledger(newest=newest(journal.past))
+            marks, alarms = marks_of(journal.past), alarms_from_journal(journal.past)
+            journal.forget()
+            remote = Remote(config, transport, anyio.current_time, who=who_we_are("supervise", self.clock()))
+            observer = Observer(remote, config.goal(Direction.UP), self.clock, self.holder, ledger=ledger, marks=marks, silent=silent,
+                                write=lambda **record: journal.write({"run": "supervise", **record}, note=True), turns=self._turns)
+            told = listeners(config, self._board, self.clock, self.log, self.journal(config))
+            told += (VerifyAlarms(Verifications(self.journal(config)), tuple(config.resource)), FileOnDisk(written))
+            supervisor = Supervisor(config, remote, journal, observer, told, self.holder, self.clock, bugs(self.log, name), history,
+                                    alarms=alarms)
+            await until_hung_up(supervisor.run, transport)
+
+    async def _whole(self, config: Config, transport: Transport, group: TaskGroup) -> Config:
         """The configuration with what it leaves to the nodes, as soon as one of them answers."""
         while True:
             try:
                 return await whole(config, transport)
             except RefusedError as error:
                 self.log.warning("waiting_for_nodes", cluster=config.cluster.name, seen=error.refused.evidence)
-                self._board.show(config.cluster.name, None)
+                self._broke_off(config, error.refused.evidence, group)
                 await anyio.sleep(AGAIN)
 
     def _serve_pages(self, group: TaskGroup) -> None:

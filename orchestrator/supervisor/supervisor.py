@@ -28,8 +28,10 @@ from states.evolve import evolve
 from states.facts import ClusterFacts, NodeFacts
 from states.goal import Ledger
 from states.watch.flap import History, Tried
+from states.watch.outage import NOT_SERVED, is_outage
 from states.watch.picture import Picture
-from states.watch.supervise import Policies, Repair, Verdict, judge
+from states.watch.supervise import REPAIR, Policies, Repair, Verdict, judge
+from states.watch.take_over import during_take_over, replaced
 from states.watch.watchful import AT_ONCE, disproved
 
 AFRESH = 5.0
@@ -42,6 +44,10 @@ HAZY = 2.0
 """Seconds for which an alarm waits until every node that answers was looked at."""
 LONG = 300.0
 """Seconds after which an alarm is raised even while a command runs. No step of a command takes so long."""
+OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
+"""For which clients are not served before that is an alarm. The second one: while a command such as `move` is at work."""
+TAKE_OVER_SECONDS = 60.0
+"""After which a take-over that is still not finished needs a person."""
 JUST_NOW = 5.0
 """Seconds for which a node that did not answer is not asked again."""
 WRITE_AGAIN = 10.0
@@ -104,6 +110,7 @@ class Supervisor:
     _blurred: float = math.inf
     _pending: tuple[Alarm, ...] = ()
     _count: int = 0
+    _calm_until: float | None = None
     _news: anyio.Event = field(factory=anyio.Event)
     _policies: Policies = field(init=False)
 
@@ -167,7 +174,7 @@ class Supervisor:
     def _pause(self) -> float:
         """Seconds until the facts have to be judged again even if no event comes."""
         due = [at - self._now() for at in (self._verdict.again, self._not_before) if at is not None and at > self._now()]
-        if self._verdict.look or self._busy:
+        if self._verdict.look or self._busy or any(is_outage(one) and one.key not in self.alarms for one in self._verdict.alarms):
             due.append(LOOK_AGAIN)
         return max(0.05, min(due, default=math.inf))
 
@@ -226,17 +233,17 @@ class Supervisor:
         alarms that are being repaired now. `hazy`: other new alarms wait."""
         own = [one for one in self.listeners if isinstance(one, Complains)]
         own_alarms = (*(alarm for one in own for alarm in one.alarms), *self._unwritten())
-        alarms = (*self._verdict.alarms, *own_alarms)
+        alarms = (*self._calmed(picture, self._verdict.alarms, hazy=hazy), *own_alarms)
+        confirmed = self._calmed(picture, tuple(one for one in confirmed if not is_outage(one)), hazy=hazy)
         counts = {**picture.counts, **{name: count for one in own for name, count in one.counts.items()}}
         kept = frozenset(node.name for node in picture.facts.nodes if node.maintenance)
-        ripe, at = alarms, anyio.current_time()
-        self._since = {one.key: self._since.get(one.key, at) for one in alarms}
-        if hazy:
-            ripe = tuple(one for one in alarms if one.name in AT_ONCE or one.key in self.alarms or one in own_alarms
-                         or at - self._since[one.key] > LONG)
-        waits = {one.about for one in alarms if one not in ripe}
+        at = anyio.current_time()
+        unclear = {key: since for key, since in self._since.items() if key.removeprefix(f"{NOT_SERVED}:") in self._verdict.unclear}
+        self._since = unclear | {one.key: self._since.get(one.key, at) for one in alarms}
+        ripe = tuple(one for one in alarms if one in own_alarms or self._is_ripe(one, at, hazy=hazy))
+        waits = {one.about for one in alarms if one not in ripe and not is_outage(one)}
         alarms = (*ripe, *(one for one in confirmed if one.key not in {each.key for each in ripe}))
-        alarms = (*alarms, *self._standing(picture.facts, {one.key for one in alarms}, waits))
+        alarms = (*alarms, *self._standing(picture, {one.key for one in alarms}, waits))
         now = {alarm.key: alarm for alarm in alarms}
         verified = tuple(found for one in own if isinstance(one, VerifyAlarms) for found in one.last)
         told = evolve(picture, alarms=alarms, maintenance=kept, doing=self._doing or self._idle(kept), counts=counts, verified=verified)
@@ -251,6 +258,31 @@ class Supervisor:
             except Exception as error:  # noqa: BLE001 - whatever a listener does, supervision goes on
                 self.say(f"{type(listener).__name__} could not take a picture: {type(error).__name__}: {error}", error)
 
+    def _is_ripe(self, alarm: Alarm, now: float, *, hazy: bool) -> bool:
+        """An outage is told when it has lasted, also during a repair. Other alarms wait only while they may be premature."""
+        age = now - self._since[alarm.key]
+        if alarm.key in self.alarms:
+            return True
+        if is_outage(alarm):
+            return age >= (TYPED_OUTAGE_SECONDS if self._busy else OUTAGE_SECONDS)
+        return not hazy or alarm.name in AT_ONCE or age > LONG
+
+    def _calmed(self, picture: Picture, alarms: tuple[Alarm, ...], *, hazy: bool) -> tuple[Alarm, ...]:
+        """The alarms as they are told while a lost node is replaced automatically. If that stops, a person is needed from then on."""
+        nodes, now = replaced(picture.goal, picture.facts), anyio.current_time()
+        if nodes is None:
+            if all(node.reachable for node in picture.facts.nodes):
+                self._calm_until = None
+            return alarms
+        verdict = self._verdict
+        at_work = hazy or verdict.repair is not None or verdict.look or picture.facts.node(nodes[1]).fencing
+        allowed = all(self._policies.of_resource(one.name) == REPAIR for one in picture.goal.resources)
+        if not (at_work and allowed) or self.history.failures:
+            self._calm_until = now
+        elif self._calm_until is None:
+            self._calm_until = now + TAKE_OVER_SECONDS
+        return during_take_over(alarms, *nodes) if now < self._calm_until else alarms
+
     def _unwritten(self) -> tuple[Alarm, ...]:
         """An alarm if the journal cannot be written. Watching goes on, but a repair needs the journal."""
         if not self.journal.trouble:
@@ -262,10 +294,10 @@ class Supervisor:
             self._write_alarm("raised", alarm)  # a healthy cluster writes nothing else that would show that there is room again
         return (alarm,) if self.journal.trouble else ()
 
-    def _standing(self, facts: ClusterFacts, seen: set[str], waits: set[str]) -> list[Alarm]:
+    def _standing(self, picture: Picture, seen: set[str], waits: set[str]) -> list[Alarm]:
         """Alarms that are not seen any more but stay, because it is not known whether their cause is gone, or
         because the alarm that replaces them waits for a look."""
-        gone = [one for key, one in self.alarms.items() if key not in seen and not disproved(facts, one)]
+        gone = [one for key, one in self.alarms.items() if key not in seen and not disproved(picture.goal, picture.facts, one)]
         return [one for one in gone if one.about in self._verdict.unclear or (one.about in waits and one.name not in AT_ONCE)]
 
     def _idle(self, kept: frozenset[str]) -> str:

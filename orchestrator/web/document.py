@@ -12,13 +12,14 @@ from typing import Any
 
 from orchestrator.config import Config
 from orchestrator.node.lease import yields
-from orchestrator.supervisor.tell.metrics import Shown
+from orchestrator.supervisor.tell.metrics import Board, Shown
 from orchestrator.web.drawing import nodes, resources
 from orchestrator.wrapped import pieces
 from states.advice.copied import Copies, copied
 from states.advice.copies import diagnose_worst
 from states.advice.served import Answer, served
 from states.alarm import Alarm, Severity
+from states.watch.outage import is_outage
 from states.watch.picture import Picture
 from states.watch.tone import tone
 from states.watch.watchful import STATUS
@@ -29,6 +30,7 @@ MOVES = 60
 """Moves that are sent."""
 ONE_AT_A_TIME = frozenset({"up", "down", "restart", "move", "recover-splitbrain", "verify"})
 """Commands that take the lease of the cluster."""
+NOT_YET = ("unseen", "It is not watched now.", "")
 NEEDS = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Severity.NOTICE: "busy"}
 """How soon somebody has to come, as docs/alarms.md says it."""
 
@@ -63,23 +65,32 @@ def need(picture: Picture) -> str:
     return "rest" if picture.maintenance else "busy"  # an alarm comes as soon as it is certain
 
 
-def row(name: str, shown: Shown | None) -> Document:
-    """One line of the list of clusters."""
+def absence(board: Board, name: str) -> tuple[str, str, str]:
+    """Of a cluster without a picture: how soon somebody has to come, why it is not watched, and what to do."""
+    alarm = board.unwatched.get(name)
+    if alarm is not None:
+        return "now", f"Not watched: {alarm.evidence}", alarm.remedy
+    return "unseen", board.standing_by.get(name, NOT_YET[1]), ""
+
+
+def row(name: str, shown: Shown | None, absent: tuple[str, str, str] = NOT_YET) -> Document:
+    """One line of the list of clusters. `absent`: see `absence`."""
     if shown is None:
-        return {"name": name, "need": "unseen", "served": "unknown", "copies": "unknown", "words": "It is not watched now."}
+        return {"name": name, "need": absent[0], "served": "unknown", "copies": "unknown", "words": absent[1]}
     picture = shown.picture
     files, data = served(picture.goal, picture.facts), copied(picture.goal, picture.facts)
     worst = min(picture.alarms, key=_weight, default=None)
     percent = min((int(one.percent) for _, one in picture.progress), default=None)
     words = files.summary if worst is None or worst.severity is Severity.NOTICE else worst.what
+    words = next((one.what for one in picture.alarms if is_outage(one)), words)
     return {"name": name, "need": need(picture), "served": files.answer.value, "copies": data.copies.value, "words": words,
             "percent": percent}
 
 
-def parts(name: str, shown: Shown | None) -> Document:
+def parts(name: str, shown: Shown | None, absent: tuple[str, str, str] = NOT_YET) -> Document:
     """All of one cluster but its split brains, by parts that change on their own."""
     if shown is None:
-        return {"head": {"name": name, "need": "unseen"}}
+        return {"head": {"name": name, "need": absent[0], **({} if absent == NOT_YET else {"why": absent[1], "remedy": absent[2]})}}
     picture = shown.picture
     return {
         "head": _head(shown), "alarms": [_alarm(shown, alarm) for alarm in sorted(picture.alarms, key=_weight)],

@@ -12,7 +12,7 @@ from typing import Any
 import anyio
 
 from orchestrator.supervisor.tell.metrics import Board, Shown
-from orchestrator.web.document import parts, row
+from orchestrator.web.document import NOT_YET, absence, parts, row
 from orchestrator.web.split import Clock, splits
 from states.facts import ClusterFacts
 
@@ -33,13 +33,14 @@ class Rows:
 
     async def now(self) -> dict[str, str]:
         """Every row."""
-        for number, (name, shown) in enumerate(tuple(self.board.shown.items()), 1):
+        for number, (name, shown) in enumerate(self.board.clusters.items(), 1):
             made = self._made.get(name)
-            if made is None or _differs(made[0], shown):
-                self._made[name] = (shown, encoded(row(name, shown)))
+            if made is None or shown is None or _differs(made[0], shown):
+                self._made[name] = (shown, encoded(row(name, shown, absence(self.board, name))))
             if number % SHARE == 0:
                 await anyio.lowlevel.checkpoint()
-        self._made = {name: made for name, made in self._made.items() if name in self.board.shown}
+        there = self.board.clusters
+        self._made = {name: made for name, made in self._made.items() if name in there}
         return {name: text for name, (_, text) in self._made.items()}
 
 
@@ -70,9 +71,9 @@ class View:
         self._facts: ClusterFacts | None = None
         self._splits = "[]"
 
-    def news(self, name: str, shown: Shown | None, now: Clock) -> str:
+    def news(self, name: str, shown: Shown | None, now: Clock, absent: tuple[str, str, str] = NOT_YET) -> str:
         """The parts that have changed, as one JSON object; "" if there are none."""
-        found = {key: encoded(value) for key, value in parts(name, shown).items()}
+        found = {key: encoded(value) for key, value in parts(name, shown, absent).items()}
         if shown is not None:
             if shown.picture.facts is not self._facts:
                 self._facts, self._splits = shown.picture.facts, encoded(splits(shown, now))
@@ -94,7 +95,7 @@ async def events(rows: Rows, clock: Callable[[], Clock], wanted: str) -> AsyncGe
             yield event("clusters", f'{{"rows":[{",".join(new)}],"gone":{encoded(gone)}}}')
         sent = there
         name = wanted or (next(iter(there)) if len(there) == 1 else "")
-        news = view.news(name, board.shown.get(name), now) if name else ""
+        news = view.news(name, board.shown.get(name), now, absence(board, name)) if name else ""
         if news:
             yield event("cluster", news)
         yield event("now", encoded(round(now.wall, 3)))

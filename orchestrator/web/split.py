@@ -14,6 +14,7 @@ from orchestrator.web.drawing import nodes
 from states.alarm import AGAIN
 from states.facts import ClusterFacts
 from states.planning.assessment import Assessment, Choice, SideView
+from states.vocabulary import Role
 from states.watch.picture import Picture
 
 Document = dict[str, Any]
@@ -46,10 +47,12 @@ def splits(shown: Shown, now: Clock) -> list[Document]:
 
 def _split(about: Assessment, picture: Picture, at: Callable[[float], float], whole: Callable[[str], str]) -> Document:
     nodes = tuple(side.node for side in about.sides)
+    idle = [side.node for side in about.sides if side.role != Role.PRIMARY.value]  # a Primary may have written since it was seen
     return {
         "resource": about.resource, "since": _parted(picture.facts, about.resource, nodes, at) or picture.since(about.resource),
         "ancestor": about.ancestor, "sides": [_side(side) for side in about.sides],
-        "harmless": about.harmless, "agreed": about.agreed.consent.victim if about.agreed is not None else None,
+        "harmless": about.harmless if about.harmless in idle else None,
+        "agreed": about.agreed.consent.victim if about.agreed is not None else None,
         "command": whole(about.command), "look": whole(f"orchestrate recover-splitbrain {about.resource} --plan"),
         "beside": list(about.beside),
         "choices": [_choice(about, choice, next(node for node in nodes if node != choice.victim), whole) for choice in about.choices],

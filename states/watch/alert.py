@@ -5,6 +5,7 @@ Times are seconds since the epoch; so `since` and `told` still mean something af
 
 from __future__ import annotations
 
+import re
 from enum import Enum
 
 from attrs import evolve, frozen
@@ -15,6 +16,9 @@ SETTLE = 5.0
 """Seconds an alarm has to be away before it counts as gone: what comes and goes is one alarm, not twenty."""
 GRACE = 60.0
 """Seconds after a start in which nothing that stood before is called cleared: the cluster has yet to be looked at."""
+CORRECTION_PAUSES = (5.0, 10.0, 30.0, 60.0, 300.0, 900.0)
+"""Seconds from an alert to its first correction, to the second, and so on. The last value is repeated."""
+_NUMBER = re.compile(r"(?<![\w./:-])\d{1,18}(?:\.\d+)?(?= (%|[KMGT]iB|s\b|min\b|h\b|blocks|attempts|failed|times))")
 _WORSE = tuple(Severity)
 
 
@@ -30,22 +34,41 @@ class Phase(Enum):
 
 @frozen
 class Alert:
-    """An alarm as it is told. `since`: when it was raised; `at`: when this came to pass."""
+    """An alarm as it is told. `since`: when it was raised; `at`: when this came to pass. `corrected`: it is repeated
+    because the last one has become untrue."""
 
     alarm: Alarm
     phase: Phase
     since: float
     at: float
+    corrected: bool = False
 
 
 @frozen
 class Standing:
-    """An alarm that was told and has not ended. `told`: when last; `gone`: since when it is not seen any more."""
+    """An alarm that was told and has not ended. `told`: when last; `gone`: since when it is not seen any more. `outdated`: the
+    gist that was told, if the alarm says something else by now. `corrections`: how many were told."""
 
     alarm: Alarm
     since: float
     told: float
     gone: float | None = None
+    outdated: str = ""
+    corrections: int = 0
+
+    @property
+    def correct_at(self) -> float:
+        """The earliest time for its next correction."""
+        return self.told + CORRECTION_PAUSES[min(self.corrections, len(CORRECTION_PAUSES) - 1)]
+
+
+def gist(alarm: Alarm) -> str:
+    """What an alarm says. A size counts by its power of two, except in a notice. Times, counts and percentages do not count."""
+    def magnitude(found: re.Match[str]) -> str:
+        matters = alarm.severity is not Severity.NOTICE and found[1].endswith("iB")
+        return str(int(float(found[0])).bit_length()) if matters else "some"
+
+    return _NUMBER.sub(magnitude, "\n".join((alarm.severity.value, alarm.what, alarm.evidence, alarm.remedy)))
 
 
 def turn(
@@ -59,8 +82,9 @@ def turn(
         alarm = seen.pop(one.alarm.key, None)
         after, phase = _gone(one, now, settle) if alarm is None else _stays(one, alarm, now, repeat)
         if phase is not None:
-            told.append(Alert(after.alarm, phase, after.since, now))
-            after = evolve(after, told=now)
+            corrected = phase is Phase.REPEATED and bool(after.outdated)
+            told.append(Alert(after.alarm, phase, after.since, now, corrected))
+            after = evolve(after, told=now, outdated="", corrections=after.corrections + corrected)
         if phase is not Phase.CLEARED:
             kept.append(after)
     for alarm in seen.values():
@@ -75,20 +99,25 @@ def _gone(one: Standing, now: float, settle: float) -> tuple[Standing, Phase | N
 
 
 def _stays(one: Standing, alarm: Alarm, now: float, repeat: float) -> tuple[Standing, Phase | None]:
-    after = evolve(one, alarm=alarm, gone=None)
+    said = one.outdated or gist(one.alarm)
+    after = evolve(one, alarm=alarm, gone=None, outdated="" if gist(alarm) == said else said)
     if _WORSE.index(alarm.severity) > _WORSE.index(one.alarm.severity):
         return after, Phase.RAISED
-    return after, Phase.REPEATED if repeat > 0 and now - one.told >= repeat else None
+    again = (repeat > 0 and now - one.told >= repeat) or (after.outdated and now >= after.correct_at)
+    return after, Phase.REPEATED if again else None
 
 
 def due(standing: tuple[Standing, ...], repeat: float = 0.0, settle: float = SETTLE) -> float | None:
     """When `turn` has to be asked again though no new picture came; None: never."""
     ends = [one.gone + settle for one in standing if one.gone is not None]
     again = [one.told + repeat for one in standing if one.gone is None and repeat > 0]
-    return min(ends + again, default=None)
+    corrections = [one.correct_at for one in standing if one.gone is None and one.outdated]
+    return min(ends + again + corrections, default=None)
 
 
 def newest(before: Alert, after: Alert) -> Alert:
     """The one that is told where neither was yet: the later, and still as new where its first news never got out."""
     unheard = before.phase is Phase.RAISED and after.phase is Phase.REPEATED
-    return evolve(after, phase=Phase.RAISED) if unheard else after
+    if unheard:
+        return evolve(after, phase=Phase.RAISED, corrected=False)
+    return evolve(after, corrected=True) if before.corrected and after.phase is Phase.REPEATED else after

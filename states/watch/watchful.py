@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from states.advice.served import Answer, served
 from states.alarm import Alarm, Severity
 from states.diagnosis.stuck import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck import trouble, until_off
@@ -14,13 +15,17 @@ from states.evolve import evolve
 from states.facts import ClusterFacts, NodeFacts
 from states.goal import Goal, Ledger, Run, Wanted
 from states.machines.pair import Pair
+from states.machines.quorum import IO_ERROR, has_majority, lacks_quorum
 from states.machines.resource import HEALTHY, OPEN, classify, goal_state
 from states.machines.standing import layer_state, serving, side_serves
-from states.planning.assessment import assess_sides
+from states.planning.assessment import SideView, assess_sides
+from states.planning.next_step import next_step
+from states.remedy import UP, Advice, ByHand, Task, ours
 from states.rules.reach import heard_of, said_off
 from states.stacks import Placed, Stack, spec
 from states.vocabulary import ConnectionState, Layer, Resource, Role
 from states.watch.names import servers, serves
+from states.watch.outage import full_file_systems, is_outage, outages
 
 S, L = Resource, Layer
 NOTICE, WARNING, CRITICAL = Severity.NOTICE, Severity.WARNING, Severity.CRITICAL
@@ -63,15 +68,37 @@ ALWAYS = frozenset({S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.SUSPECT})
 
 def alarms_of(run: Run, kept: frozenset[str], off: frozenset[str]) -> tuple[Alarm, ...]:
     """The alarms for everything that is wrong. `kept`: nodes in maintenance. `off`: machines without alarms."""
-    run = evolve(run, goal=evolve(run.goal, degraded=bool(run.facts.off)))
+    asked, run = run, evolve(run, goal=evolve(run.goal, degraded=bool(run.facts.off)))
     nodes = (alarm for node in run.facts.nodes if node.name not in kept for alarm in _node(run.goal, node, run.facts))
     resources = (alarm for wanted in run.goal.resources if wanted.name not in off for alarm in _resource(run, wanted, kept))
     below = (alarm for wanted in run.goal.resources if wanted.name not in off for alarm in _below(run, wanted, kept))
     layers: Iterable[Alarm] = (*_layers(run.goal, run.facts, kept, off), *_left_behind(run.goal, run.facts, kept | off))
-    if not any(serves(run.goal, run.facts, name) for name in servers(run.goal)):
+    down = {alarm.key: alarm for alarm in outages(run.goal, run.facts, kept, off)}
+    if not _has_services(run.goal) and not any(serves(run.goal, run.facts, name) for name in servers(run.goal)):
         layers = (evolve(alarm, severity=CRITICAL) if alarm.severity is WARNING else alarm for alarm in layers)
     ties = (alarm for wanted in run.goal.resources if wanted.name not in off for alarm in _tie_breaker(run.facts, wanted, kept))
-    return (*nodes, *resources, *ties, *{alarm.key: alarm for alarm in below}.values(), *layers)
+    causes = [alarm for alarm in resources if alarm.key not in down or not _has_services(run.goal)]
+    said = {alarm.key for alarm in causes}
+    found = (*(alarm for key, alarm in down.items() if key not in said), *nodes, *causes, *ties,
+             *{alarm.key: alarm for alarm in below}.values(), *layers, *full_file_systems(run.goal, run.facts, off))
+    return _advised(found, asked)
+
+
+def _has_services(goal: Goal) -> bool:
+    return goal.stack is not None and goal.stack.profile == "service"
+
+
+def _advised(alarms: tuple[Alarm, ...], run: Run) -> tuple[Alarm, ...]:
+    """Give the next step of `status` to the alarms that have no advice of their own."""
+    storage = {name for wanted in run.goal.resources for name in wanted.nodes}
+
+    def wants_it(alarm: Alarm) -> bool:
+        lost = alarm.name == "node-unreachable" and alarm.severity is CRITICAL and alarm.about in storage
+        return lost or (alarm.remedy == STATUS and alarm.severity is not NOTICE)
+
+    known = all(node.fresh for node in run.facts.nodes if node.reachable)
+    advice = next_step(run.goal, run.facts, run.ledger) if known and any(map(wants_it, alarms)) else None
+    return tuple(evolve(alarm, remedy=advice) if advice is not None and wants_it(alarm) else alarm for alarm in alarms)
 
 
 # -- nodes -------------------------------------------------------------------------------------------------------------
@@ -84,15 +111,32 @@ def _node(goal: Goal, node: NodeFacts, facts: ClusterFacts) -> Iterator[Alarm]:
         return
     if node.name in facts.off:
         yield Alarm("node-off", node.name, WARNING, f"{node.name} is off, and the others continue without it", node.why,
-                    f"switch {node.name} on; it is taken back automatically when it has booted")
+                    _by_hand(ByHand.SWITCH_ON, f"switch {node.name} on; it is taken back automatically when it has booted", node.name))
         return
     heard = heard_of(facts, node.name)
     if heard:
+        words = f"repair the SSH access to {node.name}; until then nothing is repaired there"
         yield Alarm("node-unreachable", node.name, WARNING, f"{node.name} cannot be reached, but it is running", f"{node.why}; {heard}",
-                    f"repair the SSH access to {node.name}; until then nothing is repaired there")
+                    _by_hand(ByHand.MAKE_REACHABLE, words, node.name))
+    elif _outvoted(goal, facts, node.name):
+        yield Alarm("node-unreachable", node.name, WARNING, f"{node.name} cannot be reached, and the others continue without it", node.why,
+                    _by_hand(ByHand.MAKE_REACHABLE, f"switch {node.name} on, or repair the network to it", node.name))
     else:
         yield Alarm("node-unreachable", node.name, CRITICAL, f"{node.name} cannot be reached, and it is not known whether it is off",
                     node.why, said_off(goal, node.name))
+
+
+def _by_hand(kind: ByHand, words: str, node: str) -> Advice:
+    return Advice(first=Task(kind, words, node))
+
+
+def _outvoted(goal: Goal, facts: ClusterFacts, lost: str) -> bool:
+    """The lost node has no disk, or every resource has a Primary whose quorum does without it."""
+    def goes_on(wanted: Wanted) -> bool:
+        sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost]
+        return lost not in wanted.nodes or any(side.role is Role.PRIMARY and has_majority(side) for side in sides)
+
+    return all(map(goes_on, goal.resources))
 
 
 # -- resources ---------------------------------------------------------------------------------------------------------
@@ -111,11 +155,19 @@ def _resource(run: Run, wanted: Wanted, kept: frozenset[str]) -> Iterator[Alarm]
     if state not in RESOURCES and pair.primaries:
         name, severity, what = "not-whole", WARNING, "is served, but one side is missing or has a fault"
     sides = "; ".join(f"{side.node} {side.role.value}/{side.disk.value}, {side.connection.value}" for side in pair.sides)
+    remedy: str | Advice
     evidence, remedy = trouble(goal, facts, pair, state) if state in RESOURCE_WAY_OUT else (f"{state.value}: {sides}", STATUS)
-    if wanted.links:
+    failing = [side.node for side in pair.sides if lacks_quorum(side) and side.on_no_quorum == IO_ERROR and not side.suspended]
+    writers = [side.node for side in pair.sides if side.role is Role.PRIMARY]
+    if state is S.FROZEN and failing:
+        what = f"has no quorum on {' and '.join(failing)}: reads and writes fail there"
+    elif wanted.links:
         what = OF_A_LINK.get(state, what)
     elif state is S.SPLIT_BRAIN:
-        evidence, remedy = _assessed(goal, facts, wanted.name), f"orchestrate recover-splitbrain {wanted.name} --plan"
+        evidence, remedy = _assessed(goal, facts, wanted.name), Advice(command=ours("recover-splitbrain", wanted.name, "--plan"))
+    elif state is S.DIVERGED and writers:  # what `status` says of the copies holds only for the moment of its look
+        evidence = f"{sides}; {' and '.join(writers)} can still write, so this can become a split brain"
+        remedy = remedy if len(writers) == 1 else Advice("to see what each side has changed by now", ours("status"))
     yield Alarm(name, wanted.name, severity, f"{wanted.name} {what}", evidence.removeprefix(f"{state.value}: "), remedy)
 
 
@@ -126,15 +178,24 @@ def _tie_breaker(facts: ClusterFacts, wanted: Wanted, kept: frozenset[str]) -> I
     lost = [side.node for side in sides if side.connected and (side.tie is None or side.tie.connection is not ConnectionState.CONNECTED)]
     if third and lost and third not in kept:
         yield Alarm("no-tie-breaker", wanted.name, WARNING, f"{wanted.name} has no tie-breaker: if a node is lost now, the other one stops",
-                    f"{third} is not connected to {' and '.join(lost)}", f"make {third} reachable; then: orchestrate up")
+                    f"{third} is not connected to {' and '.join(lost)}",
+                    Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, f"make {third} reachable", third)))
 
 
 def _assessed(goal: Goal, facts: ClusterFacts, resource: str) -> str:
     """What each side changed, and what would happen if the sides connected."""
     found = assess_sides(goal, facts, resource)
-    sides = (f"{side.node} ({side.role}) changed {'?' if side.changed is None else side.changed} KiB{side.remark}" for side in found.sides)
-    free = f"; {found.harmless} has changed nothing" if found.harmless is not None else ""
-    return f"{'; '.join(sides)}{free}; connecting would end in {found.alone}"
+    idle = [side.node for side in found.sides if side.role != Role.PRIMARY.value]
+    free = f"; {found.harmless} has changed nothing" if found.harmless in idle else ""
+    return f"{'; '.join(map(_changes, found.sides))}{free}; connecting would end in {found.alone}"
+
+
+def _changes(side: SideView) -> str:
+    """An alert is read later than it was written, so the amount of a Primary is only a lower bound."""
+    amount = f"{'?' if side.changed is None else side.changed} KiB{side.remark}"
+    if side.role != Role.PRIMARY.value:
+        return f"{side.node} ({side.role}) changed {amount}"
+    return f"{side.node} ({side.role}) {f'changed {amount} so far, and ' if side.changed else ''}can still write"
 
 
 def well(goal: Goal, wanted: Wanted, state: Resource) -> bool:
@@ -218,8 +279,10 @@ def unclear(run: Run, kept: frozenset[str], off: frozenset[str]) -> frozenset[st
     return frozenset(found) - off
 
 
-def disproved(facts: ClusterFacts, alarm: Alarm) -> bool:
+def disproved(goal: Goal, facts: ClusterFacts, alarm: Alarm) -> bool:
     """The alarm says that nobody serves a resource, and somebody does."""
+    if is_outage(alarm):
+        return served(goal, facts).answer is Answer.YES
     return alarm.name == NOT_SERVED[0] and any(node.side(alarm.about).role is Role.PRIMARY for node in facts.nodes)
 
 

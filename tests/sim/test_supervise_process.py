@@ -36,7 +36,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 class Process:
     """A running supervisor: what it logs, and what it tells systemd."""
 
-    def __init__(self, folder: Path, *configs: Path) -> None:
+    def __init__(self, folder: Path, *configs: Path, options: tuple[str, ...] = ()) -> None:
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.bind(str(folder / "notify"))
         self.socket.settimeout(PATIENCE)
@@ -45,7 +45,7 @@ class Process:
         env.pop("WATCHDOG_PID", None)
         with self.log.open("w") as out:
             named = [word for config in configs for word in ("-c", str(config))]
-            self.process = subprocess.Popen([*ORCHESTRATE, "supervise", "--log-format", "json", *named], stderr=out, env=env)
+            self.process = subprocess.Popen([*ORCHESTRATE, "supervise", "--log-format", "json", *named, *options], stderr=out, env=env)
 
     def told(self, word: str) -> str:
         """What systemd is told that has this word in it; TimeoutError if it is not."""
@@ -169,9 +169,9 @@ def free_port() -> int:
         return int(server.getsockname()[1])
 
 
-def page(port: int) -> bytes:
+def page(port: int, path: str = "/metrics") -> bytes:
     with socket.create_connection(("127.0.0.1", port), PATIENCE) as client:
-        client.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
+        client.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
         return b"".join(iter(lambda: client.recv(65536), b""))
 
 
@@ -258,3 +258,73 @@ def test_a_file_that_has_gone_ends_its_cluster_alone(folder: Path, tmp_path: Pat
         found.over()
         for path, text in texts.items():
             path.write_text(text)
+
+
+def until(holds: Callable[[], object]) -> None:
+    end = time.monotonic() + PATIENCE
+    while not holds():
+        assert time.monotonic() < end
+        time.sleep(0.1)
+
+
+def alerts_in(path: Path) -> list[tuple[str, str, str]]:
+    lines = path.read_text().split("\n")[:-1] if path.exists() else []
+    return [(one["name"], one["about"], one["status"]) for line in lines for one in json.loads(line)["alerts"]]
+
+
+def alerting(path: Path) -> str:
+    return f'\n[supervise.alerts]\ncommand = ["sh", "-c", "(cat; echo) >>{path}"]\n'
+
+
+@pytest.mark.parametrize(("typo", "name"), [(("listen", "lissen"), "simulated-2"), (("[cluster]", "[clustr]"), "typo.toml")])
+def test_a_file_with_a_typo_is_a_metric_a_503_and_an_alert(folder: Path, tmp_path: Path, typo: tuple[str, str], name: str) -> None:
+    """It has no alerts of its own, so those of the other file are used."""
+    one, other = (path.read_text() for path in sorted(folder.glob("*.toml")))
+    good, bad, port, told = tmp_path / "good.toml", tmp_path / "typo.toml", free_port(), tmp_path / "alerts"
+    good.write_text(one.replace('listen = ""', f'listen = "127.0.0.1:{port}"') + alerting(told))
+    bad.write_text(other.replace(*typo, 1))
+    found = Process(tmp_path, good, bad)
+    try:
+        found.logged(listens_on(port))
+        until(lambda: any(alert[0] == "not-watched" for alert in alerts_in(told)))
+        (about,) = {alert[1] for alert in alerts_in(told) if alert[0] == "not-watched"}
+        assert about == name
+        assert f'orchestrate_supervised{{cluster="{about}"}} 0'.encode() in page(port)
+        assert page(port, "/readyz").startswith(b"HTTP/1.1 503")
+        assert b"typo.toml" in page(port, "/readyz")
+        bad.write_text(other)
+        found.process.send_signal(signal.SIGHUP)
+        until(lambda: ("not-watched", about, "cleared") in alerts_in(told))
+    finally:
+        found.over()
+
+
+def test_the_only_file_has_a_typo_and_its_own_channel_hears_of_it(cluster: Path, tmp_path: Path) -> None:
+    bad, told = tmp_path / "typo.toml", tmp_path / "alerts"
+    bad.write_text(f"{cluster.read_text()}flap = 3\n{alerting(told)}")
+    assert subprocess.run([*ORCHESTRATE, "supervise", "-c", str(bad)], capture_output=True, timeout=PATIENCE, check=False).returncode == 2
+    assert alerts_in(told) == [("not-watched", "simulated", "raised")]
+
+
+def test_a_changed_file_is_an_alarm(supervisor: Process, cluster: Path) -> None:
+    good = cluster.read_text()
+    try:
+        cluster.write_text(f"{good}\nflaps = 5\n")
+        assert "reload" in supervisor.logged(lambda record: record.get("alarm") == "config-changed")["remedy"]
+    finally:
+        cluster.write_text(good)
+    supervisor.logged(lambda record: record["event"] == "alarm_cleared" and record["alarm"] == "config-changed")
+
+
+def test_a_standby_takes_over_from_a_paused_one_which_then_steps_back(supervisor: Process, cluster: Path, tmp_path: Path) -> None:
+    (tmp_path / "standby").mkdir()
+    standby = Process(tmp_path / "standby", cluster, options=("--standby",))
+    try:
+        standby.says("standing_by")
+        supervisor.process.send_signal(signal.SIGSTOP)
+        standby.watches()
+        supervisor.process.send_signal(signal.SIGCONT)
+        assert supervisor.process.wait(PATIENCE) == 75
+        assert standby.process.poll() is None
+    finally:
+        standby.over()

@@ -17,6 +17,7 @@ import anyio
 from anyio import to_thread
 from attrs import evolve, frozen
 
+from orchestrator.advised import advice_document, with_file
 from orchestrator.durable import write_whole
 from states.alarm import Alarm, Severity
 from states.watch.alert import GRACE, SETTLE, Alert, Phase, Standing, due, newest, turn
@@ -47,19 +48,22 @@ class DeliveryUnknownError(NotDeliveredError):
 
 @frozen
 class Message:
-    """One message of a channel. `sent`: seconds since the epoch. `number`: different for each message."""
+    """One message of a channel. `sent`: seconds since the epoch. `number`: different for each message. `file`: the
+    cluster.toml that its commands name."""
 
     cluster: str
     number: str
     sent: float
     alerts: tuple[Alert, ...]
     dropped: int = 0
+    file: Path | None = None
 
     @property
     def body(self) -> bytes:
         """The JSON document that docs/alarms.md describes."""
         told = [{"id": alert_id(self.cluster, one), "status": one.phase.value, "since": iso(one.since), "at": iso(one.at),
-                 **_words(one.alarm)}
+                 **_words(one.alarm), "remedy": with_file(one.alarm.remedy, self.file),
+                 "advice": advice_document(one.alarm.advice, self.file), "corrected": one.corrected}
                 for one in self.alerts]
         document = {"version": 1, "cluster": self.cluster, "message": self.number, "sent": iso(self.sent), "alerts": told,
                     "dropped": self.dropped}
@@ -87,8 +91,9 @@ def _weight(alert: Alert) -> int:
 class Channel:
     """Sends alerts through one channel, and keeps those that wait. `clock`: seconds since the epoch."""
 
-    def __init__(self, name: str, cluster: str, send: Send, clock: Callable[[], float], log: Any) -> None:
+    def __init__(self, name: str, cluster: str, send: Send, clock: Callable[[], float], log: Any, file: Path | None = None) -> None:
         self.name = name
+        self._file = file
         self.failures = 0
         self.counts = {"alerts_delivered": 0, "alerts_failures": 0, "alerts_dropped": 0}
         self.why = ""
@@ -170,7 +175,8 @@ class Channel:
             self._tried = evolve(self._tried, sent=now)
         else:
             self._number += 1
-            self._tried = Message(self.cluster, f"{self.cluster}-{self.name}-{now:.3f}-{self._number}", now, alerts, self._dropped)
+            number = f"{self.cluster}-{self.name}-{now:.3f}-{self._number}"
+            self._tried = Message(self.cluster, number, now, alerts, self._dropped, self._file)
         return self._tried
 
     def _failed(self, why: str) -> float:
@@ -231,9 +237,18 @@ class Alerts:
 
     def picture(self, picture: Picture) -> None:
         """See Listener."""
-        if picture.alarms != self._alarms:
-            self._alarms = picture.alarms
+        self.tell(picture.alarms)
+
+    def tell(self, alarms: tuple[Alarm, ...]) -> None:
+        """Take the alarms that stand now."""
+        if alarms != self._alarms:
+            self._alarms = alarms
             self._news.set()
+
+    async def delivered(self) -> None:
+        """Wait until every alert of the alarms that stand has been delivered."""
+        while self._news.is_set() or any(channel.waiting for channel in self._channels):  # noqa: ASYNC110 - only before the process ends
+            await anyio.sleep(0.05)
 
     def _was_delivered(self) -> None:
         self._delivered = True

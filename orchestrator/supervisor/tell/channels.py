@@ -21,6 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.advised import with_file
 from orchestrator.commands import Command
 from orchestrator.config import Config
 from orchestrator.heard import heard
@@ -51,7 +52,7 @@ def channels(config: Config, clock: Callable[[], float], log: Any) -> tuple[Chan
         ways["webhook"] = Webhook(section.webhook, config.file(section.webhook_secret_file) if section.webhook_secret_file else None)
     if section.mail_to:
         ways["mail"] = partial(by_mail, section.mail_from, section.mail_to)
-    return tuple(Channel(name, cluster, send, clock, log) for name, send in ways.items())
+    return tuple(Channel(name, cluster, send, clock, log, config.path.absolute()) for name, send in ways.items())
 
 
 def problems(config: Config) -> list[str]:
@@ -215,14 +216,15 @@ def text(message: Message) -> str:
     """Every alert of a message, for people."""
     parts = []
     for one in message.alerts:
-        lines = [f"{one.phase.value.upper()} ({one.alarm.severity.value}) {one.alarm.name}: {one.alarm.about}", f"  {one.alarm.what}"]
+        status = "CORRECTED" if one.corrected else one.phase.value.upper()
+        lines = [f"{status} ({one.alarm.severity.value}) {one.alarm.name}: {one.alarm.about}", f"  {one.alarm.what}"]
         if one.phase is not Phase.CLEARED:
             lines += [f"  {word}: {said}" for word, said in (("seen", one.alarm.evidence), ("next", one.alarm.remedy)) if said]
         lines.append(f"  since {iso(one.since)}" + (f", cleared {iso(one.at)}" if one.phase is Phase.CLEARED else ""))
         parts.append("\n".join(lines))
     if message.dropped:
         parts.append(f"{message.dropped} older alerts were dropped: too many waited. `orchestrate status` says what is.")
-    return "\n\n".join(parts) + "\n"
+    return with_file("\n\n".join(parts) + "\n", message.file)
 
 
 def _token(words: str) -> str:

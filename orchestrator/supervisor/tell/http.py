@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import ipaddress
 import math
+import re
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
+from email.utils import formatdate
 from typing import TYPE_CHECKING, Any, Protocol
 
 import anyio
@@ -79,7 +81,7 @@ class Site(Protocol):
 
 
 NOT_FOUND = Page(404, b"/metrics, /healthz, /readyz\n")
-NOT_ALLOWED = Page(405, b"GET or HEAD\n")
+NOT_ALLOWED = Page(405, b"GET or HEAD\n", headers=((b"Allow", b"GET, HEAD"),))
 BUSY = Page(503, b"too many pages are open\n", headers=((b"Retry-After", b"5"),))
 
 
@@ -179,26 +181,31 @@ class Pages:
             request = await _request(connection, stream)
             if request is None:
                 return None
-            path, _, query = request.target.decode("ascii", "replace").partition("?")
-            asked = Request(request.method, path, query, dict(request.headers), near, near or self._tls is not None)
+            target, host = _origin_form(request.target)
+            path, _, query = target.partition("?")
+            asked = Request(request.method, path, query, dict(request.headers) | host, near, near or self._tls is not None)
             page = await self.page(asked)
         except h11.RemoteProtocolError as error:
             page, request = Page(error.error_status_hint, b"that is no HTTP request\n"), None
-        if isinstance(page, Stream):
-            if self._streams < MOST_STREAMS:
-                return page
-            page = BUSY
         head = request is not None and request.method == b"HEAD"
-        headers = [(b"Content-Type", page.kind), (b"Content-Length", b"%d" % len(page.body)), (b"Connection", b"close"),
+        if isinstance(page, Stream):
+            if self._streams < MOST_STREAMS and not head:
+                return page
+            page = Page(200, b"", EVENTS, page.headers) if self._streams < MOST_STREAMS else BUSY
+        length = [] if page.kind == EVENTS else [(b"Content-Length", b"%d" % len(page.body))]
+        headers = [(b"Date", self._date()), (b"Content-Type", page.kind), *length, (b"Connection", b"close"),
                    (b"Cache-Control", b"no-store"), *page.headers]
         body = b"" if head else page.body
         parts: list[h11.Event] = [h11.Response(status_code=page.status, headers=headers), h11.Data(body), h11.EndOfMessage()]
         await stream.send(b"".join([connection.send(part) or b"" for part in parts]))
         return None
 
+    def _date(self) -> bytes:
+        return formatdate(self._clock(), usegmt=True).encode()
+
     async def _stream(self, client: ByteStream, stream: Stream) -> None:
         """Send events until the client leaves. The end of the connection is the end of the answer."""
-        lines = [b"HTTP/1.1 200 OK", b"Content-Type: " + EVENTS, b"Connection: close", b"Cache-Control: no-store",
+        lines = [b"HTTP/1.1 200 OK", b"Date: " + self._date(), b"Content-Type: " + EVENTS, b"Connection: close", b"Cache-Control: no-store",
                  *(name + b": " + value for name, value in stream.headers)]
         self._streams += 1
         try:
@@ -242,6 +249,13 @@ def is_near(host: str) -> bool:
         return host.lower() == "localhost"
     mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
     return (mapped or address).is_loopback
+
+
+def _origin_form(target: bytes) -> tuple[str, dict[bytes, bytes]]:
+    """Path and query of a request's target. If it is a whole URL, its host replaces the header `Host` (RFC 9112, 3.2.2)."""
+    found = re.fullmatch(rb"(?i)https?://([^/?]*)/?(.*)", target)
+    host = {} if found is None else {b"host": found[1]}
+    return (target if found is None else b"/" + found[2]).decode("ascii", "replace"), host
 
 
 async def _request(connection: h11.Connection, stream: ByteStream) -> h11.Request | None:

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import anyio
 
+from orchestrator.advised import with_file
 from states.alarm import Alarm, Severity
 from states.machines.live import TABLES
+from states.watch.alert import gist
 from states.watch.picture import Move, Picture
 
 _LEVEL = {Severity.NOTICE: "info", Severity.WARNING: "warning", Severity.CRITICAL: "error"}
 
 
 class Log:
-    """A Listener. `log`: a structlog logger, such as `orchestrator.logs.Told` has."""
+    """A Listener. `log`: a structlog logger, such as `orchestrator.logs.Told` has. `file`: the cluster.toml that commands name."""
 
-    def __init__(self, cluster: str, log: Any) -> None:
+    def __init__(self, cluster: str, log: Any, file: Path | None = None) -> None:
+        self._file = file
         self._log = log.bind(cluster=cluster)
         self._last: Move | None = None
         self._alarms: dict[str, Alarm] = {}
@@ -56,10 +60,11 @@ class Log:
         now = {alarm.key: alarm for alarm in alarms}
         for key, alarm in now.items():
             before = self._alarms.get(key)
-            if before is None or before.severity is not alarm.severity:
+            if before is None or (before != alarm and gist(before) != gist(alarm)):
+                event = "alarm_raised" if before is None or before.severity is not alarm.severity else "alarm_changed"
                 said = {"alarm": alarm.name, "about": alarm.about, "severity": alarm.severity.value, "what": alarm.what,
-                        "evidence": alarm.evidence, "remedy": alarm.remedy}
-                getattr(self._log, _LEVEL[alarm.severity])("alarm_raised", **said)
+                        "evidence": alarm.evidence, "remedy": with_file(alarm.remedy, self._file)}
+                getattr(self._log, _LEVEL[alarm.severity])(event, **said)
         for key, alarm in self._alarms.items():
             if key not in now:
                 self._log.info("alarm_cleared", alarm=alarm.name, about=alarm.about, what=alarm.what)

@@ -18,7 +18,7 @@ from orchestrator import __version__
 from orchestrator.config import Config
 from orchestrator.supervisor.tell.exposition import Family, of_this_process, page
 from orchestrator.supervisor.tell.times import Times
-from states.alarm import Severity
+from states.alarm import Alarm, Severity
 from states.facts import NodeFacts, Side
 from states.vocabulary import ConnectionState, DiskState, Layer, Node, Resource
 from states.watch.picture import MachineSeen, Picture
@@ -45,6 +45,7 @@ GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
     "drbd_device_size_bytes": ("Size of the device", DEVICE),
     "orchestrate_build_info": ("Version of orchestrate", ("version",)),
     "orchestrate_supervised": ("1 while the cluster is watched", ("cluster",)),
+    "orchestrate_standing_by": ("1 while this supervisor waits for another one to end", ("cluster",)),
     "orchestrate_picture_timestamp_seconds": ("When these values were read", ("cluster",)),
     "orchestrate_working": ("1 while a repair or another command runs", ("cluster",)),
     "orchestrate_node_state": ("State of the node", (*ON, "state")),
@@ -132,6 +133,10 @@ class Board:
 
     shown: dict[str, Shown | None] = field(factory=dict)
     changes: int = 0
+    unwatched: dict[str, Alarm] = field(factory=dict)
+    """Why clusters are not watched although they should be. They need not be in `shown`."""
+    standing_by: dict[str, str] = field(factory=dict)
+    """Clusters that another supervisor watches, and a sentence about that one."""
     _without: dict[str, float] = field(factory=dict)
     """Since when clusters have had no picture, as far as anybody asked: seconds since the epoch."""
     _news: anyio.Event | None = None
@@ -142,6 +147,16 @@ class Board:
         if shown is not None:
             self._without.pop(cluster, None)
         self._tell()
+
+    def show_unwatched(self, alarms: dict[str, Alarm]) -> None:
+        """All clusters that are not watched although they should be."""
+        self.unwatched = alarms
+        self._tell()
+
+    @property
+    def clusters(self) -> dict[str, Shown | None]:
+        """Every cluster, also those whose file cannot be read."""
+        return dict.fromkeys(self.unwatched) | self.shown
 
     def drop(self, cluster: str) -> None:
         """A cluster has left, perhaps only until it is tried again."""
@@ -171,8 +186,13 @@ class Board:
         clusters."""
         families = Families()
         families.set("orchestrate_build_info", 1, __version__)
-        for name, shown in tuple(self.shown.items()):
+        for name, shown in self.clusters.items():
             families.set("orchestrate_supervised", shown is not None, name)
+            if name in self.standing_by:
+                families.set("orchestrate_standing_by", 1, name)
+            alarm = self.unwatched.get(name)
+            if alarm is not None:
+                families.set("orchestrate_alarm", 1, name, alarm.name, alarm.about, alarm.severity.value)
             if shown is not None:
                 fill(families, shown)
         return page((*families, *of_this_process()))
@@ -181,6 +201,9 @@ class Board:
         """Messages about clusters without a new picture. `now`: seconds since the epoch."""
         found = []
         for name, shown in sorted(self.shown.items()):
+            if name in self.standing_by:
+                self._without.pop(name, None)
+                continue
             since, patience = (self._without.setdefault(name, now), UNWATCHED) if shown is None else (shown.picture.at, shown.patience)
             if now - since > patience:
                 found.append(f"{name}: no new picture for {now - since:.0f} s")
@@ -189,9 +212,10 @@ class Board:
     def unready(self) -> list[str]:
         """Messages about nodes that cannot be seen, and are neither known to be off nor in maintenance."""
         found = []
-        for name, shown in sorted(self.shown.items()):
+        for name, shown in sorted(self.clusters.items()):
             if shown is None:
-                found.append(f"{name}: no picture yet")
+                why = f"not watched: {self.unwatched[name].evidence}" if name in self.unwatched else self.standing_by.get(name)
+                found.append(f"{name}: {why or 'no picture yet'}")
                 continue
             facts, maintenance = shown.picture.facts, shown.picture.maintenance
             found += [f"{name}: {node.name} is not seen: {node.why or 'no look yet'}" for node in facts.nodes

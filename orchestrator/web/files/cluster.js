@@ -9,6 +9,10 @@ const ORDER = ["critical", "warning", "notice"];
 
 export function cluster(page, tools) {
   const { head, alarms = [], splits = [], nodes = [], resources = [], moves = [] } = page.seen;
+  if (head.why) {
+    return [h("h1", { class: `answer ${head.need}` }, sign(head.need === "now" ? "critical" : "unknown"), h("span", {}, `${head.name} is not watched`)),
+      h("p", { class: "wait" }, head.why), head.remedy && h("p", { class: "wait" }, started(ended(head.remedy)))];
+  }
   if (!head.served) {
     return unwatched(`${head.name} is not watched now`, page.rows.has(head.name)
       ? "The supervisor cannot reach its nodes, or another supervisor watches them. Its log says which."
@@ -32,10 +36,13 @@ export function unwatched(what, why) {
 
 function answers(head, alarms, now) {
   const calm = alarms.every((one) => one.severity === "notice") && ["well", "busy", "rest"].includes(head.need);
+  const alarmed = head.need === "now" && head.served === "yes"; // the worst state sets the sign
+  const split = alarms.some((one) => one.key.startsWith("split-brain:"));
   const [, first, more] = head.served_words.match(/^(.*?[.])(?: (.*))?$/) ?? [null, head.served_words];
   return [
     h("p", { class: "name" }, head.name),
-    h("h1", { class: `answer ${head.served}` }, sign(head.served), h("span", {}, prose(first), " ", since(head.served_since, head.began, now))),
+    h("h1", { class: `answer ${alarmed ? "now" : head.served}` }, sign(alarmed ? "critical" : head.served),
+      h("span", {}, split ? "Split brain. " : "", prose(first), " ", alarmed ? "" : since(head.served_since, head.began, now))),
     more && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))
@@ -105,7 +112,7 @@ function splitBrain(split, nodes, work, tools) {
 function version(split, side, place, nodes, free, tools) {
   const node = nodes.find((one) => one.name === side.node);
   const choice = split.choices.find((one) => one.keep === side.node);
-  const amount = (changed, remark) => (changed === null ? "not known while its disk is down" : changed === 0 ? "nothing" : `${size(changed)}${remark ? `, ${remark}` : ""}`);
+  const amount = (changed, remark) => (changed === null ? "not known while its disk is down" : changed === 0 ? (side.role === "Primary" ? "not counted yet, and it can still write" : "nothing") : `${size(changed)}${remark ? `, ${remark}` : ""}`);
   return h("section", { key: side.node, class: `version side${place}` },
     h("h3", {}, h("i", { class: `swatch side${place}` }), side.node),
     h("dl", {},
