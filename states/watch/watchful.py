@@ -20,6 +20,7 @@ from states.machines.resource import HEALTHY, OPEN, classify, goal_state
 from states.machines.standing import layer_state, serving, side_serves
 from states.planning.assessment import SideView, assess_sides
 from states.planning.next_step import next_step
+from states.planning.remarks import guard_remarks
 from states.remedy import UP, Advice, ByHand, Task, ours
 from states.rules.reach import heard_of, said_off
 from states.stacks import Placed, Stack, spec
@@ -60,7 +61,8 @@ LAYERS: dict[Layer, tuple[str, Severity, str]] = {
     L.HUNG:     ("layer-hung",     CRITICAL, "hangs"),
     L.UNKNOWN:  ("layer-unseen",   WARNING,  "is in an unknown state"),
 }
-AT_ONCE = frozenset({"split-brain", "diverged", "unrelated", "suspect", "frozen", "fencing", "node-off", "node-unreachable", "layer-hung"})
+AT_ONCE = frozenset({"split-brain", "diverged", "unrelated", "suspect", "frozen", "fencing", "node-off", "node-unreachable", "layer-hung",
+                     "unguarded"})
 """Alarms that are raised at the first sign, even while a command runs. Others wait for a look, because a command may be the cause."""
 ALWAYS = frozenset({S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.SUSPECT})
 """Raised even for a node in maintenance, because data is in danger."""
@@ -78,8 +80,10 @@ def alarms_of(run: Run, kept: frozenset[str], off: frozenset[str]) -> tuple[Alar
         layers = (evolve(alarm, severity=CRITICAL) if alarm.severity is WARNING else alarm for alarm in layers)
     ties = (alarm for wanted in run.goal.resources if wanted.name not in off for alarm in _tie_breaker(run.facts, wanted, kept))
     causes = [alarm for alarm in resources if alarm.key not in down or not _has_services(run.goal)]
+    guards = {one.resource: Alarm("unguarded", one.resource, CRITICAL, one.words, "nothing is taken over until that changes", one.advice)
+              for wanted in run.goal.resources if wanted.name not in off for one in guard_remarks(run.facts, wanted)}
     said = {alarm.key for alarm in causes}
-    found = (*(alarm for key, alarm in down.items() if key not in said), *nodes, *causes, *ties,
+    found = (*(alarm for key, alarm in down.items() if key not in said), *nodes, *guards.values(), *causes, *ties,
              *{alarm.key: alarm for alarm in below}.values(), *layers, *full_file_systems(run.goal, run.facts, off))
     return _advised(found, asked)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from orchestrator.config import Config
+from orchestrator.probes import guards
 from orchestrator.stack.service import watch_script
 
 PROBE_LIMIT_SECONDS = 10
@@ -30,6 +31,9 @@ def probes_of(config: Config, node: str) -> tuple[Probe, ...]:
     found: list[Probe] = []
     if config.service and node in config.storage:
         found.append(Probe("services", watch_script(config), 5))
+    guarded = any(one.on_no_quorum or one.fencing != "dont-care" or one.as_found for one in map(config.wanted, config.resource))
+    if guarded and node in config.storage:
+        found.append(Probe("guards", guards.SCRIPT, guards.EVERY_SECONDS))
     return tuple(found)
 
 
