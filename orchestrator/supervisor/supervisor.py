@@ -32,7 +32,7 @@ from states.watch.outage import NOT_SERVED, is_outage
 from states.watch.picture import Picture
 from states.watch.supervise import REPAIR, Policies, Repair, Verdict, judge
 from states.watch.take_over import during_take_over, replaced
-from states.watch.watchful import AT_ONCE, disproved
+from states.watch.watchful import AT_ONCE, disproved, may_be_growing
 
 AFRESH = 5.0
 """Seconds after which a failed listener is started again."""
@@ -46,6 +46,8 @@ LONG = 300.0
 """Seconds after which an alarm is raised even while a command runs. No step of a command takes so long."""
 OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
 """For which clients are not served before that is an alarm. The second one: while a command such as `move` is at work."""
+GROWING_SECONDS = 20.0
+"""For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0
 """After which a take-over that is still not finished needs a person."""
 JUST_NOW = 5.0
@@ -240,7 +242,7 @@ class Supervisor:
         at = anyio.current_time()
         unclear = {key: since for key, since in self._since.items() if key.removeprefix(f"{NOT_SERVED}:") in self._verdict.unclear}
         self._since = unclear | {one.key: self._since.get(one.key, at) for one in alarms}
-        ripe = tuple(one for one in alarms if one in own_alarms or self._is_ripe(one, at, hazy=hazy))
+        ripe = tuple(one for one in alarms if one in own_alarms or self._is_ripe(picture, one, at, hazy=hazy))
         waits = {one.about for one in alarms if one not in ripe and not is_outage(one)}
         alarms = (*ripe, *(one for one in confirmed if one.key not in {each.key for each in ripe}))
         alarms = (*alarms, *self._standing(picture, {one.key for one in alarms}, waits))
@@ -258,13 +260,15 @@ class Supervisor:
             except Exception as error:  # noqa: BLE001 - whatever a listener does, supervision goes on
                 self.say(f"{type(listener).__name__} could not take a picture: {type(error).__name__}: {error}", error)
 
-    def _is_ripe(self, alarm: Alarm, now: float, *, hazy: bool) -> bool:
+    def _is_ripe(self, picture: Picture, alarm: Alarm, now: float, *, hazy: bool) -> bool:
         """An outage is told when it has lasted, also during a repair. Other alarms wait only while they may be premature."""
         age = now - self._since[alarm.key]
         if alarm.key in self.alarms:
             return True
         if is_outage(alarm):
             return age >= (TYPED_OUTAGE_SECONDS if self._busy else OUTAGE_SECONDS)
+        if may_be_growing(picture.goal, picture.facts, alarm):
+            return age >= GROWING_SECONDS
         return not hazy or alarm.name in AT_ONCE or age > LONG
 
     def _calmed(self, picture: Picture, alarms: tuple[Alarm, ...], *, hazy: bool) -> tuple[Alarm, ...]:
@@ -277,7 +281,7 @@ class Supervisor:
         verdict = self._verdict
         at_work = hazy or verdict.repair is not None or verdict.look or picture.facts.node(nodes[1]).fencing
         allowed = all(self._policies.of_resource(one.name) == REPAIR for one in picture.goal.resources)
-        if not (at_work and allowed) or self.history.failures:
+        if not (at_work and allowed) or any(one.name == "repair-failed" for one in verdict.alarms):
             self._calm_until = now
         elif self._calm_until is None:
             self._calm_until = now + TAKE_OVER_SECONDS

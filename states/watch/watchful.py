@@ -14,7 +14,7 @@ from states.diagnosis.stuck import trouble, until_off
 from states.evolve import evolve
 from states.facts import ClusterFacts, NodeFacts
 from states.goal import Goal, Ledger, Run, Wanted
-from states.machines.pair import Pair
+from states.machines.pair import Pair, identifiers_differ
 from states.machines.quorum import IO_ERROR, has_majority, lacks_quorum
 from states.machines.resource import HEALTHY, OPEN, classify, goal_state
 from states.machines.standing import layer_state, serving, side_serves
@@ -288,6 +288,12 @@ def disproved(goal: Goal, facts: ClusterFacts, alarm: Alarm) -> bool:
     if is_outage(alarm):
         return served(goal, facts).answer is Answer.YES
     return alarm.name == NOT_SERVED[0] and any(node.side(alarm.about).role is Role.PRIMARY for node in facts.nodes)
+
+
+def may_be_growing(goal: Goal, facts: ClusterFacts, alarm: Alarm) -> bool:
+    """The alarm is only about marked blocks, which a resource also has for some seconds after it was enlarged."""
+    wanted = goal.resources.find(alarm.about) if alarm.name == "suspect" else None
+    return wanted is not None and not identifiers_differ(Pair.of(facts, wanted, Ledger()))
 
 
 def _hidden(facts: ClusterFacts, ledger: Ledger, wanted: Wanted) -> bool:

@@ -241,3 +241,13 @@ async def test_no_descriptor_for_a_client_ends_nothing(tmp_path: Path, monkeypat
                     os.close(one)
         assert (await server.get("/healthz")).status_code == 200
         assert server.address == address
+
+
+async def test_answers_have_the_headers_that_http_asks_for_and_a_whole_url_is_a_target(tmp_path: Path) -> None:
+    async with serving(tmp_path) as server:
+        async with httpx.AsyncClient(base_url="http://{}:{}".format(*server.address)) as client:
+            refused = await client.post("/metrics")
+        assert (refused.headers["allow"], refused.headers["date"][-3:]) == ("GET, HEAD", "GMT")
+        async with await anyio.connect_tcp(*server.address) as stream:
+            await stream.send(b"GET http://localhost/healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            assert (await stream.receive()).startswith(b"HTTP/1.1 200")

@@ -95,3 +95,20 @@ def test_of_every_alarm_raised_and_cleared_take_turns(steps: list[tuple[int, boo
         assert {alarm.key for alarm in alarms} <= open_
     standing, _ = turn(turn(standing, (), now + 1)[0], (), now + 1 + SETTLE)
     assert standing == ()
+
+
+def test_an_alert_that_has_become_untrue_is_corrected_once() -> None:
+    before, after = (evolve(SPLIT, evidence=f"linux-nas01 changed {amount} KiB") for amount in (0, 442368))
+    standing, _ = turn((), (before,), 0.0)
+    standing, alerts = turn(standing, (after,), 1.0)
+    assert (alerts, due(standing)) == ((), 5.0)
+    standing, (alert,) = turn(standing, (after,), 5.0)
+    assert (alert.phase, alert.corrected, alert.alarm, alert.since) == (Phase.REPEATED, True, after, 0.0)
+    assert due(standing) is None
+
+
+def test_an_alarm_that_changes_all_the_time_is_no_flood() -> None:
+    growing = [(float(at), (evolve(SPLIT, evidence=f"changed {4096 + at} KiB within {at} s"),)) for at in range(3600)]
+    assert len(told(growing)) == 1
+    restless = [(float(at), (evolve(SPLIT, evidence=f"cause{at}"),)) for at in range(3600)]
+    assert len(told(restless)) == 9
