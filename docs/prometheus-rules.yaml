@@ -15,7 +15,7 @@ groups:
           summary: No supervisor answers
           description: Nothing is repaired and nobody is told. What runs goes on running. See `systemctl status orchestrate`.
       - alert: OrchestrateNotSupervised
-        expr: orchestrate_supervised == 0 unless orchestrate_standing_by
+        expr: orchestrate_supervised == 0 unless orchestrate_standing_by == 1
         for: 2m
         labels:
           severity: warning

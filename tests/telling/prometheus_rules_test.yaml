@@ -67,7 +67,7 @@ tests:
           - exp_labels: {cluster: lab, severity: warning}
             exp_annotations:
               summary: "lab: the supervisor runs, and does not watch this cluster"
-              description: Its log says why, as `ended`; it is tried again every ten seconds.
+              description: Its page, /readyz and its log say why.
 
   - interval: 1m
     name: a picture that grows old

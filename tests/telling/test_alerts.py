@@ -13,10 +13,12 @@ import trio
 from attrs import evolve
 from trio.testing import MockClock
 
+from orchestrator.advised import advice_document
 from orchestrator.logs import Form, Told
 from orchestrator.supervisor.tell import alerts
 from orchestrator.supervisor.tell.alerts import Alerts, Channel, Message, NotDeliveredError, Send
 from states.alarm import Alarm, Severity
+from states.remedy import Advice, ours
 from states.watch.alert import GRACE, SETTLE, Alert, Phase
 from states.watch.picture import Picture
 from tests.telling.pictures import AWAY, SPLIT, START, cluster, picture
@@ -221,5 +223,12 @@ def test_the_document_says_everything() -> None:
         "version": 1, "cluster": "nas", "message": "nas-webhook-1", "sent": "2023-11-14T22:13:20+00:00", "dropped": 2,
         "alerts": [{"id": "nas/split-brain:r0/1699999940", "status": "raised", "since": "2023-11-14T22:12:20+00:00",
                     "at": "2023-11-14T22:13:20+00:00", "name": "split-brain", "about": "r0", "severity": "critical", "what": "r0 is split",
-                    "evidence": "identifiers differ", "remedy": "orchestrate recover-splitbrain r0 --plan"}],
+                    "evidence": "identifiers differ", "remedy": "orchestrate recover-splitbrain r0 --plan", "corrected": False,
+                    "advice": advice_document(SPLIT.advice, None)}],
     }
+
+
+def test_its_commands_name_the_file() -> None:
+    alarm = evolve(SPLIT, remedy=Advice(command=ours("up")))
+    (told,) = json.loads(Message("nas", "n", START, (Alert(alarm, Phase.RAISED, START, START),), file=Path("/etc/b.toml")).body)["alerts"]
+    assert (told["remedy"], told["advice"]["argv"]) == ("orchestrate -c /etc/b.toml up", ["orchestrate", "-c", "/etc/b.toml", "up"])

@@ -188,8 +188,7 @@ class Board:
         families.set("orchestrate_build_info", 1, __version__)
         for name, shown in self.clusters.items():
             families.set("orchestrate_supervised", shown is not None, name)
-            if name in self.standing_by:
-                families.set("orchestrate_standing_by", 1, name)
+            families.set("orchestrate_standing_by", name in self.standing_by, name)
             alarm = self.unwatched.get(name)
             if alarm is not None:
                 families.set("orchestrate_alarm", 1, name, alarm.name, alarm.about, alarm.severity.value)
