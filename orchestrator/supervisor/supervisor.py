@@ -20,10 +20,12 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR, is_dead, yields
 from orchestrator.node.remote import Remote
 from orchestrator.run.journal import Journal, Record
+from orchestrator.supervisor.checker import ServiceChecker
 from orchestrator.supervisor.repair import Came, End, came_to_nothing, carry_out, primary_lost
 from orchestrator.supervisor.tell.compared import VerifyAlarms
 from orchestrator.supervisor.tell.listener import Complains, Listener
 from states.alarm import Alarm, Severity
+from states.checks import with_checks
 from states.evolve import evolve
 from states.facts import ClusterFacts, NodeFacts
 from states.goal import Ledger
@@ -115,10 +117,13 @@ class Supervisor:
     _calm_until: float | None = None
     _news: anyio.Event = field(factory=anyio.Event)
     _policies: Policies = field(init=False)
+    _checker: ServiceChecker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         section = self.config.supervise
         self._policies = Policies(section.policy, section.resources, section.layers)
+        self._checker = ServiceChecker(self.remote, lambda: self._picture, lambda: bool(self._busy) or self._repairing is not None,
+                                       self._now, lambda: self._news.set())  # noqa: PLW0108 - the event is replaced each time
 
     async def run(self) -> None:
         """Supervise until this is cancelled. Raises LeaseHeldError if another supervisor watches, JournalError if
@@ -128,7 +133,7 @@ class Supervisor:
         async with anyio.create_task_group() as group:
             for listener in self.listeners:
                 group.start_soon(self._attend, listener)
-            for part in (self._watch, self._think, self._repair_loop):
+            for part in (self._watch, self._think, self._repair_loop, self._checker.run):
                 group.start_soon(self._part, part, group, ended)
         if ended:
             raise ended[0]
@@ -184,7 +189,8 @@ class Supervisor:
         now = self._now()
         self._notice_commands(picture, now)
         facts = marked(picture)
-        verdict = self._verdict = judge(self._policies, picture.goal, facts, self.observer.ledger, self.history, now, self._busy)
+        verdict = self._verdict = judge(self._policies, picture.goal, facts, self.observer.ledger, self.history, now, self._busy,
+                                        self._checker.failing)
         self.history = verdict.history
         if verdict.look:
             self._look(*verdict.look)
@@ -233,6 +239,7 @@ class Supervisor:
     def _tell(self, picture: Picture, confirmed: tuple[Alarm, ...] = (), *, hazy: bool) -> None:
         """Give the new picture to the listeners, and write raised and cleared alarms to the journal. `confirmed`:
         alarms that are being repaired now. `hazy`: other new alarms wait."""
+        picture = evolve(picture, facts=with_checks(picture.goal, picture.facts, self._checker.failing))
         own = [one for one in self.listeners if isinstance(one, Complains)]
         own_alarms = (*(alarm for one in own for alarm in one.alarms), *self._unwritten())
         alarms = (*self._calmed(picture, self._verdict.alarms, hazy=hazy), *own_alarms)
