@@ -17,6 +17,7 @@ from orchestrator.advised import TYPED_FILE, advice_document, as_typed, with_fil
 from orchestrator.cli.common import journal_path, look_at_all, reaching, read_config
 from orchestrator.config import Config
 from orchestrator.config.digest import digest_of
+from orchestrator.node.checking import checked
 from orchestrator.run.verified import Verifications
 from states.advice.copies import diagnose_worst, links_of
 from states.advice.served import served
@@ -75,7 +76,7 @@ async def _found(nodes: tuple[str, ...]) -> Config:
 
 async def _look(config: Config) -> ClusterFacts:
     async with reaching(config) as remote:
-        return await look_at_all(remote)
+        return await checked(remote, await look_at_all(remote))
 
 
 def _advice(config: Config, facts: ClusterFacts, nodes: tuple[str, ...]) -> Advice | None:
