@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import groupby
 
 from orchestrator.config import Config, NodeSection, ResourceSection
 
@@ -24,7 +25,12 @@ def cluster_lines(config: Config) -> Iterator[str]:
         yield f"  share {name}: {folder}, {_servers(config)}"
     if config.nfs.node:
         yield f"  NFS: served by {config.nfs.node}"
+    for name, service in config.service.items():
+        parts = (service.mount and f"mount {service.mount}", service.address and f"address {service.address}",
+                 service.units and f"units {', '.join(service.units)}")
+        yield f"  service {name}: on resource {service.resource or '?'}" + "".join(f", {part}" for part in parts if part)
     yield f"  fencing: {_fencing(config)}"
+    yield f"  alerts: {_alerts(config)}"
 
 
 def _node(config: Config, name: str, node: NodeSection) -> str:
@@ -35,9 +41,9 @@ def _node(config: Config, name: str, node: NodeSection) -> str:
         f"DRBD at {node.replication_address or node.address or '?'}" if node.storage else "no storage, it only votes"
     )
     if node.fence is not None:
-        parts.append(
-            "switched off by hand" if node.fence.method == "manual" else f"switched off by {node.fence.agent or '?'}"
-        )
+        levels = groupby(node.fence.devices.values(), key=lambda one: one.level)
+        agents = ", or else by ".join(" and ".join(one.agent or "?" for one in devices) for _, devices in levels)
+        parts.append(f"switched off by {agents or 'hand'}")
     return ", ".join(parts)
 
 
@@ -72,3 +78,10 @@ def _fencing(config: Config) -> str:
     if missing:
         return f"none, because there is no {' and no '.join(f'[node.{name}.fence]' for name in missing)}"
     return "a lost node is switched off " + ("by hand" if config.fencing == "manual" else "automatically")
+
+
+def _alerts(config: Config) -> str:
+    """Where a supervisor sends them. A command's arguments and a webhook's URL may have a password."""
+    alerts = config.supervise.alerts
+    ways = (alerts.command and f"the program {alerts.command[0]}", alerts.webhook and "a webhook", ", ".join(alerts.mail_to))
+    return "to " + " and to ".join(way for way in ways if way) if any(ways) else "only in the log of `orchestrate supervise`"
