@@ -136,6 +136,9 @@ unmount_service() { # MOUNT: what was just stopped may need a moment to let go
 unmounted() { (detached 200 umount "$1"); } # a shell of its own: both it and its caller wait
 
 free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the way
+	places_of "$1"
+	frozen=${places% } # a file system that is unmounted while it is frozen keeps its device
+	[ -z "$frozen" ] || ! have fsfreeze || timeout -k 1 5 fsfreeze -u "${frozen##* }" 2>/dev/null
 	all_unmounted "$1" >/dev/null || {
 		unexport
 		end_processes TERM "$(processes_in $places)"

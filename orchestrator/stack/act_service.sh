@@ -20,15 +20,16 @@ deactivate_group() { change_group "$1" "$(foreign_ids "$1" "$2")" -an "$2"; } # 
 # Here DRBD's role does that, so the group gets this node's ID, and the list does not count.
 claim_group() {
 	foreign=$(foreign_ids "$1" "$2")
-	if [ -n "$foreign" ] && own_id=$(lvm systemid) && own_id=${own_id#*: } && [ -n "${own_id# }" ]; then
-		change_group "$1" "$foreign" -y --systemid "$own_id" "$2" || return
-	fi
+	case $foreign in *extra_system_ids*) change_group "$1" "$foreign" -y --systemid "$(own_id)" "$2" || return ;; esac
 	change_group "$1" "$foreign activation { volume_list = [ \"$2\" ] }" -ay "$2"
 }
 foreign_ids() { # MINOR VG: the setting that lets this node use the group, if it has a system ID
-	owner=$(on_device "$1" '' vgs --foreign --noheadings -o systemid "$2" 2>/dev/null | tr -d ' ')
-	[ -z "$owner" ] || printf 'local { extra_system_ids = [ "%s" ] }' "$owner"
+	owner=$(on_device "$1" 'global { system_id_source = "uname" }' vgs --foreign --noheadings -o systemid "$2" 2>/dev/null | tr -d ' ')
+	[ -n "$owner" ] || return 0
+	if [ -n "$(own_id)" ]; then printf 'local { extra_system_ids = [ "%s" ] }' "$owner"
+	else printf 'global { system_id_source = "lvmlocal" } local { system_id = "%s" }' "$owner"; fi # without an ID, LVM allows no extra one
 }
+own_id() { lvm systemid 2>/dev/null | while read -r _ _ id; do printf '%s' "$id"; done; }
 change_group() { minor=$1 settings=$2; shift 2; on_device "$minor" "$settings" vgchange "$@"; } # MINOR SETTINGS ARGUMENT...
 
 on_device() { # MINOR SETTINGS TOOL ARGUMENT...: LVM sees only DRBD's device, and never the same group on the disk below it

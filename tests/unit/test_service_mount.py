@@ -134,6 +134,10 @@ def test_a_user_refuses_a_typed_stop_and_is_ended_by_a_forced_one(node, user):
     assert said.split()[-2:] == ["refused", "free"]
 
 
+def test_a_forced_stop_frees_the_device_of_a_frozen_file_system(node):
+    assert node.call("fsfreeze -f $M; free_device $D && python3 -c \"import os; os.open('$D', os.O_EXCL)\" && echo free") == "free\n"
+
+
 def test_a_copy_that_goes_with_the_mount_is_nobody(node):
     """Each unit with PrivateTmp has one."""
     said = node.call(f"unshare -m --propagation slave sh -c \"touch $T/ready; exec sleep 60\" & {READY}\n"
