@@ -99,6 +99,7 @@ class Wanted:
     tie_breaker: str = ""  # the node that has no disk and votes in DRBD's quorum
     on_no_quorum: str = ""  # what becomes of writes without quorum; "": no quorum is asked for
     to: str = ""  # the node that has to be its Primary, where somebody asked for one
+    prefers_first: bool = False  # cluster.toml says that the first node is promoted, even if the other one was Primary last
     forced: bool = False  # nothing that uses its service may keep it from leaving a node
     restart: str = ""  # a layer of its service that is stopped once, with all above it, and started again
     deserted: bool = False  # the node that serves cannot be looked at, and the other one has found the service's address silent

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from states.facts import Side
-from states.goal import Wanted
+from states.evolve import evolve
+from states.facts import ClusterFacts, Side
+from states.goal import Goal, Ledger, Wanted
 from states.identifiers import Flag, Identifiers, same
 from states.vocabulary import DiskState, Role
 
@@ -61,3 +62,10 @@ def primary_last(sides: Iterable[Side]) -> tuple[str, ...]:
     crashed = [(side.node, side.identifiers) for side in sides if side.identifiers is not None and side.identifiers.flags & WAS_PRIMARY]
     known = [side.identifiers for side in sides if side.identifiers is not None]
     return now or tuple(node for node, own in crashed if not any(is_older(own, other) for other in known))
+
+
+def with_last_primaries(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Ledger:
+    """The ledger with the node that was Primary last as the one to promote. The resync that comes before that erases the evidence."""
+    last = {one.name: primary_last(facts.sides(one.name, one.nodes)) for one in goal.resources if not (one.to or one.prefers_first)}
+    chosen = {name: nodes[0] for name, nodes in last.items() if len(nodes) == 1}
+    return evolve(ledger, chosen=tuple({**chosen, **dict(ledger.chosen)}.items()))

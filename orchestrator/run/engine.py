@@ -38,7 +38,7 @@ from states.machines.resource import classify
 from states.planning.decide import decide
 from states.planning.records import records
 from states.planning.service import at_one_go
-from states.records import primary_last
+from states.records import with_last_primaries
 from states.vocabulary import Layer
 from states.volumes import unread
 
@@ -122,13 +122,7 @@ class Engine:
         for node in self.facts.nodes:
             self._write(kind="looked", node=node.name, began=node.uptime, ended=node.ended, state=node.state.value, why=node.why)
         self._measure()
-        self._remember_primaries()
-
-    def _remember_primaries(self) -> None:
-        """The node that was Primary last is promoted again. The resync before that erases the evidence."""
-        last = {one.name: primary_last(self.facts.sides(one.name, one.nodes)) for one in self.goal.resources if not one.to}
-        chosen = {name: nodes[0] for name, nodes in last.items() if len(nodes) == 1}
-        self.ledger = evolve(self.ledger, chosen=tuple({**chosen, **dict(self.ledger.chosen)}.items()))
+        self.ledger = with_last_primaries(self.goal, self.facts, self.ledger)
 
     # -- the loop ------------------------------------------------------------------------------------------------------
 

@@ -62,7 +62,7 @@ def decide_alone(run: Run, wanted: Wanted, moves: tuple[Step, ...]) -> Decision:
 def _why_alone(goal: Goal, side: Side, wanted: Wanted) -> str:
     other = next(name for name in wanted.nodes if name != side.node)
     if was_there(side, wanted):
-        return f"{other} is known to be off, and {side.node} was connected to it until it was lost"
+        return f"{other} is known to be off, and DRBD on {side.node} has run since they were last connected"
     if goal.risks_old_data and not went_on_alone(side):
         return f"{other} is known to be off. {old_copy.what_is_at_risk(side.node, other)}"
     return f"{other} is known to be off, and {side.node} served last"

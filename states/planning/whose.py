@@ -29,6 +29,6 @@ def sides_of(pair: Pair, row: Row, ledger: Ledger) -> list[tuple[Side, Row]]:
 
 def _chosen(pair: Pair, ledger: Ledger) -> Side:
     """The node that forces or promotes first: what was chosen before, else the last Primary, else the first in the configuration."""
-    last = () if pair.wanted.to else primary_last(pair.sides)
+    last = () if pair.wanted.to or pair.wanted.prefers_first else primary_last(pair.sides)
     name = dict(ledger.chosen).get(pair.wanted.name, (*last, pair.wanted.nodes[0])[0])
     return next((side for side in pair.sides if side.node == name), pair.sides[0])

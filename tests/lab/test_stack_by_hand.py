@@ -120,10 +120,11 @@ def test_both_were_off_and_one_is_back(serving: StackCluster) -> None:
     for words in ((), ("--degraded",)):
         said = serving.up(*words, code=6)
         assert f"{N2} cannot be reached" in said.err, said.err
-        assert f"orchestrate fence-ack {N2}" in said.err, said.err
+        assert f"fence-ack {N2}" in said.err, said.err
     assert serving.layers()[N1]["mount " + NAME] == "Down"
     assert serving.run("fence-ack", N2, "--yes").code == 0
-    alone = serving.up("--degraded")
+    assert f"cannot know whether {N2} wrote later" in " ".join(serving.up("--degraded", code=3).err.split())
+    alone = serving.up("--degraded", "--risk-old-data")
     assert f"served by {N1} alone" in alone.err, alone.err
     assert serving.get(N1, "before") == before
     later = serving.put(N1, "later", 13)
@@ -148,6 +149,7 @@ def test_a_node_that_was_away_does_not_serve_what_it_has_left(serving: StackClus
     assert serving.run("fence-ack", N1, "--yes").code == 0
     refused = serving.up("--degraded", code=3)
     assert "no-start-alone-on-stale" in refused.err, refused.err
+    assert "Outdated" in serving.sh(N2, "drbdadm dstate r0"), "the node knows it, although DRBD is down there"
     assert "ro:Primary" not in serving.proc(N2)
     assert serving.layers()[N2]["mount " + NAME] == "Down"
     serving.power_on()

@@ -217,7 +217,8 @@ def test_one_node_alone_after_a_power_cut_of_both() -> None:
         scene.world.power_on(0)
         await anyio.sleep(30)  # of the virtual clock: it boots
         found.append(await scene.stack.shooting.run(0, f"/usr/local/sbin/orchestrate-fence --ack {NAMES[1]}", "", {}))
-        said = await scene.operator.run(degraded=True)
+        assert (await scene.operator.run(degraded=True)).refused.rule == "no-start-alone-unsure"
+        said = await scene.operator.go(evolve(scene.world.config.goal(Direction.UP, degraded=True), risks_old_data=True))
         found.append((said.code, said.text))
         found.append(await written(scene, 30))
         await anyio.sleep(120)  # of the virtual clock: longer than anything of ours may wait for fenced
