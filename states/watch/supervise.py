@@ -87,7 +87,7 @@ def judge(
     verdict = _verdict(mine, mine.decide(), history, now, busy)
     off = _with_policy(policies, goal, OFF)
     alarms = (*_explained(alarms_of(run, kept, off), mine.refused), *mine.stopped, *_of_checks(run, failing, kept, off))
-    if history.failures and alarms:
+    if history.failures and alarms and (verdict.repair is not None or verdict.why):  # else there is nothing left to try again
         alarms = (*alarms, _failed(history))
     return evolve(verdict, alarms=alarms, unclear=unclear(run, kept, off))
 
