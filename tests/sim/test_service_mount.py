@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import anyio
 import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import WHERE
 from orchestrator.config.service import goal_of_move
 from tests.sim.test_service import OTHER, served
+from tests.sim.test_service_supervised import supervised
 
 
 def test_up_seals_the_mount_points_of_a_pair_that_serves_and_interrupts_nothing():
@@ -45,3 +47,15 @@ def test_a_service_leaves_a_file_system_that_has_given_up():
         assert scene.stack.write(1)
 
     served(1, act)
+
+
+@pytest.mark.parametrize(("fault", "seconds"), [("gave_up", 30), ("unplugged", 30), ("frozen", 100)])
+def test_a_supervisor_notices_what_nothing_announces(tmp_path, fault, seconds):
+    async def act(scene, watchman):
+        await sleep(15)  # probes pause after a run
+        getattr(scene.stack, fault).add(0)
+        with anyio.fail_after(seconds):
+            while not (watchman.told.alarms or watchman.sent()):
+                await sleep(0.5)
+
+    supervised(tmp_path, act)
