@@ -50,6 +50,8 @@ mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmount
 
 start_units() { # DEVICE MOUNT UNIT...: each has started before the next one begins
 	[ "$2" = - ] || { real_place "$2"; mounted_at "$place" && [ "$source" = "$1" ]; } || { printf '%s is not mounted on %s\n' "$1" "$2"; return 76; }
+	# systemd makes /run/nologin early in a shutdown, so that a start needs no further question otherwise
+	[ ! -e /run/nologin ] || [ "$(timeout -k 1 10 systemctl is-system-running)" != stopping ] || { printf 'this node is shutting down\n'; return 76; }
 	shift 2
 	for unit; do service start "$unit" || return; done
 }
