@@ -259,6 +259,14 @@ def _draw_node(node: NodeFacts, above: set[str], out: Console) -> None:
 WEIGHTS = {Weight.DANGER: "bold red", Weight.PROBLEM: "yellow", Weight.NOTE: ""}
 
 
+def draw_what_next(config: Config, facts: ClusterFacts, stream: TextIO) -> None:
+    """The end of `check`: whether a supervisor watches, and the next step that `status` gives."""
+    watching = supervision_of(config, facts)
+    if watching.watched is not None:
+        say(console(stream), watching.sentence)
+    draw_advice(next_step(config.goal(Direction.UP), facts), stream)
+
+
 def draw_findings(found: tuple[Finding, ...], stream: TextIO) -> None:
     """Three lines each: what, what was seen, what to do."""
     out = console(stream)

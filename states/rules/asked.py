@@ -9,18 +9,26 @@ from attrs import field, frozen
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Do, Goal, Ledger, Refused, Step, Wanted
 from states.machines.pair import Pair
-from states.remedy import Advice, as_advice
+from states.remedy import Advice, ByHand, Task, as_advice, then_again
 from states.rules.recovery import Loss
 
-REPAIR = "remove the cause that this message names; then run the same command again"
+REPAIR = then_again(Task(ByHand.REPAIR_NODE, "remove the cause that this message names"))
 REPAIR_NODE = "to see the cause: orchestrate status --why. Remove it on {}, then run the same command again"
 """What to type next after a fault on a node."""
-KEEP_DATA = "existing data is never overwritten. If it is yours, write its names in cluster.toml. If not, write another disk"
+KEEP_DATA = Advice(first=Task(
+    ByHand.DECIDE, "existing data is never overwritten. If it is yours, write its names in cluster.toml. If not, write another disk"))
 
 
-def repair_there(node: NodeFacts, otherwise: str = REPAIR) -> str:
+def repair_node(node: str) -> Advice:
+    """The next step after a fault on a node that `status --why` describes."""
+    return then_again(Task(ByHand.REPAIR_NODE, f"on {node}, remove the cause that `orchestrate status --why` shows", node))
+
+
+def repair_there(node: NodeFacts, otherwise: str | Advice = REPAIR) -> Advice:
     """What to type next if something failed on a node: what installs the missing programs, if it lacks any."""
-    return f"on {node.name}: {node.to_install}; then run the same command again" if node.to_install else otherwise
+    if not node.to_install:
+        return as_advice(otherwise)
+    return then_again(Task(ByHand.REPAIR_NODE, f"on {node.name}, type `{node.to_install}`", node.name))
 
 
 @frozen
