@@ -8,8 +8,10 @@ from orchestrator.probes.sections import Sections
 from orchestrator.probes.service import ExpectedService, service_fact
 from orchestrator.stack.sender import Sender
 from orchestrator.stack.service import words
-from states.goal import Do, Step
-from states.vocabulary import Layer
+from states.advice.layer_notes import layer_notes
+from states.facts import ClusterFacts, NodeFacts
+from states.goal import Direction, Do, Step
+from states.vocabulary import Layer, Node
 from tests.unit.stack_cluster import SERVICE, facts_of, loaded
 from tests.unit.test_service import ONE
 
@@ -65,3 +67,16 @@ def test_the_address_can_come_before_the_units(tmp_path):
     sender = Sender(config, facts_of(config), "")
     assert words(Step(Do.START_LAYER, ONE, "", "address files"), sender) == ["add_address", "192.0.2.50/24", "-"]
     assert words(Step(Do.STOP_LAYER, ONE, "", "address files"), sender) == ["remove_address", "192.0.2.50", "-"]
+
+
+@pytest.mark.parametrize(("kind", "text", "said"), [
+    ("mount", "mounted xfs /dev/drbd1 rw\nused 89", []),
+    ("mount", "mounted xfs /dev/drbd1 rw\nused 90", ["the file system is nearly full"]),
+    ("mount", "mounted xfs /dev/drbd1 rw\nused 100", ["the file system is full"]),
+    ("sealed", "sealed no", ["an empty mount point is not protected"]),
+    ("address", f"{HAS_ADDRESS}networkd 10-eth0.network",
+     ["systemd-networkd removes 192.0.2.50 whenever it is restarted or configured anew"]),
+])
+def test_check_names_what_is_at_risk_in_a_layer_that_works(tmp_path, kind, text, said):
+    facts = ClusterFacts((NodeFacts(ONE, Node.REACHABLE, layers=(fact(kind, text),)),))
+    assert [one.what for one in layer_notes(loaded(tmp_path, SERVICE).goal(Direction.UP), facts)] == said

@@ -1,0 +1,24 @@
+"""What `check` says of layers that work: a full or unprotected mount, and settings that would keep clients waiting. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.advice.finding import Finding, Weight
+from states.facts import ClusterFacts
+from states.goal import Goal
+from states.remedy import Advice, ByHand, Task, ours
+from states.stacks import FULL_PERCENT, NEARLY_FULL_PERCENT
+from states.vocabulary import Layer
+
+
+def layer_notes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    """The notes of every layer on every node."""
+    for node, fact in ((node.name, fact) for node in facts.nodes for fact in node.layers):
+        yield from (Finding(Weight.NOTE, node, what, f"{fact.name}: {fact.detail}", advice) for what, advice in fact.notes)
+        if fact.name.startswith("sealed ") and fact.state is Layer.DOWN:
+            yield Finding(Weight.NOTE, node, "an empty mount point is not protected", fact.detail, Advice("to protect it", ours("up")))
+        if fact.used is not None and fact.used >= NEARLY_FULL_PERCENT:
+            what = f"the file system is {'full' if fact.used >= FULL_PERCENT else 'nearly full'}"
+            task = Task(ByHand.REPAIR_NODE, "delete files there, or make it larger", node)
+            yield Finding(Weight.NOTE, node, what, fact.detail, Advice(first=task))
