@@ -21,6 +21,7 @@ from orchestrator.node.hiding import HidingTransport, Secrets
 from orchestrator.node.lease import holder, who_we_are
 from orchestrator.node.remote import Remote
 from orchestrator.ssh.values import SudoPassword
+from states.advice.served import why_unreachable
 from states.facts import ClusterFacts, NodeFacts
 from states.goal import Direction, Kind
 from states.planning.next_step import next_step
@@ -197,5 +198,7 @@ def advised(error: RefusedError, config: Config, facts: ClusterFacts) -> Refused
     advice = next_step(config.goal(Direction.UP), facts) if len(facts.nodes) == len(config.names) else None
     if advice is None or (advice.first is None and advice.command in ((), UP)):
         return error
-    dark = refused.kind is Kind.UNREACHABLE and not all(facts.node(name).reachable for name in config.storage)
-    return RefusedError(evolve(refused, remedy=advice)) if dark else error
+    dark = next((facts.node(name) for name in config.storage if not facts.node(name).reachable), None)
+    if refused.kind is not Kind.UNREACHABLE or dark is None:
+        return error
+    return RefusedError(evolve(refused, evidence=refused.evidence.replace(dark.why, why_unreachable(dark)), remedy=advice))
