@@ -301,7 +301,7 @@ class Config:
             fencing="resource-and-stonith" if self.fencing != "none" and self.filesystem else "dont-care",
             accept_no_fencing=self.cluster.accept_no_fencing, accept_auto_discard=section.accept_auto_discard,
             connect_deadline=section.connect_deadline, stall_after=section.stall_after, layers=layers, repairs=bool(self.filesystem),
-            as_found=name in self.found,
+            as_found=name in self.found, prefers_first=bool(first),
             unused_fence=not (self.filesystem or self.service) and any(node.fence is not None for node in self.node.values()),
             tie_breaker=self.tie_breaker(name), on_no_quorum=self.on_no_quorum(name),
         )
