@@ -11,7 +11,8 @@ from states.goal import Do, Step
 from states.in_force import ADDRESS, KINDS, Kept, Started
 from states.running import differences
 
-LIMITS = {Do.ADJUST: 60.0, Do.LEAVE_ADDRESS: 60.0, Do.NOTE_GUARDS: 30.0, Do.RECORD_SERVICE: 30.0, Do.RETIRE: 600.0}
+LIMITS = {Do.ADJUST: 60.0, Do.LEAVE_ADDRESS: 60.0, Do.NOTE_GUARDS: 30.0, Do.RECORD_SERVICE: 30.0, Do.RETIRE: 600.0,
+          Do.COPY_GROWTH: 60.0}
 """Seconds that each step may take on the node. Leftovers are several layers, and a unit may take minutes to stop."""
 
 
@@ -19,6 +20,9 @@ def words(step: Step, sender: Sender) -> list[str]:
     """The function on the node for one step, with its arguments."""
     if step.do is Do.NOTE_GUARDS:
         return ["keep_record", "unguarded", f"{step.resource}+{step.peer}", step.says and f"{step.resource} {step.peer} {step.says}"]
+    if step.do is Do.COPY_GROWTH:
+        minors = sender.config.place(step.resource, step.node).minors
+        return ["part_to_copy", step.resource, *(map(str, minors) if step.says else ())]
     if step.record is not None:
         if step.service is None:
             return ["keep_record", "started", step.resource, record_text(step.record)]

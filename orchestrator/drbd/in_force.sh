@@ -20,6 +20,16 @@ leave_address() { # OLD NEW PLACE...: OLD, NEW: the peer's addresses. PLACE: the
 }
 answers_ping() { ping -q -c 1 -W 2 "$1" >/dev/null 2>&1; }
 
+part_to_copy() { # NAME [MINOR...]: these devices get a new identifier, which DRBD 8.4 gives only without a connection
+	if [ $# -gt 1 ]; then
+		link_now "$1" "$2"
+		case $seen in cs:Connected\ ro:Secondary/Secondary\ *) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
+	fi
+	$adm disconnect "$1" || return
+	shift
+	for minor; do $setup new-current-uuid "$minor" || return; done
+}
+
 keep_record() { # FOLDER NAME TEXT: a record below $STATE, whole or not at all. An empty TEXT removes it
 	mkdir -p "$STATE/$1" || return
 	if [ -z "$3" ]; then rm -f "$STATE/$1/$2"; else

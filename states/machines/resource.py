@@ -88,8 +88,14 @@ def _just_made(pair: Pair) -> bool:
     )
 
 
+def _marked(side: Side) -> bool:
+    """Blocks may differ from the other side's. The new part of a device that has grown holds no data yet."""
+    kib = (side.out_of_sync or 0) + side.forgotten
+    return kib > 0 and not (side.growth is not None and side.growth.explains(kib))
+
+
 def _suspect(pair: Pair) -> bool:
-    return pair.at_rest and (identifiers_differ(pair) or any((side.out_of_sync or 0) + side.forgotten > 0 for side in pair.sides))
+    return pair.at_rest and (identifiers_differ(pair) or any(map(_marked, pair.sides)))
 
 
 CLASSES: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (

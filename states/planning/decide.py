@@ -26,6 +26,7 @@ from states.goal import (
     Waiting,
     Wanted,
 )
+from states.in_force import KINDS
 from states.machines import resource as resources
 from states.machines.pair import Pair, no_device
 from states.machines.quorum import lacks_quorum
@@ -34,10 +35,13 @@ from states.machines.resource import classify, goal_state, handed_over, side_sta
 from states.planning.alone import decide_alone
 from states.planning.below import layer_steps, rules_of_layer
 from states.planning.each_volume import decide_each
+from states.planning.in_force import copy_growth, guard_notes, with_settings
+from states.planning.leftovers import record_services, stop_leftovers, undoes
 from states.planning.links import decide_links
 from states.planning.one_at_a_time import CLAIM_DEADLINE, one_destructive_a_node, others_end
 from states.planning.records import records_of
 from states.planning.recover import decide_recovery
+from states.planning.remarks import dropped_resources
 from states.planning.service import in_place, stops_above, take_over
 from states.planning.stack import decide_stack
 from states.planning.tie import with_tie_breaker
@@ -62,7 +66,34 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Decision:
     The stack goes on beside the resources, but nothing of it is prepared on the way to a refusal.
     """
     run = Run(goal, facts, ledger)
-    answers = [with_tie_breaker(run, wanted, _decide_copies(run, wanted)) for wanted in goal.resources if wanted.name not in goal.leave]
+    notes = guard_notes(run)
+    if notes:
+        return Steps(notes)
+    answers = [with_settings(run, wanted, with_tie_breaker(run, wanted, _decide_copies(run, wanted)))
+               for wanted in goal.resources if wanted.name not in goal.leave]
+    decision = _with_stack(run, answers)
+    decision = (None if any(map(_is_final, (*answers, decision))) else stop_leftovers(run)) or decision
+    if isinstance(decision, Steps) and (refused := undoes(run, decision.steps)) is not None:
+        return refused
+    starts = isinstance(decision, Steps) and not goal.unasked and any(map(_starts_a_part, decision.steps))  # a take-over does not wait
+    records = record_services(run) if starts or isinstance(decision, Reached) else ()
+    if isinstance(decision, Reached) and not records and not goal.unasked:
+        return Reached((*decision.warnings, *(f"{one.words}; {one.advice}" for one in dropped_resources(goal, facts))))
+    return Steps(records) if records else decision
+
+
+def _starts_a_part(step: Step) -> bool:
+    return step.do is Do.START_LAYER and step.layer.partition(" ")[0] in KINDS
+
+
+def _is_final(answer: Decision) -> bool:
+    """A refusal that stays when the leftovers are gone. The old address is kept, for example, if the new one cannot be added."""
+    return isinstance(answer, Refused) and answer.rule != "stop-from-top" and (answer.kind is Kind.RULE or answer.rule == "layer-failed")
+
+
+def _with_stack(run: Run, answers: list[Decision]) -> Decision:
+    """One decision from those about the resources and that about the stack."""
+    goal, facts, ledger = run.goal, run.facts, run.ledger
     if goal.stack is not None:
         notes = tuple(step for answer in answers if isinstance(answer, Steps) for step in answer.steps if step.do is Do.NOTE_USE)
         if notes:
@@ -73,7 +104,7 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Decision:
         above = _stack(run)
         if isinstance(above, Refused) and above.kind is Kind.RULE and not ledger.in_flight:
             return above
-        answers.append(above)
+        answers = [*answers, above]
     steps = tuple(step for answer in answers if isinstance(answer, Steps) for step in answer.steps)
     if steps:
         allowed = one_destructive_a_node(steps, facts, ledger)
@@ -125,7 +156,7 @@ def _decide_resource(run: Run, wanted: Wanted) -> Decision:
     if running:
         name, claim = running[0]
         return Waiting("claim_ends", f"{claim.step} is still running on {name}", CLAIM_DEADLINE, wanted.name, (name,))
-    stopping = stops_above(run, wanted)
+    stopping = stops_above(run, wanted) or copy_growth(run, wanted)
     if stopping is not None:
         return stopping
     ours = manager is None or manager.fact.paused

@@ -13,11 +13,12 @@ from states.facts import ClusterFacts, Side
 from states.goal import Decision, Direction, Do, Kind, Reached, Refused, Run, Step, Steps, Waiting, Wanted
 from states.in_force import ADDRESS, Difference, Kept
 from states.machines.pair import Pair
+from states.machines.resource import classify
 from states.remedy import UP, Advice, ByHand, Task, ours
 from states.rules.invariants import judge
 from states.rules.managers import manager_of
 from states.running import differences, lacking_guards, noted
-from states.vocabulary import ConnectionState, Layer, Role
+from states.vocabulary import ConnectionState, Layer, Resource, Role
 from states.volumes import of_each
 
 RULE = "settings-in-force"
@@ -69,6 +70,20 @@ def with_settings(run: Run, wanted: Wanted, answer: Decision) -> Decision:
     return Refused(RULE, f"up {wanted.name}", f"DRBD on {sides[0].node} runs with {differences(sides[0])[0]}. With a quorum it could not "
                    "write, because it has no connection to the other copy",
                    Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, "bring the other node back", _other(wanted, sides[0].node))))
+
+
+def copy_growth(run: Run, wanted: Wanted) -> Decision | None:
+    """Have the new part copied of a device that grew while its sides met; None if there is none. DRBD copies marked blocks only if the
+    identifiers differ at a meeting, so the sides part, one of them gets a new identifier, and the rows of the tables connect them again."""
+    sides = run.facts.sides(wanted.name, wanted.nodes)
+    uncopied = any(one.growth is not None and one.growth.uncopied and one.out_of_sync for side in sides for one in side.each)
+    if not uncopied or run.goal.direction is Direction.DOWN or wanted.to or manager_of(run.facts, wanted.name) is not None:
+        return None
+    if classify(Pair.of(run.facts, wanted, run.ledger)) not in (Resource.SECONDARY, Resource.PRIMARY):
+        return None
+    side = next(side for side in sides if side.role is not Role.PRIMARY)
+    renews = "" if any(one.role is Role.PRIMARY for one in sides) else "renew"  # a Primary that is left alone does that by itself
+    return _send(run, wanted, [Step(Do.COPY_GROWTH, side.node, wanted.name, because="both disks were enlarged", says=renews)])
 
 
 def _other(wanted: Wanted, node: str) -> str:
@@ -134,12 +149,23 @@ def after_setting(facts: ClusterFacts, step: Step, wanted: Wanted) -> ClusterFac
         notes = tuple(note for note in kept.unguarded if note[:2] != (step.resource, step.peer))
         notes += ((step.resource, step.peer, step.says),) if step.says else ()
         return facts.replace(evolve(node, kept=evolve(kept, unguarded=notes)))
+    if step.do is Do.COPY_GROWTH:
+        for each in map(facts.node, wanted.nodes):
+            facts = facts.replace(each.with_side(wanted.name, of_each(each.side(wanted.name), lambda one: _renewed(one, step))))
+        return facts
     facts = facts.replace(node.with_side(wanted.name, of_each(node.side(wanted.name), lambda one: _set(one, step, wanted))))
     if step.do is Do.LEAVE_ADDRESS and facts.node(step.peer).reachable:
         peer = facts.node(step.peer)
         facts = facts.replace(peer.with_side(wanted.name, of_each(
             peer.side(wanted.name), lambda one: _parted(one, step.node, ConnectionState.CONNECTING) if one.trying else one)))
     return facts
+
+
+def _renewed(side: Side, step: Step) -> Side:
+    own, ids = side.node == step.node, side.identifiers
+    if ids is not None and (own if step.says else side.role is Role.PRIMARY):
+        ids = evolve(ids, current=ids.current ^ 0x10, bitmap=ids.current)  # only that it is another one matters
+    return evolve(side, growth=None, identifiers=ids, connection=ConnectionState.STAND_ALONE if own else ConnectionState.CONNECTING)
 
 
 def _set(side: Side, step: Step, wanted: Wanted) -> Side:

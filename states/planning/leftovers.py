@@ -46,6 +46,11 @@ def _is_due(run: Run, node: NodeFacts, record: Started) -> bool:
     if goal.unasked:
         leaves = wanted is not None and wanted.name not in goal.leave and home(goal, run.facts, wanted) != node.name
         return leaves and bool(leftovers(goal, record))
+    named = named_on(goal, record.resource)
+    if named is not None and wanted is not None and goal.direction is Direction.UP:
+        lacks = run.facts.node(home(goal, run.facts, wanted)).layer(f"packages {named.service}").state is Layer.FAILED
+        if lacks:  # a mistyped address or unit must not end what works
+            return False
     moves = any(one.to for one in goal.resources)
     return bool(dropped(goal, record)) and not (moves and wanted is None)
 

@@ -173,7 +173,10 @@ def _remember(ledger: Ledger, steps: tuple[Step, ...]) -> Ledger:
 
 
 def _planned(step: Step, draft: Draft, goal: Goal, wanted: dict[str, Wanted]) -> Item:
-    lower = needs(step, draft, wanted[step.resource]) if step.resource else _stack_needs(step, draft, goal)
+    if step.record is not None:  # its resource may be gone from cluster.toml
+        lower = draft.last(step.resource, (step.node,))
+    else:
+        lower = needs(step, draft, wanted[step.resource]) if step.resource else _stack_needs(step, draft, goal)
     return Item(step.key, describe(step), step.node, step.resource or "stack", step.because, lower, step)
 
 

@@ -1,0 +1,157 @@
+"""What runs against what is wished, on recordings of real kernels."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from fixtures.situations import situations
+from orchestrator.definitions.definition import Told, read_definition
+from orchestrator.definitions.running import read_in_force
+from orchestrator.drbd.files import resource_file
+from orchestrator.probes.grown import read_growth
+from orchestrator.probes.kept import read_kept, record_text
+from orchestrator.probes.sections import Sections
+from states import handshake
+from states.advice.finding import Weight
+from states.advice.quorum import quorum_in_words
+from states.advice.running import running_findings
+from states.advice.served import Answer, served
+from states.evolve import evolve
+from states.facts import Generation
+from states.goal import Direction, Do, Ledger, Refused
+from states.identifiers import Flag, Identifiers
+from states.in_force import Kept, Part, Started
+from states.machines.pair import Pair, terms_of
+from states.machines.resource import classify
+from states.planning.plan import plan
+from states.planning.remarks import promise_withdrawn
+from states.vocabulary import DiskState, Resource, Role
+from tests.unit.test_tie_breaker import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
+
+__all__ = ["config"]
+CASES = {one.name: one for one in situations()}
+NINE = (RECORDED / "02-healthy" / f"{ONE}.show.txt").read_text()
+EIGHT = Sections.cut((Path(__file__).parents[2] / "fixtures/captures/drbd-8.4.11/look-healthy.nas01.txt").read_text()).get("show r0")
+ENDS = ((ONE, "10.98.0.11:7789"), (OTHER, "10.98.0.12:7789"))
+
+
+def changed(facts, node, **changes):
+    return facts.replace(facts.node(node).with_side("r0", evolve(facts.node(node).side("r0"), **changes)))
+
+
+def shown(facts, node, text):
+    return changed(facts, node, in_force=read_in_force(text, node, (("quorum", "majority"),), ()))
+
+
+@pytest.mark.parametrize(("text", "name", "place"), [
+    (NINE, "resync-rate", ("peer-device-options", "r0", "1", "0")), (NINE, "on-no-quorum", ("resource-options", "r0")),
+    (EIGHT, "resync-rate", ("disk-options", "1")), (EIGHT, "ping-timeout", ("net-options", "ipv4:10.98.0.11:7789", "ipv4:10.98.0.12:7789")),
+])
+def test_a_difference_names_the_object_that_has_the_option(text, name, place):
+    assert [(one.name, one.place) for one in read_in_force(text, ONE, ((name, "77"),), ENDS).differences] == [(name, place)]
+
+
+def test_another_spelling_is_no_difference():
+    assert not read_in_force(NINE, ONE, (("resync-rate", "100M"),), ENDS).differences
+    six = NINE.replace("ipv4 10.98.0.11", "ipv6 [fd00::1]").replace("ipv4 10.98.0.12", "ipv6 [fd00::2]")
+    assert not read_in_force(six, ONE, (), ((ONE, "[FD00:0::1]:7789"), (OTHER, "[fd00::02]:7789"))).differences
+
+
+def test_only_the_connection_whose_address_has_changed_differs():
+    found, = read_in_force(NINE, ONE, (), (*ENDS, (THIRD, "10.97.0.13:7789"))).differences
+    assert (found.peer, found.place) == (THIRD, ("r0", "2", "ipv4:10.98.0.11:7789", "ipv4:10.98.0.13:7789"))
+
+
+def test_of_a_file_made_by_hand_only_the_guards_and_the_named_keys_are_wished(config):
+    ours = resource_file(config, "r0", Generation.V9)
+    theirs = ours.partition("\n")[2]
+    read = read_definition(ONE, "r0", Told(theirs, "", theirs, {}), ours, frozenset({"resync.rate"}))
+    assert {name for name, _ in read.wished} - {"ping-int"} == {"quorum", "on-no-quorum", "resync-rate"}
+
+
+def test_a_quorum_that_is_off_withdraws_the_promise_and_is_noted_on_the_other_node(config):
+    goal, facts = config.goal(Direction.UP), seen(config, "02-healthy")
+    assert not promise_withdrawn(goal, facts)
+    facts = shown(facts, ONE, NINE.replace("majority", "off"))
+    facts = facts.replace(evolve(facts.node(OTHER), kept=Kept()))
+    assert promise_withdrawn(goal, facts) == f"Nothing is taken over while r0 on {ONE} runs with quorum off in place of majority."
+    assert [one.weight for one in running_findings(goal, facts)] == [Weight.DANGER]
+    assert steps(says(config, facts)) == [(Do.NOTE_GUARDS, OTHER)]
+
+
+def test_the_note_holds_back_a_take_over_by_quorum(config):
+    facts = changed(seen(config, "03-primary-nas01-off-nas02-promoted"), OTHER, role=Role.SECONDARY)
+    assert steps(says(config, facts)) == [(Do.PROMOTE_ALONE, OTHER)]
+    said = says(config, facts.replace(evolve(facts.node(OTHER), kept=Kept(unguarded=(("r0", ONE, "quorum off in place of majority"),)))))
+    assert (said.rule, said.advice.command) == ("guards-in-force", ("orchestrate", "fence-ack", ONE))
+
+
+def test_a_vote_that_drbd_does_not_count_is_no_ground_for_a_promise(config):
+    facts = shown(seen(config, "02-healthy"), ONE, NINE.replace("bitmap ", "peer-tiebreaker no; bitmap "))
+    assert f"does not count the vote of {THIRD}" in promise_withdrawn(config.goal(Direction.UP), facts)
+    assert "tiebreaker no" in "".join(quorum_in_words(facts, config.wanted("r0")))
+
+
+def test_a_primary_on_the_tie_breaker_is_seen_and_nobody_is_promoted(config):
+    goal = config.goal(Direction.UP)
+    facts = changed(changed(seen(config, "02-healthy"), ONE, role=Role.SECONDARY), OTHER, peer_role=Role.SECONDARY)
+    facts = changed(facts, THIRD, role=Role.PRIMARY)
+    said = says(config, facts)
+    assert isinstance(said, Refused)
+    assert (said.rule, said.advice.machine, said.advice.command) == ("tie-breaker-is-primary", THIRD, ("drbdadm", "secondary", "r0"))
+    assert (served(goal, facts).answer, served(goal, facts).nodes) == (Answer.YES, (THIRD,))
+    for version, notes in (("9.2.18", 1), ("9.2.19", 0), ("9.3.2", 1), ("9.3.3", 0), ("9.1.23", 1), ("9.4.0", 0)):
+        assert len(list(running_findings(goal, facts.replace(evolve(facts.node(THIRD), version=version))))) == notes
+
+
+def test_a_tie_breaker_with_drbd_8_has_a_definition_to_refuse(config):
+    read = read_definition(THIRD, "r0", Told("", "", "", {}), resource_file(config, "r0", Generation.V84), frozenset())
+    assert read.defined.detail == "no definition"
+
+
+@pytest.mark.parametrize("generation", [Generation.V84, Generation.V9])
+@pytest.mark.parametrize(("marked", "harmless"), [(0, True), (4, False)])
+def test_a_secondary_that_was_put_back_to_a_snapshot_loses_nothing(generation, marked, harmless):
+    good = frozenset({Flag.CONSISTENT, Flag.WAS_UP_TO_DATE})
+    newer = handshake.Side(Identifiers(0xA1, 0xB0, (0xC0, 0xD0), good | {Flag.PRIMARY}), Role.PRIMARY, DiskState.UP_TO_DATE, 8)
+    older = handshake.Side(Identifiers(0xD0, 0, (0xE0, 0xF0), good), Role.SECONDARY, DiskState.UP_TO_DATE, marked)
+    found = handshake.predict(newer, older, terms_of((), generation))
+    assert (found.verdict, found.source, handshake.discards_nothing(found)) == (handshake.Verdict.FULL_SYNC, 0, harmless)
+
+
+def test_a_record_is_read_as_it_was_written_and_a_damaged_one_is_left_out():
+    record = Started("r0", "nas", "files", 1, (Part("mount", "/srv/a"), Part("units", "web.service")), (Part("address", "10.0.0.5/24"),))
+    assert read_kept(f"started r0\n{record_text(record)}\nstarted r1\nminor x\nstarted ") == Kept((record,))
+
+
+GROWN = """\
+[ 4178.140000] drbd r0/0 drbd1: drbd_bm_resize called with capacity == 204720
+[ 4178.140000] drbd r0/0 drbd1: attached to UUIDs 3EABEE9EDC576024:0000000000000000:A8D934B98CEFB2A7:0000000000000004
+[ 4206.750000] drbd r0/0 drbd1: drbd_bm_resize called with capacity == 450472
+[ 4206.910000] drbd r0/0 drbd1: No resync, but 30719 bits in bitmap!
+"""
+"""DRBD 8.4.11, after both disks were enlarged from 100 to 220 MiB while it was down. /proc/drbd had oos:122876."""
+
+
+def marked(log, kib):
+    facts = CASES["one-primary-from-secondary"].facts
+    for node in facts.nodes:
+        facts = changed(facts, node.name, out_of_sync=kib, growth=read_growth(log, 1))
+    return facts
+
+
+def test_the_new_part_of_enlarged_disks_is_copied_before_a_side_is_promoted():
+    found = plan(CASES["one-primary-from-secondary"].goal, marked(GROWN, 122876))
+    assert found.refused is None
+    assert [item.key.split(":")[0] for item in found.items][:4] == ["copy-new-part", "connect", "peer_found_behind", "synced"]
+
+
+@pytest.mark.parametrize(("log", "kib", "suspect"), [
+    ("".join(GROWN.splitlines(keepends=True)[:3]), 122876, False), (GROWN, 122876 + 8, True), (GROWN, 4, True), ("", 122876, True),
+    (f"{GROWN}[ 4300.000000] drbd r0/0 drbd1: Online verify done\n", 122876, True),
+], ids=["drbdadm-resize", "more", "less", "no-log", "verified-since"])
+def test_only_marks_that_are_exactly_the_new_part_are_no_ground_for_suspicion(log, kib, suspect):
+    pair = Pair.of(marked(log, kib), CASES["one-primary-from-secondary"].goal.resources[0], Ledger())
+    assert (classify(pair) is Resource.SUSPECT) is suspect
