@@ -71,7 +71,9 @@ def described(nodes: Mapping[str, Typed], surveys: Collection[Survey]) -> tuple[
     resources, left = {}, []
     for name, one in definitions(surveys).items():
         missing = [node for node in config.storage if node not in by_node(one, surveys, config.storage)]
-        if missing:
+        if one.stacked or any(host.name in definitions(surveys) and host.name not in config.node for host in one.hosts):
+            left.append(f"{name} is left out: it is stacked on another resource, and stacked resources are not supported")
+        elif missing:
             left.append(f"{name} is left out: {' and '.join(missing)} has no part in it")
         else:
             resources[name] = ResourceSection()

@@ -22,8 +22,8 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
 from states.facts import ClusterFacts
 from states.goal import Kind, Refused
+from states.records import primary_last
 from states.rules.managers import manager_of
-from states.vocabulary import Role
 
 
 @click.command()
@@ -128,9 +128,9 @@ async def _look(config: Config) -> ClusterFacts:
 
 
 def _primaries(config: Config, facts: ClusterFacts) -> dict[str, int]:
-    """How many nodes each resource is Primary on now; nothing for one that another program manages, or that is not used. Two that are not
+    """How many nodes each resource is or was Primary on; none for one that another program manages, or that is not used. Two that are not
     connected are a split brain, and no wish."""
     sides = {name: [facts.node(node).side(name) for node in config.storage] for name in config.resource}
-    found = {name: sum(side.role is Role.PRIMARY for side in both) for name, both in sides.items()}
+    found = {name: len(primary_last(both)) for name, both in sides.items()}
     found |= {name: 1 for name, both in sides.items() if found[name] > 1 and not all(side.connected for side in both)}
     return {name: number for name, number in found.items() if number and manager_of(facts, name) is None}

@@ -237,7 +237,7 @@ def _show(
         for one in found:
             draw_assessment(one, sys.stdout)
             _, said, type_next = in_short(Pair.of(facts, config.wanted(one.resource), Ledger()), facts)
-            if not one.split and type_next:
+            if not one.split and str(type_next):
                 click.echo(f"{said}\n    type next: {type_next}")
             if one.token in files:
                 draw_files(files[one.token], sys.stdout)

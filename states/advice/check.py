@@ -11,6 +11,9 @@ from states.advice.boot_order import order_findings
 from states.advice.finding import Finding, Weight
 from states.advice.running import running_findings
 from states.advice.services import TAKE_OVER, stopped_by
+from states.amounts import size_words
+from states.diagnosis import Cause, in_short
+from states.diagnosis.sayings import open_port
 from states.diagnosis.stuck import trouble
 from states.evolve import evolve
 from states.facts import ClusterFacts, Generation, NodeFacts, Side
@@ -18,12 +21,15 @@ from states.goal import Goal, Kind, Ledger, Refused, Wanted
 from states.machines.pair import Pair
 from states.machines.resource import classify
 from states.planning.plan import plan
+from states.remedy import Advice
 from states.rules.managers import RULE as OTHER_MANAGER
 from states.rules.managers import manager_of
 from states.rules.recovery import unread_record
-from states.rules.repair import releasable
-from states.stacks import plain_samba
-from states.vocabulary import Layer, Resource
+from states.rules.repair import record_first, releasable, unnoted
+from states.settings import auto_discard
+from states.stacks import FULL_PERCENT, NEARLY_FULL_PERCENT, plain_samba
+from states.vocabulary import Layer, Resource, Role
+from states.volumes import by_volume
 
 UNSEEN = "it cannot be reached"
 DOUBTFUL = "do not trust the data of that side, even if DRBD says UpToDate: orchestrate explain 'LVM under DRBD'"
@@ -35,7 +41,7 @@ def findings(goal: Goal, facts: ClusterFacts, boots: tuple[BootFacts, ...] = ())
         boots = tuple(evolve(boot, units=(), links=()) for boot in boots)  # the manager needs them
     found = [*(finding for look in CHECKS for finding in look(goal, facts)), *order_findings(goal, boots), *access_findings(boots)]
     typed = _typed(goal, facts) if any(UP in one.remedy for one in found) else UP
-    found = [evolve(one, remedy=one.remedy.replace(UP, typed)) for one in found]
+    found = [evolve(one, remedy=one.remedy.replace(UP, typed)) if UP in one.remedy else one for one in found]
     found += _way(goal, facts)
     order = list(Weight)
     return tuple(sorted(found, key=lambda one: order.index(one.weight)))
@@ -119,8 +125,20 @@ def _backing(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                               DOUBTFUL)
 
 
-def _letting_go(wanted: Wanted, side: Side) -> str:
+def _policies(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    for wanted in goal.resources:
+        sides = facts.sides(wanted.name, wanted.nodes)
+        seen = auto_discard(*(one for side in sides for one in (side.running, side.filed)), accepted=wanted.accept_auto_discard)
+        if seen is not None:
+            yield Finding(Weight.NOTE, wanted.name, "after a split brain, DRBD discards one side's writes without asking", seen,
+                          "set these policies to disconnect in DRBD's configuration. To keep them, write accept_auto_discard = true "
+                          f"in [resource.{wanted.name}] of cluster.toml")
+
+
+def _letting_go(wanted: Wanted, side: Side) -> str | Advice:
     """What to do about a backing disk that somebody has."""
+    if unnoted(side) and not (wanted.repairs and releasable(side)):
+        return record_first(side)
     if any(holder.startswith("mount:") for holder in side.holders):
         return "unmount it first. What was written there is on this node only, so save it"
     if wanted.repairs and releasable(side):
@@ -135,6 +153,44 @@ def _ports(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
             if "port" in wanted.layers and fact.state is Layer.DOWN:
                 yield Finding(Weight.NOTE, node, f"its packet filter blocks the other node, for {wanted.name} or for the cluster",
                               fact.detail, "`orchestrate up` opens only these ports, only for that address; the filter stays on")
+            elif fact.state is Layer.DOWN and not facts.node(node).side(wanted.name).connected:
+                yield Finding(Weight.PROBLEM, node, f"its packet filter blocks the other node, for {wanted.name}", fact.detail,
+                              open_port(facts.node(node)))
+
+
+CANNOT_START = frozenset({Cause.NO_MODULE, Cause.HANDLER})
+"""Causes that `up` finds only by trying, so that no plan shows them."""
+
+
+def _cannot_start(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    for wanted in (one for one in goal.resources if not one.links):
+        cause, seen, advice = in_short(Pair.of(facts, wanted, Ledger()), facts)
+        if cause in CANNOT_START and not (cause is Cause.NO_MODULE and any(node.to_install for node in facts.nodes)):
+            yield Finding(Weight.PROBLEM, wanted.name, cause.value, seen, advice)
+
+
+def _unwatched(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    for node in facts.nodes:
+        if node.unwatched:
+            yield Finding(Weight.NOTE, node.name, "DRBD runs more than cluster.toml names", ", ".join(node.unwatched),
+                          Advice("to see its state", ("drbdsetup", "status"), node.name))
+
+
+ROOM_KIB = 4096
+"""Less unused room than this, or than a hundredth of the disk, may be DRBD's own metadata."""
+
+
+def _unused_room(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    for wanted in goal.resources:
+        for view in by_volume(facts, wanted.name):
+            sides = view.sides(wanted.name, wanted.nodes)
+            room = min((side.backing_size or 0) - side.size if side.size and side.attached and side.connected else 0 for side in sides)
+            if room > max(ROOM_KIB, (sides[0].size or 0) // 100):
+                name = wanted.name if not facts.node(sides[0].node).side(wanted.name).volumes else f"{wanted.name}/{sides[0].volume}"
+                node = next((side.node for side in sides if side.role is Role.PRIMARY), sides[0].node)
+                how = "to use that room (afterwards, grow the file system with resize2fs, xfs_growfs or pvresize)"
+                yield Finding(Weight.NOTE, name, "the disks are larger than DRBD's device", f"about {size_words(room)} are not used",
+                              Advice(how, ("drbdadm", "resize", name), node))
 
 
 def _never_synced(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
@@ -166,6 +222,17 @@ def _volumes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                 weight = Weight.DANGER if placed.spec.data else Weight.PROBLEM
                 what = f"{placed.name} is {fact.state.value}"
                 yield Finding(weight, node, what, fact.detail, "to see what `up` would do: orchestrate plan")
+
+
+def _notes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+    for node in facts.nodes:
+        for fact in node.layers:
+            yield from (Finding(Weight.NOTE, node.name, what, f"{fact.name}: {fact.detail}", advice) for what, advice in fact.notes)
+            if fact.name.startswith("sealed ") and fact.state is Layer.DOWN:
+                yield Finding(Weight.NOTE, node.name, "an empty mount point is not protected", fact.detail, f"{UP} protects it")
+            if fact.used is not None and fact.used >= NEARLY_FULL_PERCENT:
+                what = f"the file system is {'full' if fact.used >= FULL_PERCENT else 'nearly full'}"
+                yield Finding(Weight.NOTE, node.name, what, fact.detail, "delete files there, or make it larger")
 
 
 def _pairs(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
@@ -225,7 +292,9 @@ def _way(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     refused = _refused(goal, facts)
     if refused is not None and refused.rule != OTHER_MANAGER and refused.kind is not Kind.UNREACHABLE:
         what = f"`orchestrate up` would refuse: {refused.what} (rule {refused.rule})"
-        yield Finding(Weight.PROBLEM, "up", what, refused.evidence, refused.remedy)
+        used = [side for node in facts.nodes for _, whole in node.sides for side in whole.each if unnoted(side)]
+        early = used and refused.rule == "no-lvm-under-drbd"  # the refusal's own advice is for the time after the record
+        yield Finding(Weight.PROBLEM, "up", what, refused.evidence, record_first(used[0]) if early else refused.advice)
 
 
 def exit_code(found: tuple[Finding, ...]) -> int:
@@ -236,5 +305,5 @@ def exit_code(found: tuple[Finding, ...]) -> int:
 
 
 Check = Callable[[Goal, ClusterFacts], Iterator[Finding]]
-CHECKS: tuple[Check, ...] = (_reachable, _versions, _managers, _boot, _backing, _ports, _never_synced, _programs, _volumes, _pairs,
-                             _records, _fencing, _samba, running_findings)
+CHECKS: tuple[Check, ...] = (_reachable, _versions, _managers, _boot, _backing, _policies, _ports, _never_synced, _programs, _volumes,
+                             _pairs, _notes, _records, _fencing, _samba, running_findings, _cannot_start, _unwatched, _unused_room)

@@ -16,13 +16,24 @@ from attrs import evolve, frozen
 from states import handshake
 from states.diagnosis.signatures import latched, livelocked, paused
 from states.diagnosis.words import unlike
-from states.facts import ClusterFacts, Generation, NodeFacts, Side
+from states.facts import ClusterFacts, Definition, Generation, NodeFacts, Side
 from states.handshake import Prediction, Refusal, Verdict
 from states.identifiers import same
-from states.machines.pair import AT_REST, Pair, blank_pair, contender, identifiers_differ, older_primary, only_activity_log, terms
+from states.machines.pair import (
+    AT_REST,
+    Pair,
+    blank_pair,
+    contender,
+    identifiers_differ,
+    no_device,
+    older_primary,
+    only_activity_log,
+    terms,
+)
 from states.machines.quorum import lacks_quorum
+from states.rules.reach import wrong_node
 from states.settings import AGREED
-from states.vocabulary import AfterSplit, ConnectionState, Contents, DiskState, Ending, Layer, Metadata, ReplicationState, Role
+from states.vocabulary import NO_MODULE, AfterSplit, ConnectionState, Contents, DiskState, Ending, Layer, Metadata, ReplicationState, Role
 
 D = DiskState
 QUIET = (ReplicationState.OFF, ReplicationState.UNKNOWN)
@@ -51,6 +62,11 @@ class Cause(Enum):
     SETTINGS = "incompatible settings"
     PROTOCOL = "protocol version mismatch"
     REFUSED = "refused by DRBD"                         # for a reason that is none of the others: in the kernel's words
+    HANDLER = "handler failed"                          # a program that DRBD runs before a resync
+    NO_MODULE = "no DRBD module"                        # for the kernel that runs
+    OTHER_NAME = "another host name"                    # than cluster.toml has
+    NO_DEVICE = "disk missing"                          # the backing device does not exist
+    DEFINITION = "definition cannot be used"            # drbdadm refuses its files, or the node lacks their address
     OTHER_DEVICE = "another DRBD device"                # DRBD has the disk, and cluster.toml names another minor or disk
     BACKING = "used behind DRBD's back"                 # what its disk holds is not what DRBD thinks it holds
     NEW_OVER_DATA = "new metadata over data"
@@ -96,12 +112,11 @@ class Case:
         return tuple(node for node in self.nodes if not node.reachable)
 
     @property
-    def way_off(self) -> str:
-        """How a service leaves a Primary that has lost its disk, as the beginning of a remedy; "" if none runs there."""
+    def service_without_disk(self) -> str:
+        """The service that can leave a Primary that has lost its disk; "" if none runs there."""
         bare = (node for side, node in zip(self.sides, self.nodes, strict=True) if side.role is Role.PRIMARY and not side.attached)
         names = (fact.name.partition(" ") for node in bare for fact in node.layers if fact.state is Layer.UP)
-        service = next((name for kind, _, name in names if kind in ("units", "address")), "") if self.pair.shares_a_disk else ""
-        return f"orchestrate move {service}. After that, " if service else ""
+        return next((name for kind, _, name in names if kind in ("units", "address")), "") if self.pair.shares_a_disk else ""
 
     @cached_property
     def generation(self) -> Generation:
@@ -236,6 +251,23 @@ def new_over_data(side: Side) -> bool:
     return side.identifiers is not None and side.identifiers.just_created and side.contents is Contents.DATA
 
 
+def without_module(case: Case) -> tuple[NodeFacts, ...]:
+    """Nodes whose running kernel has no DRBD."""
+    return tuple(node for node in case.nodes if node.layer("module").detail == NO_MODULE)
+
+
+def unusable_definition(case: Case) -> list[tuple[str, Definition]]:
+    """Nodes on which DRBD is down and cannot be started with the files that are there."""
+    return [(side.node, side.defined) for side in case.sides
+            if away(side) and side.defined is not None and side.defined.rule == "keep-definition"]
+
+
+def failed_handler(sides: tuple[Side, ...]) -> list[tuple[str, ...]]:
+    """Node, name and exit code of each handler because of which DRBD dropped the connection."""
+    return [(side.node, *found.groups()) for side in sides
+            if side.trouble is not None and (found := re.match(r"(\S+) handler returned (\d+)", side.trouble.text))]
+
+
 # -- what keeps them apart ----------------------------------------------------------------------------------------------
 
 def protocols(node: NodeFacts) -> tuple[int, int] | None:
@@ -266,8 +298,9 @@ def closed(case: Case) -> tuple[NodeFacts, ...]:
 
 
 def _stuck(case: Case) -> bool:
-    """Watched for long enough, or as it never looks while something moves."""
-    return not paused(case.sides) and (case.pair.wanted.name in case.pair.ledger.stalled or latched(case.sides))
+    """Watched for long enough, by us or by DRBD, or as it never looks while something moves."""
+    watched = case.pair.wanted.name in case.pair.ledger.stalled
+    return not paused(case.sides) and (watched or any(side.stalled for side in case.sides) or latched(case.sides))
 
 
 def _marked(case: Case) -> bool:
@@ -299,8 +332,13 @@ RULES: tuple[tuple[Cause, Rule], ...] = (
     (Cause.DIVERGED,      _diverged),
     (Cause.UNRELATED,     _unrelated),
     (Cause.UNREACHABLE,   lambda c: bool(c.unseen)),
+    (Cause.OTHER_NAME,    lambda c: not c.met and wrong_node(c.facts, c.pair.wanted) is not None),
+    (Cause.NO_MODULE,     lambda c: bool(without_module(c))),
+    (Cause.NO_DEVICE,     lambda c: any(no_device(side) and away(side) for side in c.sides)),
+    (Cause.DEFINITION,    lambda c: bool(unusable_definition(c))),
     (Cause.UNKNOWN,       lambda c: c.pair.unseen),
     (Cause.OTHER_DEVICE,  lambda c: any(side.elsewhere for side in c.sides)),
+    (Cause.NO_DISK,       lambda c: c.met and all(map(lost, c.sides))),  # without any disk there is no quorum, either
     (Cause.FROZEN,        lambda c: any(side.suspended or lacks_quorum(side) for side in c.sides)),
     (Cause.NEW_OVER_DATA, lambda c: any(map(new_over_data, c.sides))),
     (Cause.NO_METADATA,   lambda c: any(side.metadata is Metadata.MISSING and not side.attached for side in c.sides)),
@@ -321,6 +359,7 @@ RULES: tuple[tuple[Cause, Rule], ...] = (
     (Cause.WRONG_SECRET,  lambda c: c.apart and bool(c.blamed(*AGREED_BY_SECRET))),
     (Cause.SETTINGS,      lambda c: c.apart and bool(c.blamed(*(AGREED.keys() - AGREED_BY_SECRET), "discard-my-data"))),
     (Cause.PROTOCOL,      lambda c: c.apart and _no_common_protocol(c)),
+    (Cause.HANDLER,       lambda c: c.apart and bool(failed_handler(c.sides))),
     (Cause.REFUSED,       lambda c: c.apart and _refused(c)),
     (Cause.PEER_DOWN,     lambda c: c.apart and any(map(away, c.sides))),
     (Cause.LIVELOCK,      lambda c: c.apart and any(map(livelocked, c.sides))),

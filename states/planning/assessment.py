@@ -166,7 +166,7 @@ def assess_sides(goal: Goal, facts: ClusterFacts, resource: str) -> Assessment:
                    left=tuple(name for name in others if name in goal.leave and _carries(goal, name)))
     if not split:
         cause, _, command = in_short(pair, facts)
-        return evolve(found, type_next="" if cause is Cause.HEALTHY else command)
+        return evolve(found, type_next="" if cause is Cause.HEALTHY else str(command))
     if any(ids is None for _, ids in shown):
         return found
     return evolve(found, harmless=nothing_to_lose(pair, goal, facts))
