@@ -19,7 +19,7 @@ from orchestrator.config.doubts import refusals, unfilled
 from orchestrator.names import NotPublishedError, addresses_of, back_end, in_order
 from orchestrator.node.hiding import Secrets
 from orchestrator.node.remote import Remote
-from orchestrator.render import draw_findings
+from orchestrator.render import draw_findings, draw_what_next
 from orchestrator.run.fencing import ALL_OFF, Power, ask_agents, correct_agent
 from orchestrator.written import FENCE_PATH
 from states.advice.boot import BootFacts
@@ -50,21 +50,22 @@ def check(obj: dict[str, Path | None], test_fencing: bool, offline: bool, as_jso
             raise click.UsageError("--offline contacts no node, so it cannot be used with --test-fencing")
         return check_offline(obj["config"] or Path("cluster.toml"), as_json)
     config = read_config(obj)
-    found = anyio.run(_check, config, test_fencing)
+    found, facts = anyio.run(_check, config, test_fencing)
     if as_json:
         click.echo(json.dumps([finding_document(one, config.path) for one in found], indent=2))
     else:
         draw_findings(found, sys.stdout)
+        draw_what_next(config, facts, sys.stdout)
     return exit_code(found)
 
 
-async def _check(config: Config, test_fencing: bool) -> tuple[Finding, ...]:
+async def _check(config: Config, test_fencing: bool) -> tuple[tuple[Finding, ...], ClusterFacts]:
     async with reaching(config) as remote:
         facts = await look_at_all(remote, zeros=True)
         tested = await _test_fencing(remote, facts) if test_fencing else ()
         beside = (*doubts(config), *tested, *old_ssh(config), *read_by_all(config), *page_elsewhere(config), *await published(config))
         boots = await _boots(remote, facts)
-        return (*beside, *pace(config, boots), *findings(config.goal(Direction.UP), facts, boots))
+        return (*beside, *pace(config, boots), *findings(config.goal(Direction.UP), facts, boots)), facts
 
 
 def pace(config: Config, boots: tuple[BootFacts, ...]) -> Iterator[Finding]:
