@@ -239,7 +239,8 @@ class _Unasked:
     def _try_alone(self, wanted: Wanted) -> Decision:
         """One resource that is refused must not hold back the others."""
         others = {one.name for one in self.goal.resources if one is not wanted}
-        decision = decide(evolve(self.goal, leave=self.goal.leave | others, still=True), self._facts, self._ledger)
+        staying = tuple(evolve(one, to="") if one.to else one for one in self.goal.resources)  # no role moves while the layers stand still
+        decision = decide(evolve(self.goal, resources=staying, leave=self.goal.leave | others, still=True), self._facts, self._ledger)
         if isinstance(decision, Refused):
             self.refused[wanted.name] = decision
             if decision.kind is Kind.UNREACHABLE and self._stack.profile == "service":
