@@ -18,6 +18,7 @@ from states.machines import resource as resources
 from states.machines.pair import Pair
 from states.planning.expect import after_event, after_steps
 from states.planning.stack import carries_role
+from states.records import with_last_primaries
 from states.stacks import spec
 from states.table import On
 
@@ -100,7 +101,7 @@ def plan(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> Plan:
     """What would be done from `facts` to `goal`, and why. However many steps that takes: it ends where the same facts come again."""
     from states.planning.decide import decide
 
-    ledger = ledger or Ledger()
+    ledger = with_last_primaries(goal, facts, ledger or Ledger())
     draft = Draft()
     items = draft.items
     wanted = {one.name: one for one in goal.resources}
