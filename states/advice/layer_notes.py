@@ -14,7 +14,7 @@ from states.vocabulary import Layer
 
 def layer_notes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     """The notes of every layer on every node."""
-    for node, fact in ((node.name, fact) for node in facts.nodes for fact in node.layers):
+    for node, fact in ((seen.name, one) for seen in facts.nodes for one in seen.layers):
         yield from (Finding(Weight.NOTE, node, what, f"{fact.name}: {fact.detail}", advice) for what, advice in fact.notes)
         if fact.name.startswith("sealed ") and fact.state is Layer.DOWN:
             yield Finding(Weight.NOTE, node, "an empty mount point is not protected", fact.detail, Advice("to protect it", ours("up")))

@@ -32,10 +32,10 @@ class Node:
         return f"{self.folder}/at"
 
     def call(self, words, where=None, mounted=True):
-        before = (f"mount -t tmpfs run /run; mount --make-rshared /; is_primary() {{ :; }}; is_suspended() {{ return 1; }}; logger() {{ :; }}\n"
+        before = ("mount -t tmpfs run /run; mount --make-rshared /; is_primary() { :; }; is_suspended() { return 1; }\n"
                   f"SEALS={self.folder}/sealed D=/dev/drbd{self.minor} M={where or self.where} T={self.folder}\n"
                   f"see() {{ look_service x {self.minor} $D $M - -; }}; attach() {{ mount_service {self.minor} $M noatime $D; }}\n"
-                  "is_stranger() { :; }\n")
+                  "logger() { :; }; is_stranger() { :; }\n")
         script = f"{SCRIPT}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
         return run("unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", script)
 
@@ -64,7 +64,8 @@ def node(tmp_path):
 
 
 def test_a_look_writes_nothing_to_the_file_system(node):
-    said = node.call("state() { sync -f $M; stat -c '%u %x %y %z' $M; cksum <$T/disk; }; a=$(state); see; [ \"$a\" = \"$(state)\" ] && echo same")
+    said = node.call("state() { sync -f $M; stat -c '%u %x %y %z' $M; cksum <$T/disk; }\n"
+                     "a=$(state); see; [ \"$a\" = \"$(state)\" ] && echo same")
     assert {"used", "same"} <= set(said.split())
 
 
@@ -118,7 +119,8 @@ USERS = {
     "one that ignores SIGTERM": (f"(trap '' TERM; cd $M; touch $T/ready; exec sleep 60) & {READY}", "uses"),
     "a mapped file": (f'echo x >$M/f; python3 -c "{MAPS}" & {READY}', "/at/f"),
     "a bind mount": ("mkdir $T/bound $M/in; mount --bind $M/in $T/bound", "/bound is mounted from it"),
-    "a shell in a bind mount": (f"mkdir $T/bound; mount --bind $M $T/bound; (cd $T/bound; touch $T/ready; exec sleep 60) & {READY}", "uses"),
+    "a shell in a bind mount": (f"mkdir $T/bound; mount --bind $M $T/bound; (cd $T/bound; touch $T/ready; exec sleep 60) & {READY}",
+                                "uses"),
     "a mount below it": ("mkdir \"$M/a b\"; mount -t tmpfs below \"$M/a b\"", "/at/a b is mounted from it or below it"),
     "a loop device": ("truncate -s 1M $M/image; losetup -f $M/image", "is a file in it"),
     "a container": (f"unshare -m sh -c \"touch $T/ready; exec sleep 60\" & {READY}", "a copy of the mount"),
