@@ -248,6 +248,8 @@ def _draw_node(node: NodeFacts, above: set[str], out: Console) -> None:
         if fact.state is not Layer.UP and fact.name not in above:
             when = "" if fact.since is None else f" {_since(node, fact.since)}"
             say(out, f"{node.name}: {fact.name} is {fact.state.value}{when}: {fact.detail}", "yellow")
+    if node.unwatched:
+        say(out, f"{node.name} also runs {', '.join(node.unwatched)}, which is not watched, because cluster.toml does not name it")
     for claim in node.claims:
         if claim.code is None:
             what = "is still running" if claim.running else "was interrupted, and its outcome is not known"

@@ -37,6 +37,7 @@ WAY_OUT: dict[Resource, tuple[str, Advice]] = {
 SAYS_MORE = frozenset({
     Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY, Cause.WRONG_WAY, Cause.DIVERGED, Cause.UNRELATED, Cause.SUSPECT, Cause.WRONG_SECRET, Cause.SETTINGS,
     Cause.PROTOCOL, Cause.LIVELOCK, Cause.STALLED, Cause.PORT_BLOCKED, Cause.FROZEN, Cause.NO_DISK, Cause.REFUSED, Cause.MARKED, Cause.UNKNOWN,
+    Cause.HANDLER,
 })
 """Diagnoses that say what the state alone does not."""
 
@@ -115,7 +116,7 @@ def _thaw(goal: Goal, waiting: str, dark: str, resource: str) -> Advice:
 def _diagnosis(pair: Pair, facts: ClusterFacts) -> tuple[str, Advice | None]:
     """What the diagnosis adds to evidence and remedy; "" and None where it adds nothing."""
     kind, summary, advice = in_short(pair, facts)
-    return (summary, as_advice(advice)) if kind in SAYS_MORE and advice else ("", None)
+    return (summary, advice) if kind in SAYS_MORE else ("", None)
 
 
 def layer_overdue(waiting: Waiting, waited: float) -> Refused:

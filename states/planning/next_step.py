@@ -14,12 +14,14 @@ from states.machines.pair import Pair
 from states.planning.lost_node import without_a_node
 from states.planning.plan import plan
 from states.planning.purpose import purpose
-from states.remedy import STATUS, UP, Advice, ByHand, Task, as_advice, for_a_reader
+from states.remedy import STATUS, UP, Advice, ByHand, Task, for_a_reader
 from states.rules.managers import RULE as OTHER_MANAGER
 from states.vocabulary import Role
 
 NOT_BY_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""
+NOT_BY_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER})
+"""`up` would try a step that these causes make fail."""
 OURS_TO_END = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
 """`recover-splitbrain` also works on a resource that another program manages."""
 
@@ -33,6 +35,9 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> 
         return for_a_reader(without_a_node(goal, facts, ledger))
     found = plan(goal, facts, ledger)
     troubles = _troubles(goal, facts)
+    hindrance = next((one for one in troubles if one.kind in NOT_BY_UP), None)
+    if hindrance is not None:
+        return hindrance.advice
     stuck = _waits_in_vain(goal, facts, troubles) if found.items and found.items[0].step is None else None
     if stuck is not None:
         return for_a_reader(stuck)
@@ -41,10 +46,10 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> 
     if found.items:
         return Advice(command=STATUS, first=Task(ByHand.WAIT, found.items[0].what))
     if found.refused is not None and found.refused.rule == OTHER_MANAGER and any(one.kind in OURS_TO_END for one in troubles):
-        return _advice_of(next(one for one in troubles if one.kind in OURS_TO_END))
+        return next(one.advice for one in troubles if one.kind in OURS_TO_END)
     if found.refused is not None and not _only_managed(found.refused, troubles, goal, facts):
         return for_a_reader(found.refused.advice)
-    return for_a_reader(_advice_of(troubles[0])) if troubles else _unused(goal, facts)
+    return for_a_reader(troubles[0].advice) if troubles else _unused(goal, facts)
 
 
 def _troubles(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
@@ -52,10 +57,6 @@ def _troubles(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
     links = [link for wanted in goal.resources if wanted.name not in goal.leave for link in wanted.links or (wanted,)]
     found = (diagnose(Pair.of(between(facts, link) if link.is_link else facts, link, Ledger()), facts) for link in links)
     return [one for one in found if one.kind is not Cause.HEALTHY]
-
-
-def _advice_of(found: Diagnosis) -> Advice:
-    return as_advice(getattr(found, "advice", found.type_next))
 
 
 def _only_managed(refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts) -> bool:
@@ -67,7 +68,7 @@ def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -
     """`up` would begin with a wait. What to do if that wait cannot end by itself, else None."""
     stuck = next((one for one in troubles if one.kind in NOT_BY_WAITING), None)
     if stuck is not None:
-        return _advice_of(stuck)
+        return stuck.advice
     fencing = next(((node.name, one.victim) for node in facts.nodes for one in node.fencing), None)
     return None if fencing is None else until_off(goal, facts, *fencing)
 
