@@ -361,6 +361,10 @@ def _words_of_a_command(record: Record) -> str:
             return f"shown {record['resource']}: {'split brain' if record['split'] else 'no split brain'}, token {record['token']}"
         case "consent":
             return f"agreed {record['resource']}: {record['victim']} loses its changes (token {record['token']}), says {record['by']}"
+        case "fence":
+            return f"fence {record['node']}: switched off from {record['told'][0]}, typed by {record['by']}"
+        case "fence-ack":
+            return f"fence-ack {record['node']}: it has no power, says {record['by']}"
         case "reported":
             return f"report of {record['resource']}: {record['place']}"
         case "verified":
