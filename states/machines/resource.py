@@ -118,7 +118,7 @@ CLASSES: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (
     (S.DUAL_PRIMARY,  lambda pair: pair.at_rest and len(pair.primaries) == 2),
     (S.PRIMARY,       lambda pair: pair.at_rest and len(pair.primaries) == 1),
     (S.SECONDARY,     lambda pair: pair.at_rest),
-    (S.SYNC_STALLED,  lambda pair: pair.wanted.name in pair.ledger.stalled),
+    (S.SYNC_STALLED,  lambda pair: pair.wanted.name in pair.ledger.stalled or any(side.stalled for side in pair.sides)),
     (S.SYNCING,       lambda _: True),
 )
 

@@ -6,6 +6,8 @@ pair do. Whatever is found is judged by the invariants before it is handed out.
 
 from __future__ import annotations
 
+from states.diagnosis import in_short
+from states.diagnosis.blocked_port import ONE_ATTEMPT_SECONDS, blocked_by_owner, refuse_blocked
 from states.diagnosis.stuck import explain, version_unread, warnings
 from states.evolve import evolve
 from states.facts import ClusterFacts, Generation, Side
@@ -225,7 +227,7 @@ def _decide_pair(run: Run, wanted: Wanted, moves: tuple[Step, ...]) -> Decision:
         return _no_way(run, pair, state)
     if row.by is By.AWAITED:
         return _wait(run, pair, row)
-    again = _sent_and_refused(pair, ledger, row)
+    again = _sent_and_refused(run, pair, row)
     return again or _send(run, wanted, sides_of(pair, row, ledger))
 
 
@@ -372,6 +374,9 @@ def _wait(run: Run, pair: Pair, row: Row) -> Decision:
         violation = judge(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.refuses(evolve(probe, node=" and ".join(wanted.nodes)))
+        if blocked_by_owner(run.facts, wanted):
+            soon = min(ONE_ATTEMPT_SECONDS, wanted.connect_deadline)
+            return refuse_blocked(run, wanted) or Waiting(row.event, row.because, soon, wanted.name, wanted.nodes)
     deadline = wanted.connect_deadline if row.source in (Resource.CONNECTING, Resource.DEGRADED) else row.deadline
     return Waiting(row.event, row.because, deadline, wanted.name, wanted.nodes)
 
@@ -385,12 +390,12 @@ def _no_way(run: Run, pair: Pair, state: Resource) -> Decision:
     return explain(run.goal, run.facts, pair, state)
 
 
-def _sent_and_refused(pair: Pair, ledger: Ledger, row: Row) -> Refused | None:
+def _sent_and_refused(run: Run, pair: Pair, row: Row) -> Refused | None:
     """We asked the sides to connect in this run, and DRBD said no since: saying it again changes nothing."""
     if row.step is not Do.CONNECT:
         return None
     for side in pair.sides:
-        sent = ledger.began(Step(Do.CONNECT, side.node, pair.wanted.name, peer=pair.wanted.peer_of(side.node)).key)
+        sent = run.ledger.began(Step(Do.CONNECT, side.node, pair.wanted.name, peer=pair.wanted.peer_of(side.node)).key)
         trouble = side.trouble
         if sent is not None and trouble is not None:
             values = "; ".join(f"{one.node} has {dict(one.running).get(trouble.setting, 'an unknown value')}" for one in pair.sides)
@@ -398,8 +403,9 @@ def _sent_and_refused(pair: Pair, ledger: Ledger, row: Row) -> Refused | None:
             setting = f" (setting {trouble.setting}: {values})" if shown else ""
             secret = " (the shared-secret differs)" if trouble.setting == "shared-secret" else ""
             seen = f"the kernel of {side.node} reports: {trouble.text}{setting}{secret}"
-            return Refused("connect-refused", f"connect {pair.wanted.name}", seen,
-                           "write the same value into DRBD's configuration on both nodes; then run the same command again", Kind.FAILED)
+            same = "write the same value into DRBD's configuration on both nodes; then run the same command again"
+            remedy = same if trouble.setting else in_short(pair, run.facts)[2]
+            return Refused("connect-refused", f"connect {pair.wanted.name}", seen, remedy, Kind.FAILED)
     return None
 
 
