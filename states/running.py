@@ -40,9 +40,9 @@ def noted(node: NodeFacts, resource: str, about: str) -> str:
 
 def unguarded(facts: ClusterFacts, wanted: Wanted) -> tuple[tuple[str, str], ...]:
     """Each node that runs without a guard that is wished, with the difference in words. For a node that cannot be seen, the records of
-    the other nodes count."""
+    the other nodes count, until it is known to be off."""
     found = []
-    for name in wanted.nodes:
+    for name in (name for name in wanted.nodes if name not in facts.off):
         node = facts.node(name)
         notes = (noted(facts.node(other), wanted.name, name) for other in wanted.nodes)
         words = lacking_guards(node.side(wanted.name), wanted) if node.reachable else next(filter(None, notes), "")

@@ -77,8 +77,9 @@ def read_definition(
     if wanted is None:
         if mine is None:
             return Read(Definition(Layer.DOWN, "no resource file"))
-        own = frozenset(option for option in mine.options if (_is_ours(mine, told) and not as_found and option in DEFAULTS)
-                        or KEYS.get(option, "") in given)
+        filed_by_us = read_definitions(told.file) if _is_ours(mine, told) and not as_found else ()
+        own = frozenset(option for option in mine.options
+                        if KEYS.get(option, "") in given or (option in DEFAULTS and any(option in one.options for one in filed_by_us)))
         return Read(_alone(node, mine, numbers, told), filed, (), wishes(mine, mine, own), () if as_found else addresses(mine))
     ours = read_definitions(wanted)[0]
     if told.refused:
@@ -101,7 +102,7 @@ def read_definition(
         named.discard(HASH)  # a secret needs one, whichever it is
     due = {**dict(filed), **{option[1]: ours.options[option] for option in named if option[0] == "net" and option[1] in AGREED}}
     answer = _compared(node, mine, ours, told, frozenset(named), wanted if written else "")
-    dropped = {option for option in GUARD_OPTIONS if written and option not in ours.options}
+    dropped = {option for option in GUARD_OPTIONS if written and option not in ours.options and option not in mine.options}
     ends = () if as_found or not addresses(mine) else addresses(ours)
     return Read(answer, filed, tuple(sorted(due.items())), wishes(mine, ours, frozenset(named | dropped)), ends)
 

@@ -117,7 +117,7 @@ def _losses(now: Course, sides: tuple[Side, Side], terms: Terms, *, full: bool) 
 def _is_ancestor(now: Course, target: Side, source: Side) -> bool:
     """The source's data went on from the target's, which has written nothing of its own: it was put back to a snapshot, for example."""
     own = target.identifiers
-    still = own.bitmap == 0 and target.dirty == 0 and not target.crashed and target.role is not Role.PRIMARY
+    still = own.bitmap == 0 and target.role is not Role.PRIMARY and not source.discard  # marks may be its activity log
     return still and not (now.split or now.reverted) and any(same(own.current, older) for older in source.identifiers.history)
 
 

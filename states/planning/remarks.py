@@ -54,7 +54,8 @@ def promise_withdrawn(goal: Goal, facts: ClusterFacts) -> str:
     """The sentence that replaces a promise about a lost node, if the kernels do not keep it; else ""."""
     for wanted in goal.resources:
         for node, words in unguarded(facts, wanted):
-            return f"Nothing is taken over while {wanted.name} on {node} runs with {words}."
+            runs = "runs" if facts.node(node).reachable else "may run"
+            return f"Nothing is taken over while {wanted.name} on {node} {runs} with {words}."
         for side in facts.sides(wanted.name, wanted.nodes) if wanted.on_no_quorum else ():
             if side.configured and side.in_force is not None and not side.on_no_quorum:
                 return f"Nothing is taken over, because DRBD on {side.node} has no quorum."
@@ -82,7 +83,7 @@ def _left(goal: Goal, facts: ClusterFacts) -> Iterator[Remark]:
     for node in facts.nodes:
         for record in records(goal, node):
             if left := leftovers(goal, record):
-                said = f"{node.name} still has {', '.join(map(str, left))} of {record.service}, which cluster.toml no longer names"
+                said = f"{record.service}: {node.name} still has {', '.join(map(str, left))}, which cluster.toml no longer names"
                 yield Remark(About.LEFTOVER, record.resource, node.name, said, Advice(f"to stop {'them' if left[1:] else 'it'}", UP))
 
 

@@ -10,9 +10,11 @@ from fixtures.situations import situations
 from orchestrator.definitions.definition import Told, read_definition
 from orchestrator.definitions.running import read_in_force
 from orchestrator.drbd.files import resource_file
+from orchestrator.drbd.in_force import words
 from orchestrator.probes.grown import read_growth
 from orchestrator.probes.kept import read_kept, record_text
 from orchestrator.probes.sections import Sections
+from orchestrator.stack.sender import Sender
 from states import handshake
 from states.advice.finding import Weight
 from states.advice.quorum import quorum_in_words
@@ -112,11 +114,11 @@ def test_a_tie_breaker_with_drbd_8_has_a_definition_to_refuse(config):
 
 
 @pytest.mark.parametrize("generation", [Generation.V84, Generation.V9])
-@pytest.mark.parametrize(("marked", "harmless"), [(0, True), (4, False)])
-def test_a_secondary_that_was_put_back_to_a_snapshot_loses_nothing(generation, marked, harmless):
+@pytest.mark.parametrize(("marked", "bitmap", "harmless"), [(0, 0, True), (4096, 0, True), (4, 0x70, False)])
+def test_a_secondary_that_was_put_back_to_a_snapshot_loses_nothing(generation, marked, bitmap, harmless):
     good = frozenset({Flag.CONSISTENT, Flag.WAS_UP_TO_DATE})
     newer = handshake.Side(Identifiers(0xA1, 0xB0, (0xC0, 0xD0), good | {Flag.PRIMARY}), Role.PRIMARY, DiskState.UP_TO_DATE, 8)
-    older = handshake.Side(Identifiers(0xD0, 0, (0xE0, 0xF0), good), Role.SECONDARY, DiskState.UP_TO_DATE, marked)
+    older = handshake.Side(Identifiers(0xD0, bitmap, (0xE0, 0xF0), good), Role.SECONDARY, DiskState.UP_TO_DATE, marked)
     found = handshake.predict(newer, older, terms_of((), generation))
     assert (found.verdict, found.source, handshake.discards_nothing(found)) == (handshake.Verdict.FULL_SYNC, 0, harmless)
 
@@ -155,3 +157,22 @@ def test_the_new_part_of_enlarged_disks_is_copied_before_a_side_is_promoted():
 def test_only_marks_that_are_exactly_the_new_part_are_no_ground_for_suspicion(log, kib, suspect):
     pair = Pair.of(marked(log, kib), CASES["one-primary-from-secondary"].goal.resources[0], Ledger())
     assert (classify(pair) is Resource.SUSPECT) is suspect
+
+
+def test_the_fencing_of_a_common_section_stays_beside_a_file_of_ours(config):
+    ours = resource_file(config, "r0", Generation.V9)
+    told = Told(f"common {{ net {{ fencing resource-only; }} }}\n{ours}", "", ours, {})
+    assert dict(read_definition(ONE, "r0", told, ours, frozenset()).wished)["fencing"] == "resource-only"
+
+
+def test_the_service_of_a_resource_that_was_taken_out_is_stopped_and_its_drbd_is_named(config):
+    parts = (Part("mount", "/srv/a"), Part("units", "db.service"), Part("units", "web.service"), Part("address", "10.0.0.5/24"))
+    goal, facts = config.goal(Direction.UP), seen(config, "02-healthy")
+    facts = facts.replace(evolve(facts.node(ONE), kept=Kept((Started("r9", "nas", "old", 9, parts, (), parts, device=True),))))
+    found = plan(goal, facts)
+    item, = found.items
+    assert words(item.step, Sender(config, facts, ""))[-1].splitlines() == [
+        "remove_address 10.0.0.5 /srv/a db.service web.service", "stop_units /srv/a db.service web.service", "unmount_service /srv/a",
+        "unseal /srv/a"]
+    assert "DRBD on linux-nas01 still runs r9" in found.warnings[-1]
+    assert found.warnings[-1].endswith("drbdadm down r9")
