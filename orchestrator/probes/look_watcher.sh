@@ -16,6 +16,6 @@ look_watcher() { # prints HOLDER AGE DIGEST WHO, if a follower holds the lock
 	printf '\n==watcher\n'
 	watcher_now
 	[ -n "$watcher" ] && [ -r "/proc/$watcher_pid/stat" ] || return 0
-	if [ "$watcher_age" = - ] && flock -n "$WATCHING" true; then return 0; fi # another process has that number by now
+	if [ "$watcher_age" = - ] && { flock -n 7 && flock -u 7; } 7<"$WATCHING"; then return 0; fi # another process has that number by now
 	printf '%s %s %s %s\n' "$watcher" "$watcher_age" "$watcher_digest" "$watcher_who"
 }

@@ -18,7 +18,7 @@ from states.facts import NodeFacts, Side
 from states.goal import Wanted
 from states.machines.pair import inflated
 from states.machines.resource import goal_state
-from states.machines.standing import serving
+from states.machines.standing import layer_state, serving
 from states.vocabulary import ConnectionState, DiskState, Layer, ReplicationState
 from states.watch.names import servers, serves
 from states.watch.picture import Picture
@@ -68,10 +68,13 @@ def _layer(picture: Picture, node: NodeFacts, name: str) -> Document:
     """`lowest`: if it is not up, the reason is not below it."""
     fact, stack = node.layer(name), serving(picture.goal, picture.facts)
     placed = next((one for one in stack.layers if one.name == name), None)
+    shared = placed is not None and placed.spec.once  # a standby cannot read the file system that the other node has mounted
+    fact = layer_state(stack, picture.facts, placed, node.name) if placed is not None and shared else fact
     wrong = fact.state is not Layer.UP
     lowest = wrong and (placed is None or is_lowest(picture.goal, stack, picture.facts, placed, node))
     return _machine(picture, f"{name} on {node.name}", fact.state) | {
-        "name": name, "detail": fact.detail if wrong else "", "lowest": lowest}
+        "name": name, "detail": fact.detail if wrong else "", "lowest": lowest,
+        **({"state": fact.state.value, "tone": tone(fact.state).value} if shared else {})}
 
 
 def _service(config: Config, one: Service) -> Document:

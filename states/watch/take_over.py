@@ -30,7 +30,7 @@ def replaced(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
 
 def during_take_over(alarms: tuple[Alarm, ...], lost: str, left: str) -> tuple[Alarm, ...]:
     """The same alarms, with the advice to wait. Only the outage stays critical, if it lasts."""
-    wait = Advice(first=Task(ByHand.WAIT, f"wait: {left} takes over from {lost} automatically", left))
+    wait = Advice(first=Task(ByHand.WAIT, f"wait: {left} takes over automatically, and goes on without {lost}", left))
 
     def calmed(alarm: Alarm) -> Alarm:
         if is_outage(alarm):

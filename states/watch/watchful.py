@@ -122,7 +122,7 @@ def _node(goal: Goal, node: NodeFacts, facts: ClusterFacts) -> Iterator[Alarm]:
         words = f"repair the SSH access to {node.name}; until then nothing is repaired there"
         yield Alarm("node-unreachable", node.name, WARNING, f"{node.name} cannot be reached, but it is running", f"{node.why}; {heard}",
                     _by_hand(ByHand.MAKE_REACHABLE, words, node.name))
-    elif _outvoted(goal, facts, node.name):
+    elif _is_spared(goal, facts, node.name):
         yield Alarm("node-unreachable", node.name, WARNING, f"{node.name} cannot be reached, and the others continue without it", node.why,
                     _by_hand(ByHand.MAKE_REACHABLE, f"switch {node.name} on, or repair the network to it", node.name))
     else:
@@ -134,8 +134,11 @@ def _by_hand(kind: ByHand, words: str, node: str) -> Advice:
     return Advice(first=Task(kind, words, node))
 
 
-def _outvoted(goal: Goal, facts: ClusterFacts, lost: str) -> bool:
-    """The lost node has no disk, or every resource has a Primary whose quorum does without it."""
+def _is_spared(goal: Goal, facts: ClusterFacts, lost: str) -> bool:
+    """Every service runs elsewhere, or the lost node has no disk, or every resource has a Primary whose quorum does without it."""
+    if _has_services(goal) and served(goal, facts).answer is Answer.YES:
+        return True
+
     def goes_on(wanted: Wanted) -> bool:
         sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost]
         return lost not in wanted.nodes or any(side.role is Role.PRIMARY and has_majority(side) for side in sides)

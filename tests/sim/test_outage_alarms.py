@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import anyio
-import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
@@ -12,7 +11,7 @@ from fixtures.sim.stack.serving import UNITS, service_config
 from orchestrator.config.supervise import SuperviseSection
 from states.alarm import Severity
 from states.remedy import ByHand
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.test_service_supervised import supervised
 
 ONE, OTHER = NAMES
 OBSERVED = evolve(service_config(), supervise=SuperviseSection(policy="observe"))
@@ -24,10 +23,11 @@ def critical(watchman):
 
 def test_a_unit_that_stays_down_is_one_critical_alarm_until_clients_are_served(tmp_path):
     async def act(scene, watchman):
-        scene.stack.services.end(0, UNITS[0])
+        scene.stack.running[0].discard(UNITS[1])
         await sleep(6)
         assert not critical(watchman), "a short one calls nobody"
         await sleep(10)
+        assert len(critical(watchman)) == 1, watchman.told.lines
         (alarm,) = critical(watchman)
         assert (alarm.key, alarm.what.split()[-3:]) == ("not-served:r0", ["are", "not", "served"])
         assert alarm.advice.command == ("orchestrate", "up")
@@ -49,20 +49,36 @@ def test_a_lost_node_that_nobody_replaces_is_an_outage_with_a_next_step(tmp_path
     supervised(tmp_path, act, OBSERVED)
 
 
-@pytest.mark.parametrize("lost", [0, 1])
-def test_nobody_is_called_to_a_take_over_that_needs_nobody(tmp_path, lost):
+def test_nobody_is_called_to_a_take_over_that_needs_nobody(tmp_path):
     async def act(scene, watchman):
         told = set()
-        scene.stack.cut(lost)
+        scene.stack.cut(0)
         with anyio.fail_after(60):
-            while f"node-off:{NAMES[lost]}" not in watchman.told.alarms:
-                told |= set(watchman.told.pictures[-1].alarms)
+            while scene.stack.answering != [1]:
+                told |= {one for one in watchman.told.pictures[-1].alarms if one.name in ("node-unreachable", "fencing", "frozen")}
                 await sleep(0.05)
-        await until_answered(scene, 1 - lost, 30)
-        for alarm in told:
-            if alarm.name in ("node-unreachable", "fencing", "frozen"):
-                assert alarm.severity is Severity.WARNING, alarm
-                assert alarm.advice.first.kind is ByHand.WAIT, alarm
-        assert lost or any(one.name == "node-unreachable" for one in told)
+        assert {(one.severity, one.advice.first.kind) for one in told} == {(Severity.WARNING, ByHand.WAIT)}
+        await sleep(20)
+        assert not critical(watchman)
+
+    supervised(tmp_path, act)
+
+
+def test_a_lost_standby_is_a_warning(tmp_path):
+    async def act(scene, watchman):
+        scene.stack.cut(1)
+        await sleep(60)
+        assert watchman.told.alarms
+        assert not critical(watchman)
+
+    supervised(tmp_path, act)
+
+
+def test_a_file_system_that_fills_is_a_warning_and_then_critical(tmp_path):
+    async def act(scene, watchman):
+        for percent, severities in ((93, [Severity.WARNING]), (100, [Severity.CRITICAL]), (50, [])):
+            scene.stack.percent = percent
+            await sleep(15)
+            assert [one.severity for one in watchman.told.pictures[-1].alarms if one.name == "file-system-full"] == severities
 
     supervised(tmp_path, act)

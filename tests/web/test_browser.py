@@ -251,3 +251,9 @@ def test_it_says_when_the_supervisor_has_gone(page: Opened) -> None:
     page.browser.open(page.url)
     page.until("Files are served by")
     page.browser.errors.clear()  # Chromium's own words about the connection
+
+
+def test_a_split_brain_has_no_green_tick(page: Opened) -> None:
+    page.see(alarms=(SPLIT,))
+    page.until("Split brain. ")
+    assert page.browser.run("document.querySelector('h1').className") == "answer now"

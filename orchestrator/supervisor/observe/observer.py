@@ -241,8 +241,10 @@ class Observer:
         side; both sides count the same."""
         now, copying = anyio.current_time(), self._copying()
         if self._counted > self._measured or now - self._measured >= TICK:
-            self._measured = now
+            first, self._measured = self._measured == -math.inf, now
             stalled = self._narrator.measure(self.facts, self.ledger)
+            if first:
+                self._measure_against_disks()
             if stalled != self.ledger.stalled:
                 self.ledger = evolve(self.ledger, stalled=stalled)
         if copying and now - self._counted > COUNT:
@@ -251,6 +253,12 @@ class Observer:
             for node in [name for name in wanted.nodes if name in self._followed][:1]:
                 self.counts[counts.GLANCES] += 1
                 group.start_soon(self._glance, node)
+
+    def _measure_against_disks(self) -> None:
+        """How much a resync had to copy that began before the watch is not known. Its percentage is that of the disk, as in DRBD 9."""
+        for name, progress in self._narrator.progress.items():
+            size = max(sum(one.size or 0 for one in node.side(name).each) for node in self.facts.nodes)
+            self._narrator.progress[name] = evolve(progress, total=max(progress.total, size))
 
     # -- what comes in -----------------------------------------------------------------------------------------------------
 

@@ -46,7 +46,8 @@ function service(node, tools) {
   return h("div", { class: `service ${node.serving ? "on" : "not"}` },
     h("ul", {}, node.serves.map((one) => h("li", { key: `${one.how} ${one.name}` }, h("b", {}, one.name), one.place !== one.name && h("span", {}, one.place)))),
     h("p", {}, node.serving
-      ? `served ${node.serving_since ? `for ${node.serving_since === tools.began ? "more than " : ""}${span(tools.now - node.serving_since)}` : "here"}${clients}` : "not served here"));
+      ? `served ${node.serving_since ? `for ${node.serving_since === tools.began ? "more than " : ""}${span(tools.now - node.serving_since)}` : "here"}${clients}`
+      : node.seen || node.off ? "not served here" : "not known whether it is served here"));
 }
 
 function layers(node, tools) {
@@ -84,9 +85,10 @@ function bar(disk, place, one) {
   const target = disk.holds === "target";
   const percent = target ? one.copy?.percent ?? 0 : 100;
   const words = { newest: "has the newest data", older: "has older data", own: "has changes of its own", none: "has no data", unknown: "not known" }[disk.holds];
+  const good = disk.holds === "unknown" && disk.disk === "UpToDate"; // whether the other copy is newer cannot be seen
   return h("div", target
     ? { class: "bar target", role: "progressbar", "aria-label": `copy to ${disk.node}`, "aria-valuenow": Math.round(percent), "aria-valuemin": 0, "aria-valuemax": 100 }
-    : { class: `bar ${disk.holds} side${place}`, role: "img", "aria-label": `${disk.node} ${words}` },
+    : { class: `bar ${good ? "newest" : disk.holds} side${place}`, role: "img", "aria-label": `${disk.node} ${good ? "has good data" : words}` },
   h("div", { class: "fill", style: { width: `${percent}%` } }));
 }
 
