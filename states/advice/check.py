@@ -9,6 +9,7 @@ from states.advice.access import access_findings
 from states.advice.boot import BootFacts
 from states.advice.boot_order import order_findings
 from states.advice.finding import Finding, Weight
+from states.advice.layer_notes import layer_notes
 from states.advice.running import running_findings
 from states.advice.services import TAKE_OVER, stopped_by
 from states.amounts import size_words
@@ -27,7 +28,7 @@ from states.rules.managers import manager_of
 from states.rules.recovery import unread_record
 from states.rules.repair import record_first, releasable, unnoted
 from states.settings import auto_discard
-from states.stacks import FULL_PERCENT, NEARLY_FULL_PERCENT, plain_samba
+from states.stacks import plain_samba
 from states.vocabulary import Layer, Resource, Role
 from states.volumes import by_volume
 
@@ -224,17 +225,6 @@ def _volumes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                 yield Finding(weight, node, what, fact.detail, "to see what `up` would do: orchestrate plan")
 
 
-def _notes(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
-    for node in facts.nodes:
-        for fact in node.layers:
-            yield from (Finding(Weight.NOTE, node.name, what, f"{fact.name}: {fact.detail}", advice) for what, advice in fact.notes)
-            if fact.name.startswith("sealed ") and fact.state is Layer.DOWN:
-                yield Finding(Weight.NOTE, node.name, "an empty mount point is not protected", fact.detail, f"{UP} protects it")
-            if fact.used is not None and fact.used >= NEARLY_FULL_PERCENT:
-                what = f"the file system is {'full' if fact.used >= FULL_PERCENT else 'nearly full'}"
-                yield Finding(Weight.NOTE, node.name, what, fact.detail, "delete files there, or make it larger")
-
-
 def _pairs(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     bad = {Resource.SPLIT_BRAIN, Resource.DIVERGED, Resource.UNRELATED, Resource.SUSPECT, Resource.FROZEN}
     for wanted in goal.resources:
@@ -306,4 +296,4 @@ def exit_code(found: tuple[Finding, ...]) -> int:
 
 Check = Callable[[Goal, ClusterFacts], Iterator[Finding]]
 CHECKS: tuple[Check, ...] = (_reachable, _versions, _managers, _boot, _backing, _policies, _ports, _never_synced, _programs, _volumes,
-                             _pairs, _notes, _records, _fencing, _samba, running_findings, _cannot_start, _unwatched, _unused_room)
+                             _pairs, layer_notes, _records, _fencing, _samba, running_findings, _cannot_start, _unwatched, _unused_room)
