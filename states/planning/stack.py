@@ -14,7 +14,8 @@ from states.goal import Decision, Direction, Do, Goal, Kind, Ledger, Look, Reach
 from states.machines import layer as layers
 from states.machines.standing import home, is_down, layer_state, serving, side_serves
 from states.planning.one_at_a_time import CLAIM_DEADLINE
-from states.rules.asked import KEEP_DATA, REPAIR_NODE, repair_there
+from states.remedy import ByHand, Task, then_again
+from states.rules.asked import KEEP_DATA, repair_there
 from states.rules.reach import or_alone, other_name
 from states.rules.stack import elsewhere, judge_layer
 from states.stacks import Placed, Stack, plain_samba
@@ -279,10 +280,10 @@ class _Way:
         what, evidence = f"{self.goal.direction.value} {machine}", f"it is {fact.state.value}: {fact.detail}"
         if placed.spec.once and fact.state is Layer.FAILED:
             return Refused("no-mkfs-over-data", what, evidence, KEEP_DATA, machine=machine)
-        rule, remedy = WAY_OUT.get(fact.state, ("fresh-facts", REPAIR_NODE))
-        remedy = remedy.format(node)
-        remedy = repair_there(self.facts.node(node), remedy) if placed.spec.name == "packages" else remedy
-        return Refused(rule, what, evidence, remedy, Kind.FAILED, machine)
+        rule, remedy = WAY_OUT.get(fact.state, WAY_OUT[Layer.UNKNOWN])
+        advice = then_again(Task(ByHand.REPAIR_NODE, remedy.format(node), node))
+        advice = repair_there(self.facts.node(node), advice) if placed.spec.name == "packages" else advice
+        return Refused(rule, what, evidence, advice, Kind.FAILED, machine)
 
     def _answer(self, steps: list[Step], waiting: Waiting | None, missing: list[tuple[Placed, str]]) -> Decision:
         if steps:
@@ -336,10 +337,10 @@ class _Way:
 AGAIN = "orchestrate down, then orchestrate up"
 LOWEST = "repair the lowest layer that is not Up; to see it: orchestrate status"
 WAY_OUT: dict[Layer, tuple[str, str]] = {
-    # state         rule               what to type next; {} is the node
-    Layer.FAILED:  ("layer-failed",  "remove the cause on {}; then run the same command again"),
-    Layer.HUNG:    ("layer-hung",    "remove the cause of the hang. To see how: orchestrate explain 'a hung layer'"),
-    Layer.UNKNOWN: ("fresh-facts",   REPAIR_NODE),
+    # state         rule               what a person has to do; {} is the node
+    Layer.FAILED:  ("layer-failed",  "remove the cause on {}"),
+    Layer.HUNG:    ("layer-hung",    "remove the cause of the hang on {}, as `orchestrate explain 'a hung layer'` describes"),
+    Layer.UNKNOWN: ("fresh-facts",   "on {}, remove the cause that `orchestrate status --why` shows"),
 }
 
 
