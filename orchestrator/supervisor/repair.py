@@ -66,12 +66,17 @@ class Telling(Silent):
     def step(self, step: Step) -> None:
         """See Watch."""
         self.steps.append(step)
-        self.tell(f"repairing: {step.words}")
+        if not step.follows:  # one that stands on others is told when it is known to have begun
+            self.tell(f"repairing: {step.words}")
 
     def done(self, key: str, code: int, seconds: float) -> None:
         """See Watch."""
         if came_to_nothing(key, code):
             self.steps[:] = [step for step in self.steps if step.key != key or not (step.follows or step.do is Do.FENCE_PEER)]
+            return
+        step = next((step for step in reversed(self.steps) if step.key == key), None)
+        if step is not None and step.follows:
+            self.tell(f"repairing: {step.words}")
 
     def note(self, text: str) -> None:
         """See Watch."""
