@@ -9,6 +9,10 @@ from states.goal import Do, Step
 from states.planning.plan import Plan
 
 PROMOTES = frozenset({Do.PROMOTE, Do.PROMOTE_ALONE})
+OF_WHAT_RUNS = {
+    Do.RETIRE: "stop what cluster.toml no longer names", Do.ADJUST: "put the wished settings into force",
+    Do.RECORD_SERVICE: "record on the nodes what each service is made of",
+}
 SHOWN = 3
 """Names in one list. More are counted."""
 
@@ -32,6 +36,9 @@ def _furthest(steps: list[Step]) -> str:
         return f"make {roles}{', and to start what uses it' if started else ''}"
     if connected:
         return f"connect {_listed(connected, _resource)}"
+    kind = next((do for do in OF_WHAT_RUNS if any(step.do is do for step in steps)), None)
+    if kind is not None and (kind is Do.RETIRE or not started):
+        return OF_WHAT_RUNS[kind]
     if len({step.layer for step in started}) > 1:
         return f"start what is not running on {_listed(started, lambda step: step.node)}"
     if steps[-1].do is Do.NOTE_USE:
