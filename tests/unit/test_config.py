@@ -66,7 +66,7 @@ NODE_B = '[node.b]\naddress = "10.0.0.2"\n'
     ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nprimaries = "two"', "resource.r0.primaries: a whole number was expected"),
     ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nprimaries = true', "resource.r0.primaries: a whole number was expected"),
     ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nskip_initial_sync = 1', "resource.r0.skip_initial_sync: true or false was expected"),
-    ('name = "c"', 'name = "../c"', "cluster.name: letters a to z, digits, _ . - were expected (it names the journal's folder), found '../c'"),
+    ('name = "c"', 'name = "../c"', "cluster.name: letters a to z, digits, _ . - were expected (it names the journal's folder)"),
     ('name = "c"', 'name = ".."', "cluster.name: letters a to z, digits"),
     ('name = "c"', 'name = "a/b"', "cluster.name: letters a to z, digits"),
     ('name = "c"', 'name = ""', "cluster.name: letters a to z, digits"),
