@@ -44,9 +44,9 @@ def without_a_node(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice:
         return _bring_back(facts, lost)
     alone = plan(evolve(goal, degraded=True), _as_if_off(facts, lost), ledger)
     if _waits_for_fencing(facts) or (_has_steps(alone) and alone.refused is None):
-        return _switch_off(goal, facts, lost)
+        return switch_off(goal, facts, lost)
     if alone.refused is not None and alone.refused.rule == UNSURE:
-        return _only_at_a_risk(_switch_off(goal, facts, lost), lost, alone.refused.advice.cost)
+        return _only_at_a_risk(switch_off(goal, facts, lost), lost, alone.refused.advice.cost)
     return _bring_back(facts, lost, alone)
 
 
@@ -91,7 +91,8 @@ def _as_if_off(facts: ClusterFacts, lost: str) -> ClusterFacts:
     return ClusterFacts(tuple(map(told, facts.nodes)))
 
 
-def _switch_off(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
+def switch_off(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
+    """Have a node switched off by its agent, or by a person if there is no agent that works."""
     agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
     if fencing(goal) == "agent" and not agent_failed:
         cost = "" if _waits_for_fencing(facts) else f"If clients still reach {lost}, the other node lacks their newest writes"

@@ -6,11 +6,11 @@ from attrs import evolve
 
 from states.checks import first_aid
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.diagnosis.stuck import until_off
 from states.facts import ClusterFacts
 from states.goal import Goal, Ledger, Refused, Wanted
 from states.links import between
 from states.machines.pair import Pair
+from states.planning.frozen import while_frozen, while_locks_wait
 from states.planning.lost_node import without_a_node
 from states.planning.plan import plan
 from states.planning.purpose import purpose
@@ -33,6 +33,10 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: Ledger | None = None) -> 
         return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return for_a_reader(without_a_node(goal, facts, ledger))
+    return while_frozen(goal, facts) or _by_the_plan(goal, facts, ledger)
+
+
+def _by_the_plan(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Advice | None:
     found = plan(goal, facts, ledger)
     troubles = _troubles(goal, facts)
     hindrance = next((one for one in troubles if one.kind in NOT_BY_UP), None)
@@ -67,10 +71,7 @@ def _only_managed(refused: Refused, troubles: list[Diagnosis], goal: Goal, facts
 def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
     """`up` would begin with a wait. What to do if that wait cannot end by itself, else None."""
     stuck = next((one for one in troubles if one.kind in NOT_BY_WAITING), None)
-    if stuck is not None:
-        return stuck.advice
-    fencing = next(((node.name, one.victim) for node in facts.nodes for one in node.fencing), None)
-    return None if fencing is None else until_off(goal, facts, *fencing)
+    return while_locks_wait(goal, facts) if stuck is None else stuck.advice
 
 
 def _unused(goal: Goal, facts: ClusterFacts) -> Advice | None:
