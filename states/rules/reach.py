@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from attrs import evolve
+
 from states.facts import ClusterFacts, NodeFacts, Side
 from states.goal import Goal, Kind, Refused, Wanted
+from states.remedy import Advice, ByHand, Task
 from states.rules.old_copy import by_hand
-from states.vocabulary import ConnectionState
+from states.vocabulary import ConnectionState, DiskState
 from states.volumes import by_volume
 
 
@@ -107,15 +110,18 @@ def waits_for(goal: Goal, facts: ClusterFacts, waiting: str, victim: str) -> str
             f"{last} only: type `reboot` there")
 
 
-def thaw(facts: ClusterFacts, wanted: Wanted) -> str:
+def thaw(facts: ClusterFacts, wanted: Wanted) -> Advice:
     """What to do about frozen IO where both nodes answer."""
     sides = facts.sides(wanted.name, wanted.nodes)
-    frozen = " and ".join(side.node for side in sides if side.suspended)
-    if all(side.connected for side in sides):
-        return (f"look at the disks: orchestrate status. If one is UpToDate, then on {frozen}: drbdadm resume-io {wanted.name}. "
-                "If none is, repair a disk or its connection first: programs get errors if IO goes on without a disk")
-    return (f"repair the replication network between {' and '.join(wanted.nodes)} (cable, switch, firewall). IO continues when they are "
-            "connected. Both nodes answer, so do not switch either of them off")
+    if not all(side.connected for side in sides):
+        words = (f"repair the replication network between {' and '.join(wanted.nodes)} (cable, switch, firewall). IO continues when they "
+                 "are connected. Both nodes answer, so do not switch either of them off")
+        return Advice(first=Task(ByHand.REPAIR_NETWORK, words))
+    frozen = next((side.node for side in sides if side.suspended), wanted.nodes[0])
+    resume = Advice("to let IO continue", ("drbdadm", "resume-io", wanted.name), frozen)
+    if any(side.disk is DiskState.UP_TO_DATE for side in sides):
+        return resume
+    return evolve(resume, first=Task(ByHand.REPLACE_DISK, "repair a disk or its connection: programs get errors if IO goes on without one"))
 
 
 def wrong_node(facts: ClusterFacts, wanted: Wanted) -> Refused | None:
