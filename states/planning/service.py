@@ -5,13 +5,11 @@ A move is the way up with another node as its goal (`Wanted.to`). Nothing is sto
 
 from __future__ import annotations
 
-from itertools import permutations
-
 from attrs import evolve
 
 from states.facts import LayerFact
 from states.goal import Decision, Direction, Do, Kind, Look, Refused, Run, Step, Steps, Waiting, Wanted
-from states.machines.quorum import lacks_quorum, outvotes
+from states.machines.quorum import outvotes
 from states.machines.standing import home, is_down, stack_stands_on, successor
 from states.planning.alone import last_good_copy
 from states.planning.expect import after_step
@@ -65,22 +63,6 @@ def _fence(run: Run, wanted: Wanted, node: str, victim: str, because: str) -> De
         return Refused("step-failed", step.words, said, by_hand, Kind.FAILED)
     violation = judge(facts, step, wanted, run.goal, ledger=run.ledger)
     return Steps((step,)) if violation is None else violation.refuses(step)
-
-
-def falls_behind(run: Run, wanted: Wanted) -> Steps | None:
-    """A supervisor tells a side that its data is old while the other one serves without it: whoever is to start it later, from another
-    machine, may not know. None if there is no such side."""
-    goal, facts = run.goal, run.facts
-    if not goal.unasked or goal.stack is None or goal.stack.profile != "service":
-        return None
-    for side, peer in permutations(facts.sides(wanted.name, wanted.nodes)):
-        alone = peer.role is Role.PRIMARY and peer.trying and not peer.connected and not lacks_quorum(peer)
-        old = side.role is Role.SECONDARY and side.disk is DiskState.UP_TO_DATE and side.trying and not side.connected
-        step = Step(Do.OUTDATE, side.node, wanted.name, because=f"{peer.node} serves without it", event="outdate")
-        sent = step.key in run.ledger.in_flight or step.key in dict(run.ledger.failed)
-        if alone and old and not sent and judge(facts, step, wanted, goal, ledger=run.ledger) is None:
-            return Steps((step,))
-    return None
 
 
 def at_one_go(run: Run, found: Steps) -> Steps:

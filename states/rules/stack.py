@@ -290,7 +290,8 @@ def _config_drift(asked: LayerAsked) -> Found:
 
 def _everyone_seen(asked: LayerAsked) -> Found:
     """What is shared is not touched while a node that may be using it cannot be seen."""
-    if _needs_nobody(asked.goal, asked.facts, asked.placed, asked.step.node):
+    own_files = asked.goal.unasked and asked.stack.profile == "service" and not asked.placed.spec.data  # they concern no other node
+    if own_files or _needs_nobody(asked.goal, asked.facts, asked.placed, asked.step.node):
         return None
     for node in asked.stack.nodes:
         if node in asked.stack.voters:  # it has nothing that is shared
