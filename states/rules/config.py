@@ -27,7 +27,7 @@ NO_SPLIT = frozenset({Verdict.IN_SYNC, Verdict.BOTH_NEW, Verdict.BITMAP_SYNC, Ve
 def _unfit(name: str) -> Check:
     def check(asked: Asked) -> tuple[str, str] | None:
         found = _first(asked.facts, asked.wanted, name)
-        return None if found is None else (found.seen, found.remedy)
+        return None if found is None else (found.seen, _edit(found.remedy))
     return check
 
 
@@ -47,18 +47,22 @@ def undescribed(goal: Goal, facts: ClusterFacts, wanted: Wanted) -> Refused | No
     found = unfit(facts, wanted)
     if found is None:
         return wrong_device(goal, facts, wanted)
-    return Refused(found.rule, f"{goal.direction.value} {wanted.name}", found.seen, found.remedy)
+    return Refused(found.rule, f"{goal.direction.value} {wanted.name}", found.seen, _edit(found.remedy))
 
 
-def _keep_definition(asked: Asked) -> tuple[str, str] | None:
+def _edit(words: str) -> Advice:
+    return Advice(first=Task(ByHand.EDIT_CONFIG, words))
+
+
+def _keep_definition(asked: Asked) -> tuple[str, Advice] | None:
     """A file that would take the place of somebody's definition, or break drbdadm for all resources."""
     found = asked.side.defined
     if asked.step.layer != "config" or found is None or found.rule != "keep-definition":
         return None
-    return found.seen, found.remedy
+    return found.seen, _edit(found.remedy)
 
 
-def _no_auto_discard(asked: Asked) -> tuple[str, str] | None:
+def _no_auto_discard(asked: Asked) -> tuple[str, Advice] | None:
     side, name = asked.side, asked.wanted.name
     due = side.due or asked.wanted.net
     seen = auto_discard(due, side.running, accepted=asked.wanted.accept_auto_discard)
@@ -67,9 +71,10 @@ def _no_auto_discard(asked: Asked) -> tuple[str, str] | None:
     keep = f"to keep the policy instead, write accept_auto_discard = true in [resource.{name}] of cluster.toml"
     policies = sorted(policy for policy, _ in discarding_policies(due))
     if not policies:
-        return seen, f"{_adjust(asked, asked.step.node)}; or, {keep}"
+        return seen, _adjust(asked, asked.step.node, f"or, {keep}")
     keys = ", ".join(f'{policy.replace("-", "_")} = "disconnect"' for policy in policies)
-    return seen, f"write {keys} in [resource.{name}] of cluster.toml; then: orchestrate up --apply-config. Or, {keep}"
+    write = Task(ByHand.EDIT_CONFIG, f"write {keys} in [resource.{name}] of cluster.toml; or, {keep}")
+    return seen, Advice(command=ours("up", "--apply-config"), first=write)
 
 
 def _has_no_say(asked: Asked) -> bool:
@@ -80,23 +85,25 @@ def _has_no_say(asked: Asked) -> bool:
     return not (attaches or connects) or asked.pair.prediction.verdict in NO_SPLIT or covered(asked.loss)
 
 
-def _adjust(asked: Asked, node: str) -> str:
-    """How a kernel comes to run what its file says."""
+def _adjust(asked: Asked, node: str, otherwise: str) -> Advice:
+    """How a kernel comes to run what its file says. `otherwise`: the other way, in words."""
     side = asked.facts.node(node).side(asked.wanted.name)
     served = side.role is side.peer_role is Role.PRIMARY  # then the kernel refuses some changes
     if side.connected and side.attached and not served:  # else it would connect, or attach, as well
-        return f"on {node}: drbdadm adjust {asked.wanted.name}, which loads the settings of its file"
-    return "orchestrate down, then orchestrate up"
+        return Advice(f"to load the settings of its file ({otherwise})", ("drbdadm", "adjust", asked.wanted.name), node)
+    return Advice(f"to stop DRBD, so that `orchestrate up` can start it with the settings of its file ({otherwise})", ours("down"),
+                  cost="The data cannot be used in between")
 
 
-def _no_discarding_config(asked: Asked) -> tuple[str, str] | None:
+def _no_discarding_config(asked: Asked) -> tuple[str, Advice] | None:
     """What is written counts: a file that is to replace such a policy has to be let through."""
     seen = auto_discard(asked.wanted.net, accepted=asked.wanted.accept_auto_discard) if asked.step.layer == "config" else None
+    name = asked.wanted.name
     return None if seen is None else (
-        seen, f'set the policy to "disconnect" in cluster.toml, or write accept_auto_discard = true in [resource.{asked.wanted.name}]')
+        seen, _edit(f'set the policy to "disconnect" in cluster.toml, or write accept_auto_discard = true in [resource.{name}]'))
 
 
-def _same_settings(asked: Asked) -> tuple[str, str] | None:
+def _same_settings(asked: Asked) -> tuple[str, Advice] | None:
     if asked.step.do is Do.ATTACH and not asked.side.trying:
         return None
     for node in asked.wanted.nodes:
@@ -104,7 +111,7 @@ def _same_settings(asked: Asked) -> tuple[str, str] | None:
         for name, here, there in differing(side.due or asked.wanted.net, side.running):
             return (
                 f"DRBD on {node} runs with {name} {there or 'none'}, but cluster.toml says {here or 'none'}",
-                f"{_adjust(asked, node)}; or change cluster.toml to what DRBD runs with",
+                _adjust(asked, node, "or change cluster.toml to what DRBD runs with"),
             )
     return None
 
@@ -112,13 +119,13 @@ def _same_settings(asked: Asked) -> tuple[str, str] | None:
 APPLY = "to keep what the node has, change cluster.toml; to replace it: orchestrate up --apply-config"
 
 
-def _config_drift(asked: Asked) -> tuple[str, str] | None:
+def _config_drift(asked: Asked) -> tuple[str, Advice] | None:
     if asked.goal.apply_config:
         return None
     fact = asked.facts.node(asked.step.node).layer_for(asked.step.layer, asked.step.resource)
     defined = asked.side.defined if asked.step.layer == "config" else None
     remedy = defined.remedy if defined is not None else ""
-    return f"{fact.detail}", remedy or APPLY
+    return f"{fact.detail}", Advice(first=Task(ByHand.DECIDE, remedy or APPLY))
 
 
 def mended(refused: Refused, moves: tuple[Step, ...], facts: ClusterFacts, wanted: Wanted) -> bool:
@@ -132,12 +139,12 @@ MOST_SECRET_9 = 63
 """Bytes. 8.4 takes 64."""
 
 
-def _secret_fits(asked: Asked) -> tuple[str, str] | None:
+def _secret_fits(asked: Asked) -> tuple[str, Advice] | None:
     """drbdadm 9 refuses the whole file for a longer one, and with it every resource of the node."""
     length = len(asked.wanted.setting("shared-secret").encode())
     if asked.step.layer != "config" or asked.facts.node(asked.step.node).generation is not Generation.V9 or length <= MOST_SECRET_9:
         return None
-    return f"shared_secret has {length} bytes, and DRBD 9 allows {MOST_SECRET_9}", "write a shorter shared_secret in cluster.toml"
+    return f"shared_secret has {length} bytes, and DRBD 9 allows {MOST_SECRET_9}", _edit("write a shorter shared_secret in cluster.toml")
 
 
 def _quorum_needs_9(asked: Asked) -> tuple[str, str] | None:
