@@ -17,6 +17,7 @@ from rich.progress import BarColumn, DownloadColumn, Progress, TaskID, TextColum
 from orchestrator.cli.extract import extract
 from orchestrator.cli.group import Group
 from orchestrator.recovery.archive import Archive
+from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.manifest import Changed, Manifest
 from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.render import console
@@ -99,8 +100,8 @@ def describe(archive: Archive) -> Iterator[str]:
     yield f"  taken          {_when(manifest.flushed)}, verified {_when(manifest.verified)}"
     yield f"  device         {size_words(manifest.size / 1024)}"
     yield f"  saved          {saved.blocks} blocks ({size_words(manifest.length / 1024)}) in {len(saved.runs)} runs"
-    yield from _side("victim", manifest.victim)
-    yield from _side("survivor", manifest.survivor)
+    yield from _side("victim", manifest.victim, manifest.whole)
+    yield from _side("survivor", manifest.survivor, manifest.whole)
     both = manifest.victim.extents & manifest.survivor.extents
     yield f"  both changed   {both.blocks} blocks"
     yield f"  image          {_image(archive)}"
@@ -121,9 +122,13 @@ def _image(archive: Archive) -> str:
     return "cannot be restored: made with --no-image"
 
 
-def _side(what: str, side: Changed) -> Iterator[str]:
+def _side(what: str, side: Changed, whole: bool) -> Iterator[str]:
+    """`whole`: all of the disk was saved. A bitmap that marks nothing or everything then proves nothing: a power cut leaves both."""
     guess = f"; after a crash: up to {size_words(side.inflated)} of it may be unchanged" if side.inflated else ""
-    yield f"  {what:<14} {side.node} changed {side.extents.blocks} blocks ({size_words(side.extents.kib)}){guess}"
+    if whole and (not side.extents or Extents.whole(side.size) <= side.extents):
+        yield f"  {what:<14} {side.node}: it is not known which blocks it changed"
+    else:
+        yield f"  {what:<14} {side.node} changed {side.extents.blocks} blocks ({size_words(side.extents.kib)}){guess}"
     yield f"                 identifiers {side.identifiers}; {side.versions}"
 
 

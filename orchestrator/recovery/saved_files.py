@@ -61,6 +61,9 @@ class SavedFiles:
         try:
             data = json.loads((folder / LIST).read_text())
             return cls(folder / TAR, tuple(data["names"]), dict(data["sha256"]), tuple(data["report"]["unmapped"]))
+        except FileNotFoundError as error:
+            raise NoSuchFileError(f"{folder}: no saved files by name, only blocks\n"
+                                  f"  To see how the disk is restored from them: orchestrate splitbrain show {folder}") from error
         except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
             raise NoSuchFileError(f"{folder}: no saved files: {error}") from error
 

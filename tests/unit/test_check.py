@@ -50,8 +50,8 @@ def test_a_healthy_cluster_has_no_findings(config: Config) -> None:
     (away,                                   Weight.PROBLEM, "it cannot be reached",      "no route",          "reachable"),
     (boots,                                  Weight.DANGER,  "start at boot",    "corosync.service",  "orchestrate up"),
     (held("dm-0"),                           Weight.DANGER,  "behind DRBD's back",     "dm-0",              "copies that side again"),
-    (held("dm-0", "mount:/mnt"),             Weight.DANGER,  "behind DRBD's back",     "mount:/mnt",        "unmount it first"),
-    (held("md0"),                            Weight.DANGER,  "behind DRBD's back",     "md0",               "stop what uses it"),
+    (held("dm-0", "mount:/mnt"),             Weight.DANGER,  "behind DRBD's back",     "mount:/mnt",        "recorded its use"),
+    (held("md0"),                            Weight.DANGER,  "behind DRBD's back",     "md0",               "recorded its use"),
     (lambda seen: with_side(seen, ONE, touched=True), Weight.DANGER, "was in use",     "touched",           "LVM under DRBD"),
     (lambda seen: with_side(seen, ONE, touched=True, mounted_behind=True), Weight.DANGER, "was in use", "it was mounted", "LVM under DRBD"),
     (lambda seen: with_layer(seen, "mount opt", Layer.HUNG, "stopped", (ONE,)), Weight.DANGER, "mount opt is Hung", "stopped", "plan"),
@@ -84,7 +84,8 @@ def test_without_a_stack_nobody_takes_volumes_away(tmp_path: Path, config: Confi
     seen = held("dm-0")(facts_of(config))
     bare = loaded(tmp_path, CTDB[:CTDB.index("[filesystem.opt]")])
     (hit,) = (one for one in found(bare, seen) if "behind DRBD's back" in one.what and one.where == ONE)
-    assert "orchestrate up" not in hit.remedy
+    assert "takes the volumes away" not in hit.remedy
+    (hit,) = (one for one in found(bare, with_side(seen, ONE, touched=True)) if one.what.startswith("something uses") and one.where == ONE)
     assert "vgchange -an" in hit.remedy
 
 

@@ -23,6 +23,7 @@ from states.vocabulary import ConnectionState, Contents, DiskState, Ending, Laye
 from tests.unit import strategies
 from tests.unit.captured_pairs import mismatch, split9, split84, transcript9
 from tests.unit.strategies import STEADY
+from tests.unit.test_real_cause import CASES
 
 ONE, OTHER = NAMES
 DISCARDING = (("after-sb-0pri", "discard-zero-changes"), ("after-sb-1pri", "discard-secondary"), ("after-sb-2pri", "disconnect"))
@@ -75,9 +76,12 @@ def test_a_captured_split_brain_on_eight(name: str, part: str, dirty: tuple[str,
 
 
 def test_a_split_brain_in_which_nothing_changed() -> None:
-    found = diagnose(*split84("C08-policy-beats-flag-and-zero-change-2pri", "--- after automatic reconnect"))
+    both, facts = split84("C08-policy-beats-flag-and-zero-change-2pri", "--- after automatic reconnect")
+    found = diagnose(both, facts)
     assert found.kind is Cause.SPLIT_BRAIN
-    assert "neither has changed anything" in found.summary
+    assert "can still write" in found.summary, "of a Primary, `nothing` is untrue a moment later"
+    idle = (evolve(side, role=Role.SECONDARY) for side in both.sides)
+    assert "neither has changed anything" in diagnose(*of(*idle, facts)).summary
 
 
 def test_what_the_policies_would_do_is_said_for_each_side() -> None:
@@ -301,7 +305,7 @@ def test_every_kind_has_a_rule_a_sentence_and_a_case() -> None:
     cases = {kind for _, _, kind, _ in MADE.values()}
     for one in situations():
         cases |= {diagnose(Pair.of(one.facts, wanted, one.ledger), one.facts).kind for wanted in one.goal.resources}
-    assert set(SAYINGS) == set(Cause) == cases | {Cause.WRONG_SECRET, Cause.PORT_BLOCKED}  # these two have tests of their own above
+    assert set(SAYINGS) == set(Cause) == cases | {Cause.WRONG_SECRET, Cause.PORT_BLOCKED, *CASES}  # these have tests of their own
     assert {cause for cause, _ in RULES} == set(Cause)
 
 

@@ -83,9 +83,11 @@ def cells(situation: Situation) -> set[str]:
     """What stands in the tables of `status`, without names and amounts."""
     config = SimpleNamespace(
         goal=lambda _: situation.goal, cluster=SimpleNamespace(name="nas"), wanted=situation.wanted, service={},
-        fencing="agent", resource={one.name: None for one in situation.goal.resources})
+        storage=situation.goal.resources[0].nodes, fencing="agent", resource={one.name: None for one in situation.goal.resources})
     out = io.StringIO()
-    draw_status(config, situation.facts, out)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("orchestrator.render.digest_of", lambda _: "")  # a situation has no cluster.toml
+        draw_status(config, situation.facts, out)
     in_tables = [cell for line in out.getvalue().splitlines() for cell in re.split("[│┃]", line)[1:-1]]
     words = {word for cell in in_tables for word in cell.strip().split(", ")}
     amount = re.compile(r"[\d.]+ [KMGT]iB( \((?P<about>.*)\))?|\d+ sessions")

@@ -97,7 +97,7 @@ def test_an_outdated_side_is_never_the_newer_one(outdated: str, own: bool, role:
     said = found(good, old)
     assert said.kind is Cause.WRONG_WAY, said
     assert said.summary.startswith("fs1 is UpToDate and has the good data; fs2 is Outdated")
-    assert "on fs2: drbdadm disconnect r0; drbdadm connect --discard-my-data r0" in said.type_next
+    assert "on fs2: sh -c 'drbdadm disconnect r0; drbdadm connect --discard-my-data r0" in said.type_next
     assert "on fs1" not in said.type_next
     assert ("keep them first" in said.type_next) is own
 
