@@ -353,7 +353,7 @@ note_parting() { # NAME MINOR DISK: the record is the last generation that both 
 	case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;; esac
 	case $bitmap in 0000000000000000) bitmap=$current ;; ????????????????) ;; *) printf 'no identifiers: %s\n' "$gi"; return 76 ;; esac
 	kept_as "$1"
-	mkdir -p $STATE/alone && printf '%s\n' "$bitmap" >"$STATE/alone/$kept" && sync "$STATE/alone/$kept" $STATE/alone $STATE
+	mkdir -p $STATE/alone && printf '%s\n' "$bitmap" >"$STATE/alone/$kept" && sync "$STATE/alone/$kept" $STATE/alone $STATE ${STATE%/*}
 }
 
 forget_alone() { # NAME: from now on the other side may get all of its data

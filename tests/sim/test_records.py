@@ -28,12 +28,19 @@ async def acknowledge(scene, on):
     assert process.code == 0, process.stderr
 
 
+def long_ago(scene):
+    """The pair was not set up just now: its nodes have written out their files."""
+    for machine in scene.world.machines:
+        machine.files.sync_all()
+
+
 def is_outdated(scene, index):
     return Flag.WAS_UP_TO_DATE not in scene.world.drbd.volumes[0].half(index).meta.flags
 
 
 async def only_one_comes_back(scene, back, between=None):
     """The standby loses its power, the first node writes on and loses its power, too."""
+    long_ago(scene)
     scene.stack.cut(1)
     await sleep(40)
     await acknowledge(scene, 0)
@@ -98,6 +105,7 @@ def test_a_node_that_cannot_know_its_age_waits_for_a_decision():
 
 def test_after_the_decision_it_serves():
     async def act(scene):
+        long_ago(scene)
         scene.stack.cut(0)
         scene.stack.cut(1)
         scene.world.power_on(1)
@@ -177,3 +185,15 @@ def test_after_a_power_cut_of_both_the_last_primary_serves_again():
         assert scene.stack.answering == [1]
 
     served(1, act)
+
+
+def test_a_supervisor_records_a_backing_disk_that_is_used_for_a_while(tmp_path):
+    async def act(scene, watchman):
+        await scene.world.machines[1].run(["drbdadm", "down", "r0"], pace=sleep)
+        scene.world.each("world:lvm", lambda pair: pair.change(1, holder="dm-0"))
+        await sleep(15)
+        scene.world.each("world:lvm gone", lambda pair: pair.change(1, holder=""))
+        await sleep(15)
+        assert (await stranger(scene).run()).refused.rule == "backing-touched"
+
+    supervised(tmp_path, act)

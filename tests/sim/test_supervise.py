@@ -117,7 +117,7 @@ def test_a_power_cut_is_seen_and_the_node_is_brought_back(tmp_path: Path) -> Non
         scene.stack.cut(1)
         await anyio.sleep(60)
         assert watchman.told.alarms == ["degraded:r0", f"node-off:{OTHER}"]
-        assert watchman.sent() == []
+        assert watchman.sent() == [f"note-alone:r0:{ONE}"]
         scene.world.power_on(1)
         await until_whole(watchman, 180)
         assert not scene.lost(0) + scene.lost(1)

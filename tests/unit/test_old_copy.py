@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import io
+
 import pytest
 from attrs import evolve
 
+from orchestrator.errors import RefusedError
 from orchestrator.probes.link_log import link_log
-from states.goal import Ledger
+from states.advice.check import findings
+from states.goal import Do, Ledger, Reached
 from states.identifiers import Flag
+from states.planning.plan import plan
 from states.records import primary_last
 from states.remedy import ByHand
 from states.rules.old_copy import by_hand
 from states.vocabulary import DiskState, Role
-from tests.unit.test_invariants import ALONE, BOOTED, NEWER, ONE, OTHER, changed, goal
+from tests.unit.test_cli import UNREACHABLE, typed
+from tests.unit.test_invariants import ALONE, BOOTED, DEGRADED, DOWN, NEWER, ONE, OTHER, WANTED, changed, goal
 
 PROMOTE = ("drbdadm", "primary", "r0")
 
@@ -58,3 +64,53 @@ def test_a_crashed_primary_that_was_replaced_was_not_the_last_one():
     crashed = evolve(side, identifiers=evolve(side.identifiers, flags=side.identifiers.flags | {Flag.PRIMARY}))
     assert primary_last((crashed, evolve(side, node=OTHER))) == (ONE,)
     assert primary_last((crashed, evolve(side, node=OTHER, identifiers=NEWER))) == ()
+
+
+def test_check_does_not_lead_past_the_record_of_a_mounted_disk():
+    found = [one for one in findings(goal(), changed(DOWN, {"holders": ("mount:/srv",)})) if "mount:/srv" in one.evidence]
+    assert len(found) == 2
+    assert all(one.remedy.endswith("To record it: orchestrate up") for one in found)
+
+
+def test_check_names_a_policy_that_discards():
+    seen = changed(DOWN, {"filed": (("after-sb-1pri", "discard-secondary"),)})
+    assert any("discards one side" in one.what and "discard-secondary" in one.evidence for one in findings(goal(), seen))
+
+
+@pytest.mark.parametrize(("prefers_first", "promoted"), [(False, OTHER), (True, ONE)])
+def test_the_plan_promotes_the_last_primary_unless_a_node_is_preferred(prefers_first, promoted):
+    known = DOWN.node(OTHER).side("r0").identifiers
+    seen = changed(DOWN, None, {"identifiers": evolve(known, flags=known.flags | {Flag.PRIMARY})})
+    asked = evolve(goal(), resources=(evolve(WANTED, primaries=1, prefers_first=prefers_first),))
+    assert [item.step.node for item in plan(asked, seen).items if item.step and item.step.do is Do.PROMOTE] == [promoted]
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+@pytest.mark.parametrize(("stdin", "flags", "risked", "ends_well"), [
+    (Terminal("y\n"), (), [False, True], True),
+    (Terminal("n\n"), (), [False], False),
+    (Terminal("y\n"), ("--json",), [False], False),
+    (io.StringIO("y\n"), (), [False], False),
+    (io.StringIO(), ("--risk-old-data",), [True], True),
+])
+def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flags, risked, ends_well):
+    goals = []
+
+    def go(config, asked, journal, screen):
+        goals.append(asked.risks_old_data)
+        if not asked.risks_old_data:
+            raise RefusedError(plan(DEGRADED, BOOTED).refused)
+        return Reached(), BOOTED, 1
+
+    monkeypatch.setattr("sys.stdin", stdin)
+    monkeypatch.setattr("orchestrator.cli.run.go", go)
+    monkeypatch.setattr("orchestrator.cli.run.tell", lambda *_, **__: None)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (tmp_path / "cluster.toml").write_text(UNREACHABLE)
+    assert (typed(tmp_path / "cluster.toml", "up", "--degraded", *flags) == 0) == ends_well
+    assert goals == risked
+    assert flags or "lacks those writes" in " ".join(capsys.readouterr().err.split())
