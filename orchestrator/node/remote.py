@@ -20,6 +20,7 @@ from orchestrator.config.parts import named_services
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import resource_file
 from orchestrator.heard import heard
+from orchestrator.node.comments import without_comments
 from orchestrator.node.lease import TTL, Held, read_forbidden, read_held, read_newer, read_taken, read_unwritten, read_wanted
 from orchestrator.probes import boot as boot_probe
 from orchestrator.probes import look
@@ -101,7 +102,7 @@ class Remote:
         self._file = file if compare else None
         self._expected = {name: self._expect(name) for name in config.names}
         self._stacks = {name: expected_stack(config, name) for name in config.names}
-        looks, acts = _scripts(config)
+        looks, acts = (tuple(map(without_comments, scripts)) for scripts in _scripts(config))
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
 
@@ -226,7 +227,7 @@ class Remote:
         places = drbd.links(self.config, node) + drbd.metadata_places(self.config, node)
         dropped = not self.config.service and any(step.do is Do.RETIRE for step, _ in steps)  # the last service was taken out
         more = (stack_probe.SCRIPT, service_probe.SCRIPT, stack.SCRIPT, service.SCRIPT) if dropped else ()
-        lines = [*more, self._script, f"{places}which_generation", shlex.join(("lease_take", holder, str(TTL), "-"))]
+        lines = [*map(without_comments, more), self._script, f"{places}which_generation", shlex.join(("lease_take", holder, str(TTL), "-"))]
         connected = any(step.do is Do.CONNECT for step, _ in steps)
         lines.append("" if connected else "brief=yes")
         lines += [f"{'act_next' if step.follows else 'act'} {shlex.join((step.key, holder, str(epoch)))} {drbd.call(step, sender, op)}"
