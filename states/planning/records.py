@@ -8,7 +8,7 @@ from itertools import permutations
 from states.facts import ClusterFacts, Side
 from states.goal import Do, Run, Step, Steps, Wanted
 from states.identifiers import SERVED_ALONE, same
-from states.machines.quorum import lacks_quorum
+from states.machines.quorum import lacks_quorum, outvotes
 from states.records import is_marked_old, is_older, parting
 from states.rules.invariants import judge
 from states.rules.repair import NOTE, unnoted
@@ -45,16 +45,18 @@ def _missing(run: Run, wanted: Wanted) -> Iterator[Step]:
         for side, peer in permutations(view.sides(wanted.name, wanted.nodes)):
             if unnoted(side):
                 yield Step(Do.NOTE_USE, side.node, wanted.name, because=NOTE.because, event=NOTE.event, volume=number)
-            if _may_be_marked(side) and (_left_behind(run, side, peer) or _seen_newer(run, wanted.of_volume(number) if number is not None
-                                                                                     else wanted, side, peer)):
+            about = wanted.of_volume(number) if number is not None else wanted
+            if _may_be_marked(side, peer) and (_left_behind(run, side, peer) or _seen_newer(run, about, side, peer)):
                 yield Step(Do.OUTDATE, side.node, wanted.name, because=f"{peer.node} has newer data", event="outdate",
                            expect=str(side.identifiers or ""))
             if _alone_unrecorded(facts, side, peer):
                 yield Step(Do.NOTE_ALONE, side.node, wanted.name, because=f"it serves while {peer.node} is off", event="note_alone")
 
 
-def _may_be_marked(side: Side) -> bool:
+def _may_be_marked(side: Side, peer: Side) -> bool:
     """It claims to have good data, and nothing uses that."""
+    if outvotes(side) and peer.role is Role.PRIMARY:  # that one may be about to lose its quorum. If it keeps it, DRBD marks this side
+        return False
     if side.configured is None or side.connected or side.role is Role.PRIMARY or is_marked_old(side):
         return False
     if side.attached:
