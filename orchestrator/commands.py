@@ -5,7 +5,12 @@ from __future__ import annotations
 import shlex
 from enum import Enum
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
+
+BY_STDIN = 'script=$(cat); exec </dev/null; eval "$script"'
+"""Runs the script that comes on stdin."""
+LONGEST_WORD_BYTES = 128 * 1024 - 1
+"""Linux starts no program with a longer argument."""
 
 
 class Effect(Enum):
@@ -36,6 +41,17 @@ class Command:
     def line(self) -> str:
         """The far-side command line: bounded, and quoted for a POSIX shell."""
         return bounded(5, self.limit, self.argv, old_node=self.old_node)
+
+    def by_stdin(self) -> Command:
+        """The same, with the script of `sh -c` on its stdin. Any other command stays as it is."""
+        if self.argv[:2] != ("sh", "-c") or len(self.argv) < 3 or self.stdin is not None:
+            return self
+        return evolve(self, argv=("sh", "-c", BY_STDIN, *self.argv[3:]), stdin=self.argv[2].encode(errors="surrogateescape"))
+
+
+def too_long(word: str) -> bool:
+    """True for a word that no program can be given."""
+    return len(word.encode(errors="surrogateescape")) > LONGEST_WORD_BYTES
 
 
 OLD_TIMEOUT = 'timeout -k 1 1 true 2>/dev/null && exec timeout -k "$@"; shift; exec timeout "$@"'

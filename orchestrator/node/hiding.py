@@ -27,8 +27,6 @@ WORDS = re.compile(rb"^==(?:step |fencing$).*?(?=^==(?!step )|\Z)", re.MULTILINE
 
 AUTHKEY = re.compile(r"\bwrite_authkey [\w+/=]{8,}")
 """The key of the cluster on its way to a node. It stands in no cluster.toml."""
-BY_STDIN = 'script=$(cat); exec </dev/null; eval "$script"'
-"""Runs the script that comes on stdin."""
 
 
 @cache
@@ -61,11 +59,9 @@ class Secrets:
 
     def keep_from_ps(self, command: Command) -> Command:
         """The command without secrets in its arguments, because every user of the node can read these: the script goes to its stdin."""
-        shell, option, script, *more = (*command.argv, "", "", "")[:max(3, len(command.argv))]
+        script = command.argv[2] if len(command.argv) > 2 else ""
         told = any(one in script and one not in _scripts() for one in self.known) or AUTHKEY.search(script) is not None
-        if (shell, option) != ("sh", "-c") or command.stdin is not None or not told:
-            return command
-        return evolve(command, argv=("sh", "-c", BY_STDIN, *more), stdin=script.encode())
+        return command.by_stdin() if told else command
 
     def hide_bytes(self, data: bytes) -> bytes:
         """Remove the secrets from the output of a tool. Bytes that are no text stay as they are."""

@@ -10,7 +10,7 @@ import anyio
 import anyio.lowlevel
 import asyncssh
 
-from orchestrator.commands import Command, Effect, bounded
+from orchestrator.commands import Command, Effect, bounded, too_long
 from orchestrator.ssh.dial import Proxy
 from orchestrator.ssh.session import Collector, Follower, Puller, Session
 from orchestrator.ssh.sudo import Root
@@ -165,6 +165,9 @@ class Link:
     async def _once(self, command: Command) -> Outcome | None:
         if not self.usable:
             return None
+        whole = tie(command.line())  # sshd gives the login shell its line as one argument
+        if too_long(whole if self._root is None else self._root.line(whole)):
+            command = command.by_stdin()
         limit = command.limit + 5 + self._timing.answer  # `timeout -k 5` ends it on the node first
         scope = anyio.CancelScope(deadline=anyio.current_time() + self._timing.session)
 

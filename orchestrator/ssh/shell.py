@@ -24,7 +24,7 @@ from collections.abc import Callable
 
 import anyio
 
-from orchestrator.commands import Command, Effect
+from orchestrator.commands import Command, Effect, too_long
 from orchestrator.ssh.session import Session
 from orchestrator.ssh.values import Timing
 from orchestrator.transport import Exited, Outcome, Signalled, Unknown, Why
@@ -78,8 +78,8 @@ GREETING = b"{ _w_say %s\n}\n"
 
 
 def fits(command: Command) -> bool:
-    """Whether a warm shell can run it: it has no stdin of its own, and its words are text that a shell can read."""
-    if command.stdin is not None or any("\0" in word for word in command.argv):
+    """Whether a warm shell can run it: it has no stdin of its own, and its words are text that a program can be given."""
+    if command.stdin is not None or any("\0" in word or too_long(word) for word in command.argv):
         return False
     try:
         command.line().encode()

@@ -195,3 +195,15 @@ async def test_first_users_share_one_failure(new_sshd: Callable[..., Sshd]) -> N
     for outcome in outcomes:
         not_sent(outcome, Why.UNREACHABLE)
     assert len({id(outcome) for outcome in outcomes}) == 1
+
+
+@pytest.mark.parametrize("effect", EFFECTS)
+@pytest.mark.parametrize("filler", ["x" * 200_000, "''" * 20_000], ids=["long", "long when quoted"])
+async def test_a_script_that_is_too_long_for_one_argument(sshd: Sshd, effect: Effect, filler: str) -> None:
+    """Two at once, so that one of them gets a session of its own."""
+    async def run() -> None:
+        assert await nodes.run(sh(f": {filler}\necho end", effect)) == Exited(0, b"end\n", b"")
+
+    async with transport(sshd) as nodes, anyio.create_task_group() as group:
+        group.start_soon(run)
+        group.start_soon(run)
