@@ -25,7 +25,7 @@ def unsure(asked: Asked) -> tuple[str, Advice] | None:
         return None
     if went_on_alone(side) or was_there(side, asked.wanted):
         return None
-    seen = f"DRBD on {side.node} was down, and has not been connected since. It cannot know whether {other} wrote later"
+    seen = f"{side.node} cannot know whether {other} wrote later: nothing shows that they were connected since DRBD last started"
     words = f"if you can, switch {other} on and type `orchestrate up`, which loses nothing"
     return seen, Advice(f"to serve from {side.node} anyway", ours("up", "--degraded", RISK_FLAG), cost=what_is_at_risk(side.node, other),
                         first=Task(ByHand.DECIDE, words, other))
