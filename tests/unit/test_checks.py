@@ -77,6 +77,22 @@ def test_each_kind_of_check_is_asked_at_the_address(network):
     assert "k=" not in found.replies[3].check
 
 
+@pytest.mark.skipif(not shutil.which("openssl"), reason="it needs openssl")
+def test_https_needs_no_valid_certificate(network, tmp_path):
+    asker, server = network
+    key, certificate = tmp_path / "key", tmp_path / "certificate"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=other",
+                    "-keyout", key, "-out", certificate], check=True, capture_output=True, timeout=60)
+    words = ["ip", "netns", "exec", server, "openssl", "s_server", "-www", "-accept", "443", "-key", key, "-cert", certificate]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
+        try:
+            assert any("ACCEPT" in line for line in process.stdout)
+            found = asked(asker, urls=["https://files.example/", "http://files.example:443/"])
+        finally:
+            process.kill()
+    assert [one.heard for one in found.replies] == [Heard.PASSED, Heard.REFUSED]
+
+
 def test_a_silent_address_is_told_from_a_node_that_is_cut_off(network):
     asker, server = network
     assert asked(server) is None, "a node does not ask itself"
