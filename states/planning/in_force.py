@@ -21,7 +21,6 @@ from states.running import differences, lacking_guards, noted
 from states.vocabulary import ConnectionState, Layer, Resource, Role
 from states.volumes import of_each
 
-RULE = "settings-in-force"
 OF_QUORUM = ("quorum", "on-no-quorum")
 
 
@@ -35,9 +34,10 @@ def guard_notes(run: Run) -> tuple[Step, ...]:
         if left or manager_of(facts, wanted.name) is not None:
             continue
         for keeper, other in permutations([facts.node(name) for name in wanted.nodes], 2):
-            if keeper.kept is None or not other.reachable or other.side(wanted.name).configured is None:
+            side = other.side(wanted.name)
+            if keeper.kept is None or (side.in_force is None and side.configured is not False):
                 continue
-            words = lacking_guards(other.side(wanted.name), wanted)
+            words = lacking_guards(side, wanted)
             if words != noted(keeper, wanted.name, other.name):
                 because = f"{other.name} runs with {words}" if words else f"{other.name} has its quorum and fencing again"
                 found.append(Step(Do.NOTE_GUARDS, keeper.name, wanted.name, because=because, says=words, peer=other.name))
@@ -56,7 +56,9 @@ def with_settings(run: Run, wanted: Wanted, answer: Decision) -> Decision:
     if not sides or not filed or manager_of(facts, wanted.name) is not None:
         return answer
     moved = [(side, one) for side in sides for one in differences(side) if one.name == ADDRESS]
-    down = {side.node: one for side, one in moved if _link(side, one.peer) is not ConnectionState.CONNECTED}
+    last = isinstance(answer, Reached) and not goal.unasked  # the way to a node that is lost must not hold up a take-over
+    down = {side.node: one for side, one in moved
+            if _link(side, one.peer) is not ConnectionState.CONNECTED and (last or facts.node(one.peer).reachable)}
     if down:
         return _send(run, wanted, [_leave(node, wanted, one) for node, one in down.items()])
     if goal.unasked or not (isinstance(answer, Reached) or held_back):
@@ -67,8 +69,8 @@ def with_settings(run: Run, wanted: Wanted, answer: Decision) -> Decision:
                   says=" ".join(dict.fromkeys(one.name for one in now))) for side in sides if (now := _safe(side))]
     if steps or held_back:
         return _send(run, wanted, steps) if steps else answer
-    return Refused(RULE, f"up {wanted.name}", f"DRBD on {sides[0].node} runs with {differences(sides[0])[0]}. With a quorum it could not "
-                   "write, because it has no connection to the other copy",
+    seen = f"DRBD on {sides[0].node} runs with {differences(sides[0])[0]}"
+    return Refused("settings-in-force", f"up {wanted.name}", f"{seen}. With a quorum it could not write, because it serves alone",
                    Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, "bring the other node back", _other(wanted, sides[0].node))))
 
 
@@ -111,16 +113,16 @@ def _reconnect(run: Run, wanted: Wanted, side: Side, moved: Difference) -> Decis
     primaries = [one.node for one in sides if one.role is Role.PRIMARY]
     what, seen = f"up {wanted.name}", f"DRBD on {side.node} runs with {moved}"
     if len(primaries) > 1 and moved.peer in primaries and side.node in primaries:
-        return Refused(RULE, what, f"{seen}, and two Primaries must not lose their connection", Advice(
+        return Refused("settings-in-force", what, f"{seen}, and two Primaries must not lose their connection", Advice(
             f"to stop {primaries[1]}, so that the next `up` connects on the new addresses", ours("down", "--node", primaries[1]),
             cost=f"Clients of {primaries[1]} are interrupted"))
     if primaries and wanted.on_no_quorum and not wanted.tie_breaker and not wanted.copies:
-        return Refused(RULE, what, f"{seen}, and {primaries[0]} has no quorum without this connection", Advice(
+        return Refused("settings-in-force", what, f"{seen}, and {primaries[0]} has no quorum without this connection", Advice(
             "to stop both nodes, so that the next `up` connects on the new addresses", ours("down"), cost="All clients are interrupted"))
     whole = Pair.of(run.facts, wanted, run.ledger).at_rest and all(one.tie is None or _link(one, one.tie.peer) is ConnectionState.CONNECTED
                                                                    for one in sides)
     if not whole:
-        return Refused(RULE, what, f"{seen}, and no connection is ended while a node is missing",
+        return Refused("settings-in-force", what, f"{seen}, and no connection is ended while a node is missing",
                        Advice(command=UP, first=Task(ByHand.MAKE_REACHABLE, "bring all nodes back")))
     return _send(run, wanted, [_leave(side.node, wanted, moved)])
 
@@ -132,7 +134,7 @@ def _send(run: Run, wanted: Wanted, steps: list[Step]) -> Decision:
         said = dict(run.ledger.failed).get(step.key)
         if said is not None:
             task = Task(ByHand.REPAIR_NODE, f"remove this cause on {step.node}, or write the running value into cluster.toml", step.node)
-            return Refused(RULE, step.words, f"{step.because}: {said}", Advice(command=UP, first=task), Kind.FAILED)
+            return Refused("settings-in-force", step.words, f"{step.because}: {said}", Advice(command=UP, first=task), Kind.FAILED)
         violation = judge(run.facts, step, wanted, run.goal, ledger=run.ledger)
         if violation is not None:
             return violation.refuses(step)

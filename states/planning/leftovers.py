@@ -14,7 +14,6 @@ from states.remedy import UP, Advice, ByHand, Task
 from states.running import dropped, leftovers, named_on, records, retired_but_named, to_stop, with_named, without_dropped
 from states.vocabulary import Layer
 
-RULE = "other-cluster-toml"
 RELOAD = Advice(first=Task(ByHand.EDIT_CONFIG, "give the supervisor the cluster.toml of the last `orchestrate up`, and send it SIGHUP"))
 
 
@@ -87,12 +86,12 @@ def undoes(run: Run, steps: tuple[Step, ...]) -> Refused | None:
         for service, part in retired_but_named(goal, node):
             if step.layer == f"{part.kind} {service.service}":
                 seen = f"`orchestrate up` has stopped {part}, which the supervisor's cluster.toml still names"
-                return Refused(RULE, step.words, seen, RELOAD, machine=machine)
+                return Refused("other-cluster-toml", step.words, seen, RELOAD, machine=machine)
         for record in records(goal, node):
             named = named_on(goal, record.resource)
             for part in leftovers(goal, record):
                 if named is not None and part.kind != "units" and step.layer == f"{part.kind} {named.service}":
-                    return Refused(RULE, step.words, f"{part} is still there, and cluster.toml names another one",
+                    return Refused("other-cluster-toml", step.words, f"{part} is still there, and cluster.toml names another one",
                                    Advice("to replace it", UP), machine=machine)
     return None
 
