@@ -35,7 +35,7 @@ class Supervision:
 def reload_advice(where: str = "", reason: str = "") -> Advice:
     """How a supervisor is made to read its files again. `where`: USER@HOST, "" for the reader's own supervisor."""
     host = where.rpartition("@")[2] or "the supervisor's machine"
-    words = f"on {host}, type `systemctl reload orchestrate`, or send SIGHUP to `orchestrate supervise`"
+    words = f"on {host}, type `systemctl reload orchestrate`, or send SIGHUP to the supervisor"
     return Advice(first=Task(ByHand.EDIT_CONFIG, f"{reason}. Then, {words}" if reason else words))
 
 

@@ -78,6 +78,7 @@ class Service:
     _listens: tuple[str, PageSection, Path] | None = None
     _pages: anyio.CancelScope | None = None
     _broke_at: dict[Path, float] = field(factory=dict)
+    _standbys: dict[Path, Standby] = field(factory=dict)
     _unwatched: Unwatched = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -132,6 +133,9 @@ class Service:
                 if path.exists():
                     blind[path] = not_watched(path.name, f"{path} was added after the supervisor had read its files", reload_advice(),
                                               None, Severity.WARNING)
+            for path, standby in self._standbys.items():
+                if standby.is_cut_off and path in self._configs:
+                    self._broke_off(self._configs[path], "this standby reaches no node, and cannot tell whether another one watches", group)
             for path in [path for path in blind if self._is_watched(path) or path not in there | self._configs.keys()]:
                 del blind[path]
             self._unwatched.publish(self._configs.values(), group)
@@ -267,10 +271,11 @@ class Service:
         self.log.info("standing_by", cluster=name, seen=other)
         self._board.standing_by[name] = f"{other} This supervisor stands by."
         self._board.show(name, None)
+        self._standbys[config.path] = Standby(transport, config.names)
         try:
-            silent = await Standby(transport, config.names).wait()
+            silent = await self._standbys[config.path].wait()
         finally:
-            del self._board.standing_by[name]
+            del self._board.standing_by[name], self._standbys[config.path]
         self._ended.pop(config.path, None)
         self.log.info("taking_over", cluster=name)
         return silent

@@ -60,6 +60,21 @@ def test_a_standby_waits_for_a_living_one_and_takes_over_from_one_that_vanished_
     supervised(tmp_path, act)
 
 
+def test_a_standby_knows_when_it_reaches_no_node(tmp_path):
+    async def act(scene, watchman):
+        standby = Standby(SimTransport(scene.world, "standby"), NAMES)
+        async with anyio.create_task_group() as group:
+            group.start_soon(standby.wait)
+            await sleep(30)
+            assert not standby.is_cut_off
+            standby.transport.dead = True
+            await sleep(25)
+            assert standby.is_cut_off
+            group.cancel_scope.cancel()
+
+    supervised(tmp_path, act)
+
+
 def test_the_lock_of_a_version_without_signs_of_life_is_never_taken(tmp_path):
     async def act(scene, watchman):
         give_no_signs(watchman)
