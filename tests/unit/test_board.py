@@ -144,7 +144,7 @@ def test_nothing_is_wider_than_the_screen(tmp_path: Path, text: str, width: int)
 def test_before_anything_was_seen_it_says_so(config: Config) -> None:
     picture = evolve(seen(config, away(away(facts_of(config)), ONE)), machines=())
     lines = drawn(picture, None, 200)
-    assert lines[3:5] == ["r0  not seen yet", f"  {ONE}  Unknown  Unknown  Unknown"]
+    assert lines[lines.index("r0  not seen yet") + 1] == f"  {ONE}  Unknown  Unknown  Unknown"
 
 
 def test_without_a_terminal_there_is_no_colour(config: Config) -> None:

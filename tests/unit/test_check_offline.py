@@ -69,4 +69,4 @@ def test_mistakes_follow_what_was_understood(tmp_path: Path) -> None:
         ("problem", f"{path}: line {line}"),
         ("note", f"{path}: line {line + 1}"),
     ]
-    assert set(found[0]) == {"weight", "where", "what", "evidence", "remedy"}
+    assert set(found[0]) == {"weight", "where", "what", "evidence", "remedy", "advice"}
