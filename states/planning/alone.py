@@ -11,7 +11,7 @@ from states.goal import OF_A_VOLUME, Decision, Direction, Do, Goal, Kind, Reache
 from states.machines.resource import BOOT, side_state
 from states.records import was_there, went_on_alone
 from states.rules import old_copy
-from states.rules.asked import REPAIR, REPAIR_NODE, Asked
+from states.rules.asked import REPAIR, Asked, repair_node
 from states.rules.invariants import RULES, judge
 from states.vocabulary import DiskState, Layer, Resource, Role
 
@@ -104,7 +104,7 @@ def _judged(run: Run, wanted: Wanted, step: Step) -> Refused | None:
     if step.do is not Do.ATTACH or lacking is None:
         return None
     return Refused("layer-needs-lower", what, f"{lacking.name} is {lacking.state.value}: {lacking.detail}",
-                   REPAIR_NODE.format(step.node), Kind.FAILED)
+                   repair_node(step.node), Kind.FAILED)
 
 
 def _unfit(goal: Goal, facts: ClusterFacts, side: Side, wanted: Wanted) -> Refused | None:
