@@ -48,7 +48,7 @@ from states.planning.service import in_place, stops_above, take_over
 from states.planning.stack import decide_stack
 from states.planning.tie import with_tie_breaker
 from states.planning.whose import sides_of
-from states.rules.asked import REPAIR_NODE, repair_there
+from states.rules.asked import repair_node, repair_there
 from states.rules.config import mended, undescribed
 from states.rules.invariants import judge, standing
 from states.rules.managers import managed, manager_of
@@ -271,7 +271,7 @@ def _reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
     if unseen:
         fact = next(facts.node(unseen[0]).layer(x) for x in wanted.layers if facts.node(unseen[0]).layer(x).state is Layer.UNKNOWN)
         return Refused("fresh-facts", f"up {wanted.name}", f"the state of {fact.name} on {unseen[0]} cannot be read: {fact.detail}",
-                       REPAIR_NODE.format(unseen[0]), Kind.FAILED)
+                       repair_node(unseen[0]), Kind.FAILED)
     return Reached(warnings(pair))
 
 
@@ -360,7 +360,7 @@ def _layers_lack(facts: ClusterFacts, wanted: Wanted, rows: list[tuple[Side, Row
     lacking = [(node, facts.node(node).layer_for(name, wanted.name)) for node in wanted.nodes for name in names]
     node, fact = next((node, fact) for node, fact in lacking if fact.state is not Layer.UP)
     return Refused("layer-needs-lower", f"{rows[0][1].event} {wanted.name}", f"{fact.name} on {node} is {fact.state.value}: {fact.detail}",
-                   REPAIR_NODE.format(node), Kind.FAILED)
+                   repair_node(node), Kind.FAILED)
 
 
 # -- waiting and being stuck -------------------------------------------------------------------------------------------
