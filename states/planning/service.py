@@ -16,7 +16,7 @@ from states.planning.expect import after_step
 from states.planning.stack import decide_stack
 from states.planning.tie import promote_by_majority
 from states.remedy import STATUS, UP, Advice, ByHand, Task, ours
-from states.rules.asked import REPAIR_NODE, Asked, repair_there
+from states.rules.asked import Asked, repair_node, repair_there
 from states.rules.invariants import RULES, judge
 from states.stacks import Placed, Stack
 from states.vocabulary import DiskState, Layer, Role
@@ -189,7 +189,7 @@ def unfit_to_serve(run: Run, wanted: Wanted, to: str) -> Refused | None:
 
 def _lacks(run: Run, what: str, lacking: LayerFact, node: str) -> Refused:
     return Refused("layer-failed", what, f"{lacking.name} there is Failed: {lacking.detail}",
-                   repair_there(run.facts.node(node), REPAIR_NODE.format(node)), Kind.FAILED)
+                   repair_there(run.facts.node(node), repair_node(node)), Kind.FAILED)
 
 
 def _serves_elsewhere(run: Run, wanted: Wanted, to: str) -> bool:
