@@ -154,8 +154,9 @@ def test_the_look(machine: Machine) -> None:
     assert said.code == 0
     assert said.stdout.split() == [
         "==node", "uptime", "12.34", "boot_id", machine.boot_id, "hostname", "nas01", "==os", "missing", "drbdadm",
-        "==proc-drbd", "absent", "9.2.18", "==boot",
-        "==firewall", "==claims", "==recovery", "==lease", "==maintenance", "==managers", "==paused", "==end", "12.34",
+        "==proc-drbd", "absent", "9.2.18", "==devices", "/sys/class/block/drbd*", "==boot",
+        "==firewall", "==claims", "==recovery", "==lease", "==maintenance", "==managers", "==paused", "==kept", "==watcher",
+        "==end", "12.34",
     ]
     assert machine.unknown == []
 

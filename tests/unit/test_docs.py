@@ -72,7 +72,7 @@ def default_words(value: object) -> str:
 @pytest.mark.parametrize("kind", SECTIONS, ids=lambda kind: kind.__name__)
 def test_every_key_is_described_with_its_default(kind: type) -> None:
     rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]+) \|", section("configuration.md", SECTIONS[kind]), re.MULTILINE))
-    sections = ("resync", "fence", "alerts", "names", "page", "volume")  # of their own
+    sections = ("resync", "fence", "alerts", "names", "page", "volume", "check")  # of their own
     known = [one for one in fields(kind) if one.name not in sections]
     assert list(rows) == [one.name for one in known]
     for one in known:
