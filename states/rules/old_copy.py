@@ -21,9 +21,9 @@ def unsure(asked: Asked) -> tuple[str, Advice] | None:
     side, other = asked.side, asked.peer.node
     if asked.goal.risks_old_data and not asked.goal.unasked:
         return None
-    if side.role is Role.PRIMARY or asked.wanted.is_link or has_majority(side):  # DRBD's quorum vouches for it
+    if asked.wanted.is_link or has_majority(side):  # DRBD's quorum vouches for it
         return None
-    if went_on_alone(side) or was_there(side, asked.wanted):
+    if (side.role is Role.PRIMARY and side.attached) or went_on_alone(side) or was_there(side, asked.wanted):
         return None
     seen = f"{side.node} cannot know whether {other} wrote later: nothing shows that they were connected since DRBD last started"
     words = f"if you can, switch {other} on and type `orchestrate up`, which loses nothing"
