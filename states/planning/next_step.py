@@ -20,7 +20,7 @@ from states.vocabulary import Role
 
 NOT_BY_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""
-NOT_BY_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER})
+NOT_BY_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER, Cause.NO_DEVICE})
 """`up` would try a step that these causes make fail."""
 OURS_TO_END = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
 """`recover-splitbrain` also works on a resource that another program manages."""
