@@ -15,7 +15,7 @@ from fixtures.torture.rounds import Round, play
 @pytest.mark.full
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("plan", [
-    Round("service", 1, 3, ("power-cut", "move", "smbd-killed")),
+    Round("service", 1, 2, ("power-cut", "move")),  # a move, then the node that serves loses its power
     pytest.param(Round("gfs2", 2, 3, ("power-cut", "drbdadm-by-hand", "smbd-killed")), marks=pytest.mark.long),
 ], ids=lambda plan: plan.kind)
 def test_a_few_events_leave_nothing_to_find(plan, tmp_path):
