@@ -63,7 +63,6 @@ still() { # NAME MINOR DISK IDENTIFIERS
 
 link_now() { # NAME MINOR: into $seen, as the kernel has it now
 	seen=''
-	[ -r /proc/drbd ] || return 0
 	if [ $generation = 9 ]; then told=$($setup events2 --now --statistics "${1%/*}"); of_link "${other:-}"; of_volume "$1"; else
 		while read -r minor seen; do [ "$minor" = "$2:" ] && return; done </proc/drbd
 	fi
@@ -318,6 +317,7 @@ fence_lost() { # NODE NAME ADDRESS...: another one, which served and is lost. If
 
 outdate() { # NAME MINOR DISK IDENTIFIERS: the other side has newer data. Whoever is to start this one later may not know
 	for _ in 1 2 3; do # a link that is just coming up needs no such note
+		[ -r /proc/drbd ] || break
 		link_now "$1" "$2"
 		case $seen in
 		*cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;;
@@ -330,7 +330,7 @@ outdate() { # NAME MINOR DISK IDENTIFIERS: the other side has newer data. Whoeve
 
 outdate_volume() { # NAME MINOR DISK IDENTIFIERS: in the kernel if that has the disk, else in the metadata
 	[ "$4" = - ] || still "$@" || return
-	link_now "$1" "$2"
+	if [ -r /proc/drbd ]; then link_now "$1" "$2"; else seen=''; fi
 	case $seen in
 	*ds:Diskless/*|*" disk:Diskless"*) ;;
 	*" ds:"*|*"exists device"*) $adm outdate "$1"; return ;;
