@@ -20,9 +20,11 @@ from states.goal import Direction
 AGE_LIMIT_SECONDS = 10.0
 
 
-async def ask(remote: Remote, facts: ClusterFacts, route: Route) -> Round | None:
-    """One round. None if the asking node did not answer."""
+async def ask(remote: Remote, facts: ClusterFacts, route: Route, *, patient: bool = False) -> Round | None:
+    """One round. None if the asking node did not answer. `patient`: wait twice as long, because a busy server is not a broken one."""
     section = remote.config.service[route.service]
+    if patient:
+        section = evolve(section, check=evolve(section.check, timeout=2 * section.check.timeout))
     said = await _run(remote, route.asker, checks.asking_script(section), checks.asking_seconds(section))
     found = checks.read_round(said, section, route)
     if found is None or not found.reached or all(one.heard in (Heard.PASSED, Heard.NOT_ASKED) for one in found.replies):
@@ -38,16 +40,19 @@ async def _run(remote: Remote, node: str, script: str, limit: float) -> str:
 
 
 async def checked(remote: Remote, facts: ClusterFacts) -> ClusterFacts:
-    """The facts of a look, with one round of every service's checks."""
+    """The facts of a look, with the checks of every service. One that fails is asked a second time."""
     config = remote.config
     if not config.service:
         return facts
     goal, failing = config.goal(Direction.UP), list[Failing]()
 
     async def one(route: Route) -> None:
-        found = await ask(remote, facts, route)
         grace, dark = config.service[route.service].check.grace, not facts.node(route.server).reachable
-        fault = None if found is None else Record().after(found, grace, 0.0, dark=dark).last
+        for patient in (False, True):
+            found = await ask(remote, facts, route, patient=patient)
+            fault = None if found is None else Record().after(found, grace, 0.0, dark=dark).last
+            if fault is None:
+                return
         failing.extend([] if fault is None else [fault])
 
     async with anyio.create_task_group() as group:

@@ -85,7 +85,7 @@ def asking_script(section: ServiceSection) -> str:
 
 def asking_seconds(section: ServiceSection) -> float:
     """The longest time that script takes, with a reserve for a busy node."""
-    return 15.0 + len(checks_of(section)) * (section.check.timeout + 1)
+    return 20.0 + 3 * len(checks_of(section)) * section.check.timeout
 
 
 def read_round(text: str, section: ServiceSection, route: Route) -> Round | None:

@@ -10,14 +10,19 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.stack.checks import Clients
 from fixtures.sim.stack.serving import UNITS, service_config
 from orchestrator.config.checks import CheckSection
+from orchestrator.config.supervise import SuperviseSection
+from orchestrator.node.checking import checked
+from states.advice.services import services
+from states.checks import first_aid
+from states.goal import Direction
 from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
 
 
-def watched(tmp_path, act, *, fencing=True, **keys):
+def watched(tmp_path, act, *, fencing=True, policy="repair", **keys):
     """The check has passed before `act` begins."""
     config = service_config(fencing=fencing)
     check = CheckSection(urls=["http://files.example/health"], **keys)
-    config = evolve(config, service={"files": evolve(config.service["files"], check=check)})
+    config = evolve(config, service={"files": evolve(config.service["files"], check=check)}, supervise=SuperviseSection(policy))
 
     async def play(scene, watchman):
         await sleep(10)
@@ -39,7 +44,7 @@ def critical(watchman):
 def test_a_program_that_hangs_is_restarted_where_it_runs(tmp_path):
     async def act(scene, watchman, clients):
         clients.hung.add(0)
-        with anyio.fail_after(40):
+        with anyio.fail_after(90):  # a simulated command takes up to three times as long
             while clients.hung:
                 await sleep(0.5)
         await sleep(90)
@@ -48,10 +53,23 @@ def test_a_program_that_hangs_is_restarted_where_it_runs(tmp_path):
     watched(tmp_path, act)
 
 
+@pytest.mark.parametrize(("busy", "runs"), [(7, True), (600, False)])
+def test_status_and_supervise_tell_a_busy_server_from_one_that_hangs(tmp_path, busy, runs):
+    async def act(scene, watchman, clients):
+        clients.busy, remote = busy, watchman.supervisor.remote
+        facts = await checked(remote, watchman.supervisor.observer.facts)
+        assert services(remote.config.goal(Direction.UP), facts)[0].runs is runs
+        assert runs or first_aid(facts).command == ("orchestrate", "move", "files", "--to", OTHER)
+        await sleep(70)
+        assert bool(critical(watchman)) is not runs
+
+    watched(tmp_path, act, policy="observe", grace=0)
+
+
 def test_it_moves_if_the_restart_does_not_help(tmp_path):
     async def act(scene, watchman, clients):
         clients.stuck.add(0)
-        await until_answered(scene, 1, 70)
+        await until_answered(scene, 1, 90)
         await sleep(60)
         assert (stops(watchman), list(watchman.told.alarms)) == ([ONE, ONE], [])
 
