@@ -10,7 +10,7 @@ from attrs import define, field
 from orchestrator.node.checking import ask
 from orchestrator.node.remote import Remote
 from orchestrator.probes.checks import is_checked
-from states.checks import Failing, Record, Route, route_of
+from states.checks import FAILED_ROUNDS, Cure, Failing, Record, Route, route_of
 from states.watch.picture import Picture
 
 EVERY_SECONDS = 3.0
@@ -60,7 +60,8 @@ class ServiceChecker:
         picture, route, at = self.picture(), self._route(service), self.clock()
         if picture is None or route is None:
             return record.paused()
-        found = None if self.busy() else await ask(self.remote, picture.facts, route)
+        decisive = record.failures == FAILED_ROUNDS - 1 and record.last is not None and record.last.cure is not Cure.MOVE
+        found = None if self.busy() else await ask(self.remote, picture.facts, route, patient=decisive)
         if found is None or self.busy():  # a fault that has lasted stays until a round shows that it is gone
             return record if record.failing is not None else record.paused()
         return record.after(found, self.remote.config.service[service].check.grace, at, dark=not picture.facts.node(route.server).reachable)
