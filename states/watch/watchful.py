@@ -101,7 +101,8 @@ def _advised(alarms: tuple[Alarm, ...], run: Run) -> tuple[Alarm, ...]:
         return lost or (alarm.remedy == STATUS and alarm.severity is not NOTICE)
 
     known = all(node.fresh for node in run.facts.nodes if node.reachable)
-    advice = next_step(run.goal, run.facts, run.ledger) if known and any(map(wants_it, alarms)) else None
+    plain = evolve(run.goal, fences=False)  # as for `status`: the step is one that a person takes
+    advice = next_step(plain, run.facts, run.ledger) if known and any(map(wants_it, alarms)) else None
     return tuple(evolve(alarm, remedy=advice) if advice is not None and wants_it(alarm) else alarm for alarm in alarms)
 
 
