@@ -89,5 +89,5 @@ def test_a_node_without_the_definition_gets_none_of_ours(net: str, tmp_path: Pat
     alone = verbs.down(verbs.disconnect(verbs.promote(paired(blank(9, Generation.V84), made.settings), 0), 1), 1)
     said, _, world = play(tmp_path, made, alone, set_up_anew)
     assert said.refused is not None
-    assert (said.refused.rule, said.sent) == ("keep-definition", ())
+    assert (said.refused.rule, said.sent) == ("keep-definition", ("outdate:r0:linux-nas02",)), "only that its copy is the older one"
     assert "r0.res" not in world.machines[1].files.names("/etc/drbd.d")

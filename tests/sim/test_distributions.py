@@ -33,7 +33,7 @@ def test_up_on_another_distribution(os_release: str, command: str) -> None:
         assert not any(scene.stack.services.running(index, "smbd") for index in (0, 1))
 
     scene = play(1, act)
-    assert f"{scene.world.machines[1].name}: {command}; then run the same command again" in said[0].text
+    assert f"{scene.world.machines[1].name}, type `{command}`. Then run the same command again" in said[0].text
     assert [one.code for one in said[1:]] == [0, 0]
     assert not scene.unknown()
 
@@ -63,4 +63,4 @@ def test_a_node_without_drbd_is_told_how_to_install_it(take: Callable[[Machine],
 
     scene = play(1, act)
     assert said[0].code == 4
-    assert f"{scene.world.machines[1].name}: {command}; then run the same command again" in said[0].text
+    assert f"{scene.world.machines[1].name}, type `{command}`. Then run the same command again" in said[0].text

@@ -98,7 +98,7 @@ def test_up_and_check_give_the_command_for_what_is_missing(tmp_path: Path) -> No
     seen = seen.replace(evolve(seen.node(ONE), to_install=node.to_install))
     refused = plan(goal_of(config), seen).refused
     assert isinstance(refused, Refused)
-    assert refused.remedy == f"on {ONE}: dnf install dlm fence-agents-all; then run the same command again"
+    assert refused.remedy == f"on {ONE}, type `dnf install dlm fence-agents-all`. Then run the same command again"
     (one,) = (one for one in findings(goal_of(config), seen) if "dlm" in one.evidence and one.where == ONE)
     assert (one.what, one.remedy) == ("programs are missing", f"on {ONE}: dnf install dlm fence-agents-all")
 
