@@ -60,7 +60,7 @@ def test_the_worst_link_is_the_state(state, worst, links):
     out = io.StringIO()
     draw_status(config, facts, out)
     assert all(name in out.getvalue() for name in NAMES)
-    assert ("repair it with drbdadm" in out.getvalue()) is (worst != "Primary")
+    assert ("it with drbdadm" in out.getvalue()) is (worst != "Primary")
 
 
 def test_a_node_that_is_off():

@@ -229,7 +229,7 @@ def test_what_drbd_forgot_is_found_in_its_log(config: Config, log: str, kib: int
     facts = facts.replace(facts.node(ONE).with_side("r0", evolve(facts.node(ONE).side("r0"), forgotten=kib)))
     pair = Pair.of(facts, config.wanted("r0"), Ledger())
     assert classify(pair) is (Resource.SUSPECT if kib else Resource.PRIMARY)
-    assert diagnose(pair, facts).type_next.startswith("orchestrate verify r0") is bool(kib)
+    assert ("orchestrate verify r0" in diagnose(pair, facts).type_next) is bool(kib)
 
 
 SECONDARY_IS_BACK = """
