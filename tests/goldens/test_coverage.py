@@ -30,7 +30,7 @@ RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/unit/test_in_force.py
 STEPS_NEVER_PLANNED = {
     Do.VERIFY, Do.POWER_CYCLE,  # a command's own: no goal leads there
-    Do.OUTDATE, Do.NOTE_ALONE,  # records, which no plan lists: tests/sim/test_records.py
+    Do.NOTE_ALONE,  # a record, which no plan lists: tests/sim/test_records.py
     Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS, Do.RECORD_SERVICE, Do.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
     Do.COPY_GROWTH,  # tests/unit/test_in_force.py
     Do.TIE, Do.UNTIE,  # of a third node: tests/unit/test_tie_breaker.py
