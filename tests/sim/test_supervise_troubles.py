@@ -21,7 +21,7 @@ from orchestrator.errors import LeaseHeldError
 from orchestrator.node.lease import SUPERVISOR
 from orchestrator.node.remote import Remote
 from orchestrator.supervisor.supervisor import remembered
-from states.vocabulary import Role
+from states.advice.served import Answer, served
 from states.watch.picture import Picture
 from tests.sim.test_supervise import supervised, until_whole, until_whole_again
 from tests.unit.test_journal import file_size_limit
@@ -123,10 +123,12 @@ def test_trouble_that_lasts_is_told_whoever_is_at_work(tmp_path: Path) -> None:
             group.start_soon(renew)
             for index in (0, 1):
                 scene.stack.services.end(index, "smbd")
-            await anyio.sleep(200)  # less than LONG: it may be a step of that command
+            await anyio.sleep(50)  # it may be a step of that command
             assert watchman.told.alarms == []
+            await anyio.sleep(150)  # less than LONG: the outage is told, and not yet its cause
+            assert watchman.told.alarms == ["not-served:r0"]
             await anyio.sleep(200)  # more than LONG, together
-            assert watchman.told.alarms == [f"layer-down:samba on {name}" for name in NAMES]
+            assert watchman.told.alarms == [*(f"layer-down:samba on {name}" for name in NAMES), "not-served:r0"]
             assert {alarm.severity.value for alarm in watchman.told.pictures[-1].alarms} == {"critical"}
             group.cancel_scope.cancel()
         for name in NAMES:
@@ -218,7 +220,7 @@ def test_it_is_not_said_that_nobody_serves_while_a_command_has_begun_to(tmp_path
 
     class Listener:
         def picture(self, picture: Picture) -> None:
-            serves = any(node.side("r0").role is Role.PRIMARY for node in picture.facts.nodes)
+            serves = served(picture.goal, picture.facts).answer is Answer.YES
             said.append((serves, any(alarm.name == "not-served" for alarm in picture.alarms)))
 
         async def run(self) -> None:
@@ -236,6 +238,7 @@ def test_it_is_not_said_that_nobody_serves_while_a_command_has_begun_to(tmp_path
         assert watchman.supervisor is not None
         watchman.supervisor.listeners += (Listener(),)
         assert (await scene.up()).code == 0
+        await anyio.sleep(10)
 
     config = stack_config()
     supervised(tmp_path, act, evolve(config, supervise=evolve(config.supervise, policy="observe")))

@@ -205,7 +205,7 @@ class Pages:
 
     async def _stream(self, client: ByteStream, stream: Stream) -> None:
         """Send events until the client leaves. The end of the connection is the end of the answer."""
-        lines = [b"HTTP/1.1 200 OK", b"Date: " + self._date(), b"Content-Type: " + EVENTS, b"Connection: close", b"Cache-Control: no-store",
+        lines = [b"HTTP/1.1 200 OK", b"Content-Type: " + EVENTS, b"Date: " + self._date(), b"Connection: close", b"Cache-Control: no-store",
                  *(name + b": " + value for name, value in stream.headers)]
         self._streams += 1
         try:
