@@ -344,7 +344,7 @@ def _disk_after(side: Side, source: int | None, at: int) -> DiskState:
     """The disk of the side at index `at` once the two have met and `source` is copied from."""
     if source is not None and source != at:
         return DiskState.INCONSISTENT
-    return DiskState.UP_TO_DATE if side.disk in (DiskState.CONSISTENT, DiskState.OUTDATED) else side.disk
+    return DiskState.UP_TO_DATE if side.disk is DiskState.CONSISTENT else side.disk
 
 
 def after_event(facts: ClusterFacts, waiting: Waiting, wanted: Wanted | None) -> ClusterFacts:
