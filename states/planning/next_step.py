@@ -64,8 +64,9 @@ def _troubles(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
 
 
 def _only_managed(refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts) -> bool:
-    """Another program is in charge, and nothing is wrong."""
-    return refused.rule == OTHER_MANAGER and not troubles and not any(_no_primary(one, facts) for one in goal.resources)
+    """Another program is in charge, or the owner of a resource with three copies is, and nothing is wrong."""
+    only_watched = refused.rule == "cannot-describe" and any(one.copies and one.as_found for one in goal.resources)
+    return (refused.rule == OTHER_MANAGER or only_watched) and not troubles and not any(_no_primary(one, facts) for one in goal.resources)
 
 
 def _waits_in_vain(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
