@@ -36,7 +36,7 @@ def test_nobody_is_told_to_type_what_the_configuration_refuses(fencing: str, say
     assert seen is not None
     assert [word for word in says if word not in seen.remedy] == []
     assert [word for word in never if word in seen.remedy or word in alarm.remedy] == []
-    assert [word for word in says if word not in alarm.remedy and word != "up --degraded"] == []
+    assert alarm.advice.command[1:] == {"agent": ("fence", OTHER), "manual": ("fence-ack", OTHER), "none": ("up",)}[fencing]
 
 
 @pytest.mark.parametrize("fencing", ["agent", "manual", "none"])
