@@ -194,7 +194,7 @@ def test_what_was_looked_for_still_stands_in_its_field_on_the_way_back(page: Ope
     page.browser.run("document.querySelector('.row').click()")
     page.until("Files are served by")
     page.browser.run("history.back()")
-    page.browser.until("document.querySelectorAll('.row').length == 2")
+    page.browser.until("document.getElementById('filter') && document.querySelectorAll('.clusters .row').length == 2")
     assert page.browser.run("filter.value") == "nascluster"
     page.browser.run("filter.value = ''; filter.dispatchEvent(new Event('input'))")
     page.browser.until("!document.querySelector('.clusters li[hidden]')")
