@@ -13,7 +13,7 @@ from orchestrator.cli import status
 from states.remedy import UP, Advice, ByHand, Task
 
 ONE, OTHER = "linux-nas01", "linux-nas02"
-EVERY = 11
+EVERY = 23
 """It shares no factor with the number of faults of a kind of pair, so that each kind gets other faults."""
 OLD_COPY = "by hand with policies, DRBD 8.4/the second node fails first and comes back first"
 BLOCKED = "by hand, DRBD 8.4/the port is blocked on the first node"
