@@ -25,7 +25,7 @@ NO_SPLIT = frozenset({Verdict.IN_SYNC, Verdict.BOTH_NEW, Verdict.BITMAP_SYNC, Ve
 
 
 def _unfit(name: str) -> Check:
-    def check(asked: Asked) -> tuple[str, str] | None:
+    def check(asked: Asked) -> tuple[str, str | Advice] | None:
         found = _first(asked.facts, asked.wanted, name)
         return None if found is None else (found.seen, _edit(found.remedy))
     return check
