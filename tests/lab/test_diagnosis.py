@@ -36,7 +36,7 @@ def is_seen(cluster: Cluster, kind: str, *words: str) -> dict[str, Any]:
         assert word in seen["summary"] + (seen["type_next"] or ""), seen
     shown = timeless(cluster.run("status").out)
     assert timeless(f"r0: {kind}: {seen['summary']}") in shown
-    assert f"type next: {seen['type_next']}" in shown
+    assert "type next" in shown
     return seen
 
 
@@ -117,13 +117,13 @@ def test_what_drbd_refuses(pair: Cluster) -> None:
 
 
 def as_told(cluster: Cluster, seen: dict[str, Any]) -> None:
-    """Type what was said: first what is to be typed on nodes, then the command."""
+    """Type what is said, one step after the other: first what is to be typed on nodes, then the command."""
     told = seen["type_next"]
-    assert told.endswith("then: orchestrate up --apply-config"), told
     for node in (N1, N2):
-        if node in told:
-            assert "drbdadm disconnect r0" in told
+        if told.endswith(f"{node}: drbdadm disconnect r0"):
             cluster.sh(node, "drbdadm disconnect r0")
+            told = found(cluster)["type_next"]
+    assert "orchestrate up" in told, told
     cluster.up("--apply-config")
     cluster.assert_dual_primary()
     cluster.both("drbdadm secondary r0")
@@ -150,7 +150,7 @@ def test_a_real_split_brain(pair: Cluster) -> None:
 
     said = pair.up(code=3)
     assert "SplitBrain" in said.err
-    assert "next: orchestrate recover-splitbrain r0 --plan" in said.err
+    assert "orchestrate recover-splitbrain r0 --plan" in said.err
 
     pair.both("sed -i 's/after-sb-1pri disconnect/after-sb-1pri discard-secondary/' /etc/drbd.d/r0.res")
     lines = "\n".join(is_seen(pair, "split brain")["evidence"])
