@@ -190,9 +190,9 @@ def test_an_agent_that_takes_too_long_is_ended_and_asked_again() -> None:
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         scene.wires(False)
-        await anyio.sleep(120)
+        await anyio.sleep(240)
 
-    scene = play(5, act, bmc=Bmc(talk=(25.0, 30.0)))  # 20 s is what the configuration gives it
+    scene = play(5, act, bmc=Bmc(talk=(50.0, 55.0)))  # longer than the limits in its metadata allow
     for machine in scene.world.machines:
         assert sum("fence_ipmilan off failed" in line for line in machine.kernel_log) >= 2
     assert (scene.power(), scene.stack.shooting.shots) == ((True, True), [])
