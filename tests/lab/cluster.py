@@ -178,7 +178,8 @@ class Cluster:
                 os.killpg(process.pid, signal.SIGKILL)
                 out, err = process.communicate()
                 raise AssertionError(f"orchestrate {' '.join(words)} did not end:\n{out}\n{err}") from None
-        named = f"orchestrate -c {process.args[len(self.program) + 1]} "  # test_advice.py holds that every suggested command has it
+        assert isinstance(process.args, list)
+        named = f"orchestrate -c {process.args[len(self.program) + 1]!s} "  # test_advice.py holds that every suggested command has it
         return Said(process.returncode, out.replace(named, "orchestrate "), err.replace(named, "orchestrate "))
 
     def up(self, *words: str, code: int = 0, timeout: float = 300) -> Said:
