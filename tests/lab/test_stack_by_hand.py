@@ -145,7 +145,7 @@ def test_a_node_that_was_away_does_not_serve_what_it_has_left(serving: StackClus
     serving.lab.power_off(N1)
     serving.lab.power_on(N2)
     assert serving.up(code=6).err.count(N1)
-    assert serving.up("--degraded", code=6).err.count(f"orchestrate fence-ack {N1}")
+    assert serving.up("--degraded", code=6).err.count(f"switch {N1} on")
     assert serving.run("fence-ack", N1, "--yes").code == 0
     refused = serving.up("--degraded", code=3)
     assert "no-start-alone-on-stale" in refused.err, refused.err
