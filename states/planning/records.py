@@ -46,11 +46,18 @@ def _missing(run: Run, wanted: Wanted) -> Iterator[Step]:
             if unnoted(side):
                 yield Step(Do.NOTE_USE, side.node, wanted.name, because=NOTE.because, event=NOTE.event, volume=number)
             about = wanted.of_volume(number) if number is not None else wanted
-            if _may_be_marked(side, peer) and (_left_behind(run, side, peer) or _seen_newer(run, about, side, peer)):
+            others = [one.node(side.node).side(wanted.name) for one in views if one is not view]
+            markable = _may_be_marked(side, peer) and not any(map(_may_have_own_changes, others))  # the step marks all volumes
+            if markable and (_left_behind(run, side, peer) or _seen_newer(run, about, side, peer)):
                 yield Step(Do.OUTDATE, side.node, wanted.name, because=f"{peer.node} has newer data", event="outdate",
                            expect=str(side.identifiers or ""))
             if _alone_unrecorded(facts, side, peer):
                 yield Step(Do.NOTE_ALONE, side.node, wanted.name, because=f"it serves while {peer.node} is off", event="note_alone")
+
+
+def _may_have_own_changes(side: Side) -> bool:
+    """DRBD keeps a bitmap identifier for as long as the peer lacks writes of this volume."""
+    return side.identifiers is None or side.identifiers.bitmap != 0
 
 
 def _may_be_marked(side: Side, peer: Side) -> bool:
