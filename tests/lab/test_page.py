@@ -54,7 +54,7 @@ def test_a_cable_an_alarm_and_a_copy(pair: Cluster) -> None:
         assert late < SOON
         pair.lab.heal()
         typed = browser.until(COMMAND)
-        assert typed == f"orchestrate -c {pair.config()} recover-splitbrain r0"  # neither side has changed anything
+        assert typed.startswith(f"orchestrate -c {pair.config()} recover-splitbrain r0 --victim "), "both can still write"
         assert pair.run("recover-splitbrain", "r0").code == 0
         browser.until(f"!({COMMAND}) && !!document.querySelector('.link.equal')")
 
