@@ -276,7 +276,7 @@ def alerting(path: Path) -> str:
     return f'\n[supervise.alerts]\ncommand = ["sh", "-c", "(cat; echo) >>{path}"]\n'
 
 
-@pytest.mark.parametrize(("typo", "name"), [(("listen", "lissen"), "simulated-2"), (('"simulated-2"', "7"), "typo.toml")])
+@pytest.mark.parametrize(("typo", "name"), [(("listen", "lissen"), "simulated-2"), (('"simulated-2"', '"two words"'), "typo.toml")])
 def test_a_file_with_a_typo_is_a_metric_a_503_and_an_alert(folder: Path, tmp_path: Path, typo: tuple[str, str], name: str) -> None:
     """It has no alerts of its own, so those of the other file are used."""
     one, other = (path.read_text() for path in sorted(folder.glob("*.toml")))
