@@ -155,7 +155,8 @@ async def test_a_read_that_ignores_term_costs_the_connection(new_sshd: Callable[
     mark = tmp_path / "started"
     async with transport(server, QUICK) as nodes:
         async with anyio.create_task_group() as group:
-            group.start_soon(nodes.run, sh(f"trap '' TERM; touch {mark}; while :; do sleep 0.1; done"))
+            waits = "until grep -q '^State:.S' /proc/$PPID/status; do :; done"  # a `timeout` that has only just forked ends on TERM
+            group.start_soon(nodes.run, sh(f"trap '' TERM; {waits}; touch {mark}; while :; do sleep 0.1; done"))
             await until(mark.exists, "command started")
             group.cancel_scope.cancel()
         assert await nodes.run(sh("echo next")) == Exited(0, b"next\n", b"")
