@@ -192,7 +192,7 @@ def test_what_was_looked_for_still_stands_in_its_field_on_the_way_back(page: Ope
     page.browser.run("filter.value = 'nascluster'; filter.dispatchEvent(new Event('input'))")
     page.browser.until("document.querySelector('.clusters li[hidden]')?.textContent.includes('other')")
     page.browser.run("document.querySelector('.row').click()")
-    page.until("Files are served by")
+    page.browser.until("!document.getElementById('filter') && !!document.querySelector('.name')")  # a row has the cluster's words, too
     page.browser.run("history.back()")
     page.browser.until("document.getElementById('filter') && document.querySelectorAll('.clusters .row').length == 2")
     assert page.browser.run("filter.value") == "nascluster"
