@@ -122,6 +122,9 @@ def _diverged(case: Case) -> Said:
     said = f"{new.node} is newer, and {old.node} is behind but Primary, so DRBD does not overwrite it"
     if steps_down(case.pair) is old:
         return f"{said}. Nothing uses {old.node}, and nothing is lost", BRING_UP
+    if old.out_of_sync:
+        return (f"{said}. {old.node} has changed {size_words(old.out_of_sync)} since, which the next resync overwrites",
+                _read("diverged", f"save what {old.node} wrote before you make it Secondary"))
     return f"{said}. If {old.node} writes, this becomes a split brain", _demote(case, old)
 
 

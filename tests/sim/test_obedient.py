@@ -32,7 +32,8 @@ def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
     assert walk.end is not End.FAILED, "\n".join((walk.why, *walk.steps))
 
 
-@pytest.mark.parametrize(("name", "end"), [(OLD_COPY, End.HEALTHY), (BLOCKED, End.HEALTHY), (MOUNTED, End.DECISION), (DEAD, End.HEALTHY)])
+@pytest.mark.parametrize(("name", "end"), [(OLD_COPY, End.HEALTHY), (BLOCKED, End.HEALTHY), (MOUNTED, End.DECISION), (DEAD, End.HEALTHY),
+                                           ("situation/v9-diverged-older-wrote", End.DECISION)])
 def test_starts_from_which_bad_advice_is_tried(name, end):
     walk = by_name()[name].walk(0)
     assert walk.end is end, "\n".join((walk.why, *walk.steps))
