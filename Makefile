@@ -69,6 +69,7 @@ KIND ?=
 ONLY ?=
 JOBS ?=
 PROGRAM ?=
+KERNEL ?=
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
@@ -111,7 +112,8 @@ lab-counts: $(INSTALLED) $(TOOLS) ## 20 times `up` killed, 20 times the cable cu
 torture: $(INSTALLED) $(TOOLS) ## EVENTS=300 random faults on real kernels while clients write (hours); JOBS=2; STATE=FILE makes it resumable
 	@eval "$$SHELL_HELPERS"
 	as_root $(PY) -m fixtures.torture $(if $(EVENTS),--events $(EVENTS)) $(if $(SEED),--seed $(SEED)) $(if $(KIND),--kind $(KIND)) \
-		$(if $(ONLY),--only $(ONLY)) $(if $(JOBS),--jobs $(JOBS)) $(if $(STATE),--state '$(STATE)') $(if $(PROGRAM),--program '$(PROGRAM)')
+		$(if $(ONLY),--only $(ONLY)) $(if $(JOBS),--jobs $(JOBS)) $(if $(STATE),--state '$(STATE)') $(if $(PROGRAM),--program '$(PROGRAM)') \
+		$(if $(KERNEL),--kernel '$(KERNEL)')
 
 sim: $(INSTALLED) ## SEEDS=10000: seeds with faults on every core; STATE=FILE makes a long run resumable
 	$(PY) -m fixtures.sim $(if $(SEEDS),--seeds $(SEEDS)) $(if $(STATE),--state $(STATE))
