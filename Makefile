@@ -83,7 +83,7 @@ SECOND := $(wildcard tests/lab/test_stack*.py) tests/lab/test_service.py tests/l
 SIMULATED := tests/sim
 
 CHECKS := tests/unit/test_architecture.py tests/unit/test_rooms.py tests/unit/test_shell_scripts.py
-CHECK = $(PY) -m ruff check . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
+CHECK = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
 
 test: $(TOOLS) ## check, and every test, the lab's real kernels included (told at the end: they run beside the others)
 	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(SECOND)) $(ON_KERNELS) >.venv/pairs.txt 2>&1 & pairs=$$!
@@ -100,7 +100,7 @@ test: $(TOOLS) ## check, and every test, the lab's real kernels included (told a
 	echo "$${wrong:-}"
 	exit $$code
 
-check: $(INSTALLED) ## ruff, mypy --strict, shellcheck, and which room may import which
+check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which room may import which
 	$(CHECK)
 
 lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (two hours)

@@ -12,8 +12,8 @@ A bug is any other exception: exit 1, the traceback goes to the log and not to t
 
 from __future__ import annotations
 
-from states.goal import Refused
-from states.remedy import Advice
+from states.model.goal import Refused
+from states.model.remedy import Advice
 
 
 class OrchestrateError(Exception):
@@ -55,11 +55,11 @@ class LeaseHeldError(OrchestrateError):
     code = 75
 
 
-class NotAgreedError(OrchestrateError):
+class UserDeclinedError(OrchestrateError):
     """The user answered a question with no, so nothing was done."""
 
     code = 130
 
 
-class YieldedError(LeaseHeldError):
+class LeaseYieldedError(LeaseHeldError):
     """A supervisor's repair ended, because a command asked for the lease."""

@@ -2,54 +2,81 @@
 
 from __future__ import annotations
 
-from states.goal import Do
-from states.machines import layer, node, recovery, resource
-from states.rules import repair
-from states.table import On, Row
-from states.vocabulary import By, Resource
+from states.machines import layer, node, resource, split_brain_recovery
+from states.model.goal import Action
+from states.model.state_enums import Resource, TransitionTrigger
+from states.model.state_table import OnNodes, Row
+from states.rules import backing_disk_repair
 
-ALONE = tuple(Row(f"alone_{do.name.lower()}", source, target, By.US, do, On.ONE) for source, target, do in (
-    (Resource.DOWN, Resource.ATTACHED, Do.ATTACH), (Resource.ATTACHED, Resource.DEGRADED, Do.PROMOTE_ALONE),
-    (Resource.DEGRADED, Resource.ATTACHED, Do.DEMOTE), (Resource.ATTACHED, Resource.DOWN, Do.TAKE_DOWN),
-))
-"""The way of one side whose peer stays away (`states.planning.alone`), in the pair's words: it is no table there, but a sequence."""
+SINGLE_NODE_ROWS = tuple(
+    Row(f"alone_{do.name.lower()}", source, target, TransitionTrigger.US, do, OnNodes.ONE)
+    for source, target, do in (
+        (Resource.DOWN, Resource.ATTACHED, Action.ATTACH),
+        (Resource.ATTACHED, Resource.DEGRADED, Action.PROMOTE_ALONE),
+        (Resource.DEGRADED, Resource.ATTACHED, Action.DEMOTE),
+        (Resource.ATTACHED, Resource.DOWN, Action.TAKE_DOWN),
+    )
+)
+"""The way of one side whose peer stays away (`states.planning.degraded`), in the pair's words: it is no table there,
+but a sequence."""
 MACHINES: dict[str, tuple[Row, ...]] = {
-    "resource": (*resource.TABLE, repair.NOTE, repair.RELEASE, repair.DISTRUST), "alone": ALONE,
-    "recovery": recovery.TABLE, "layer": layer.TABLE, "node": node.TABLE,
+    "resource": (
+        *resource.TABLE,
+        backing_disk_repair.NOTE_DISK_USE_ROW,
+        backing_disk_repair.RELEASE,
+        backing_disk_repair.DISTRUST,
+    ),
+    "alone": SINGLE_NODE_ROWS,
+    "recovery": split_brain_recovery.TABLE,
+    "layer": layer.TABLE,
+    "node": node.TABLE,
 }
 
 
-def _rows(table: tuple[Row, ...], feared: bool) -> list[Row]:
-    return [row for row in table if feared or row.by is not By.FEARED]
+def _rows_to_draw(table: tuple[Row, ...], feared: bool) -> list[Row]:
+    return [row for row in table if feared or row.by is not TransitionTrigger.FEARED]
 
 
 def as_mermaid(table: tuple[Row, ...], *, feared: bool = False) -> str:
     """A Mermaid state diagram; GitHub draws it in Markdown. Waited-for moves are marked with (…)."""
     lines = ["stateDiagram-v2"]
-    for row in _rows(table, feared):
-        label = row.event if row.by is By.US else f"({row.event})" if row.by is By.AWAITED else f"!{row.event}"
+    for row in _rows_to_draw(table, feared):
+        label = (
+            row.event
+            if row.by is TransitionTrigger.US
+            else f"({row.event})"
+            if row.by is TransitionTrigger.AWAITED
+            else f"!{row.event}"
+        )
         lines.append(f"    {row.source.value} --> {row.target.value}: {label}")
     return "\n".join(lines) + "\n"
 
 
 def as_dot(table: tuple[Row, ...], *, feared: bool = False) -> str:
     """A Graphviz digraph."""
-    style = {By.US: "solid", By.AWAITED: "dashed", By.FEARED: "dotted"}
-    lines = ["digraph machine {", "  rankdir=LR; node [shape=box, style=rounded, fontname=sans]; edge [fontname=sans, fontsize=10];"]
-    for row in _rows(table, feared):
+    style = {TransitionTrigger.US: "solid", TransitionTrigger.AWAITED: "dashed", TransitionTrigger.FEARED: "dotted"}
+    lines = [
+        "digraph machine {",
+        "  rankdir=LR; node [shape=box, style=rounded, fontname=sans]; edge [fontname=sans, fontsize=10];",
+    ]
+    for row in _rows_to_draw(table, feared):
         lines.append(f'  {row.source.value} -> {row.target.value} [label="{row.event}", style={style[row.by]}];')
     return "\n".join([*lines, "}"]) + "\n"
 
 
-def as_markdown() -> str:
+def machines_markdown_page() -> str:
     """docs/machines.md: the moves that a plan relies on."""
-    parts = ["# State machines\n\nThe moves that a plan relies on. `orchestrate` makes a move `event`, and waits for a move `(event)`. "
-             "To draw also what can happen but is never planned: `orchestrate graph NAME --feared`. "
-             "`make docs` writes this page from the state tables.\n"]
+    parts = [
+        "# State machines\n"
+        "\n"
+        "The moves that a plan relies on. `orchestrate` makes a move `event`, and waits for a move `(event)`. To draw "
+        "also what can happen but is never planned: `orchestrate graph NAME --feared`. `make docs` writes this page "
+        "from the state tables.\n"
+    ]
     for name, table in MACHINES.items():
         parts.append(f"\n## {name}\n\n```mermaid\n{as_mermaid(table)}```\n")
     return "".join(parts)
 
 
 if __name__ == "__main__":
-    print(as_markdown(), end="")
+    print(machines_markdown_page(), end="")

@@ -13,24 +13,24 @@ from typing import Protocol
 
 from attrs import field, frozen
 
-from orchestrator.commands import Command
-from orchestrator.heard import harmless, heard
+from orchestrator.remote_command import Command
+from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 
 
-class Why(Enum):
+class TransportFailure(Enum):
     """Why a command was not sent, or why its outcome is unknown."""
 
     UNREACHABLE = "unreachable"
     HOST_KEY = "host key"
     AUTHENTICATION = "authentication"
-    NO_SESSION = "no session"        # sshd refused another channel
+    NO_SESSION = "no session"  # sshd refused another channel
     LOST = "connection lost"
     TIMEOUT = "no answer in time"
     TOO_LONG = "too much output"
 
 
 @frozen
-class Exited:
+class CommandExited:
     """The command ran to its end on the node and said `code`. 124 and 137: the far side's limit ended it.
 
     `span`: the node's uptime (s) before and after it, where the transport could tell: forks of its own included.
@@ -42,11 +42,11 @@ class Exited:
     span: tuple[float, float] | None = field(default=None, eq=False)
 
     def __str__(self) -> str:
-        return f"exit {self.code}: {' '.join(heard(self.stderr).split())}"
+        return f"exit {self.code}: {' '.join(decode_and_sanitize(self.stderr).split())}"
 
 
 @frozen
-class Signalled:
+class KilledBySignal:
     """The command was ended by a signal on the node."""
 
     signal: str
@@ -58,36 +58,36 @@ class Signalled:
 
 
 @frozen
-class NotSent:
+class CommandNotSent:
     """The command certainly never started."""
 
-    why: Why
-    detail: str = field(converter=harmless)  # sshd's own words may be in it
+    why: TransportFailure
+    detail: str = field(converter=sanitize_text)  # sshd's own words may be in it
 
     def __str__(self) -> str:
         return f"{self.why.value}: {self.detail}"
 
 
 @frozen
-class Unknown:
+class OutcomeUnknown:
     """The command may have run, may still be running, or may never have started."""
 
-    why: Why
-    detail: str = field(converter=harmless)
+    why: TransportFailure
+    detail: str = field(converter=sanitize_text)
     stdout: bytes = b""
 
     def __str__(self) -> str:
         return f"{self.why.value}: {self.detail}"
 
 
-Outcome = Exited | Signalled | NotSent | Unknown
+Outcome = CommandExited | KilledBySignal | CommandNotSent | OutcomeUnknown
 
 
-class Followed(Protocol):
+class OutputLineStream(Protocol):
     """The lines of a followed command. After they ended, `why_ended` says why: None for the command's own end."""
 
     @property
-    def why_ended(self) -> NotSent | Unknown | None:
+    def why_ended(self) -> CommandNotSent | OutcomeUnknown | None:
         """None, too, while lines may still come."""
         ...
 
@@ -100,9 +100,10 @@ class Followed(Protocol):
         ...
 
 
-class Pulled(Protocol):
-    """The bytes of a command's stdout, in pieces of any size. What is not asked for waits on the node: nothing is read ahead
-    but a few MiB. When the iteration has ended, for whatever reason, `outcome` says how: only Exited(0) is all of it."""
+class OutputByteStream(Protocol):
+    """The bytes of a command's stdout, in pieces of any size. What is not asked for waits on the node: nothing is read
+    ahead but a few MiB. When the iteration has ended, for whatever reason, `outcome` says how: only Exited(0) is all of
+    it."""
 
     @property
     def outcome(self) -> Outcome | None:
@@ -125,12 +126,12 @@ class Transport(Protocol):
         """Run to its end. Never raises for anything a network or a node can do."""
         ...
 
-    def follow(self, command: Command) -> AbstractAsyncContextManager[Followed]:
+    def stream_lines(self, command: Command) -> AbstractAsyncContextManager[OutputLineStream]:
         """Start a long-lived READ command and iterate over its lines. The iteration ends when the stream does, for
         whatever reason; leaving the context ends the command on the node."""
         ...
 
-    def pull(self, command: Command, most: int) -> AbstractAsyncContextManager[Pulled]:
+    def stream_bytes(self, command: Command, most: int) -> AbstractAsyncContextManager[OutputByteStream]:
         """Start a READ command and take its stdout as bytes, at our own pace, within `command.limit` seconds. More than
         `most` bytes are Unknown(TOO_LONG). Leaving the context ends the command on the node, and so does the end of the
         connection."""

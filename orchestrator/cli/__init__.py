@@ -18,50 +18,69 @@ from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
 from orchestrator import __version__
-from orchestrator.advised import TYPED_FILE, as_typed
-from orchestrator.cli.group import Group
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_option
+from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.errors import ConfigError, OrchestrateError
-from orchestrator.wrapped import wrapped
-from states.remedy import ours
+from orchestrator.text.wrap_text import wrap_to_width
+from states.model.remedy import orchestrate_command
 
 if TYPE_CHECKING:
-    from orchestrator.cli.refusal import Refusal
+    from orchestrator.cli.error_report import ErrorReport
 
 COMMANDS = {
     # command        module                       what it does (shown by --help)
-    "init":    ("orchestrator.cli.init",    "Write a cluster.toml for a pair that exists already."),
-    "check":   ("orchestrator.cli.check",   "Find dangers, and differences from cluster.toml. Changes nothing."),
-    "plan":    ("orchestrator.cli.plan",    "Show what `up` would do now, step by step, and why. Changes nothing."),
-    "up":      ("orchestrator.cli.run",     "Start everything on both nodes, in the right order."),
-    "down":    ("orchestrator.cli.run",     "Stop everything on both nodes or on one, in the right order."),
-    "restart": ("orchestrator.cli.run",     "Restart the nodes one after the other, while the other one serves."),
-    "move":    ("orchestrator.cli.service", "Move a service to the other node."),
-    "fence":   ("orchestrator.cli.fence",   "Switch a node off, so that the other node can continue."),
+    "init": ("orchestrator.cli.init", "Write a cluster.toml for a pair that exists already."),
+    "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
+    "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
+    "up": ("orchestrator.cli.up_down", "Start everything on both nodes, in the right order."),
+    "down": ("orchestrator.cli.up_down", "Stop everything on both nodes or on one, in the right order."),
+    "restart": ("orchestrator.cli.up_down", "Restart the nodes one after the other, while the other one serves."),
+    "move": ("orchestrator.cli.move", "Move a service to the other node."),
+    "fence": ("orchestrator.cli.fence", "Switch a node off, so that the other node can continue."),
     "fence-ack": ("orchestrator.cli.fence", "Confirm that a node has no power, if no fence agent can."),
-    "recover-splitbrain": ("orchestrator.cli.recover", "Repair a split brain: save one node's changes, then discard them."),
-    "verify":  ("orchestrator.cli.verify",  "Compare every block of both nodes, while they serve."),
+    "recover-splitbrain": (
+        "orchestrator.cli.recover",
+        "Repair a split brain: save one node's changes, then discard them.",
+    ),
+    "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
     "supervise": ("orchestrator.cli.supervise", "Watch clusters, and repair what can be repaired without losing data."),
     "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
-    "status":  ("orchestrator.cli.status",  "Show whether files are served, and the state of both nodes."),
-    "watch":   ("orchestrator.cli.watch",   "Show the whole cluster live on one screen. Changes nothing."),
+    "status": ("orchestrator.cli.status", "Show whether files are served, and the state of both nodes."),
+    "watch": ("orchestrator.cli.watch", "Show the whole cluster live on one screen. Changes nothing."),
     "splitbrain": ("orchestrator.cli.splitbrain", "Show or restore what was saved before a split brain was repaired."),
     "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
     "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),
-    "completion": ("orchestrator.cli.completion", "Let your shell complete commands, nodes and resources; install the man pages."),
-    "graph":   ("orchestrator.cli.graph",   "Draw a state machine."),
-    "lab":     ("fixtures.lab.commands",    "Run two test nodes with real kernels on this machine."),
-    "demo":    ("orchestrator.cli.demo",    "Show `up` on two test nodes."),
+    "completion": (
+        "orchestrator.cli.completion",
+        "Let your shell complete commands, nodes and resources; install the man pages.",
+    ),
+    "graph": ("orchestrator.cli.graph", "Draw a state machine."),
+    "lab": ("fixtures.lab.commands", "Run two test nodes with real kernels on this machine."),
+    "demo": ("orchestrator.cli.demo", "Show `up` on two test nodes."),
 }
 
-OTHER_NAMES = {
-    "start": "up", "stop": "down", "shutdown": "down", "reboot": "restart", "failover": "move", "switchover": "move", "migrate": "move",
-    "poweroff": "fence", "stonith": "fence", "log": "journal", "logs": "journal", "history": "journal", "validate": "check",
-    "monitor": "watch", "show": "status", "daemon": "supervise",
+COMMAND_SYNONYMS = {
+    "start": "up",
+    "stop": "down",
+    "shutdown": "down",
+    "reboot": "restart",
+    "failover": "move",
+    "switchover": "move",
+    "migrate": "move",
+    "poweroff": "fence",
+    "stonith": "fence",
+    "log": "journal",
+    "logs": "journal",
+    "history": "journal",
+    "validate": "check",
+    "monitor": "watch",
+    "show": "status",
+    "daemon": "supervise",
 }
 """What people type who know a command by the name that another program gives it."""
-TEST_NODES = ("lab", "demo")
+TEST_NODE_COMMANDS = ("lab", "demo")
 """Commands for test nodes. What they refuse is not printed as JSON: `lab ssh` hands its words to a node."""
-ANYWHERE = ("explain", "graph", "completion")
+PORTABLE_COMMANDS = ("explain", "graph", "completion")
 """Commands that do not need Linux. The others need its /proc and its files in memory."""
 
 
@@ -75,20 +94,21 @@ class StdoutClosedError(Exception):
     """The program that read our stdout has ended, as in `orchestrate journal | head -1`."""
 
 
-class LazyGroup(Group):
+class LazyCommandGroup(SuggestingGroup):
     """A group that imports a command's module when the command is run or asked for help.
 
-    `as_json`: the command was typed with --json. `typed`: its words without that and without -c. `files`: what each -c named."""
+    `as_json`: the command was typed with --json. `typed`: its words without that and without -c. `files`: what each -c
+    named."""
 
     as_json = False
     typed: tuple[str, ...] = ()
     files: tuple[str, ...] = ()
-    other_names = OTHER_NAMES
+    other_names = COMMAND_SYNONYMS
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """See Group."""
-        self.as_json = "--json" in args and not any(name in args for name in TEST_NODES)
-        self.files = _apart(args)[0]
+        self.as_json = "--json" in args and not any(name in args for name in TEST_NODE_COMMANDS)
+        self.files = _split_off_config_args(args)[0]
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
@@ -102,15 +122,21 @@ class LazyGroup(Group):
         """See click.Group."""
         return list(COMMANDS)
 
-    def resolve_command(self, ctx: click.Context, args: list[str]) -> tuple[str | None, click.Command | None, list[str]]:
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
         """See click.Group."""
-        self.as_json = "--json" in args and args[0] not in TEST_NODES
-        self.typed = ours(*_apart(args)[1])
+        self.as_json = "--json" in args and args[0] not in TEST_NODE_COMMANDS
+        self.typed = orchestrate_command(*_split_off_config_args(args)[1])
         name, command, rest = super().resolve_command(ctx, args)
-        takes_one = command is not None and name not in TEST_NODES and not any(one.name == "configs" for one in command.params)
+        takes_one = (
+            command is not None
+            and name not in TEST_NODE_COMMANDS
+            and not any(one.name == "configs" for one in command.params)
+        )
         if takes_one and len(set(self.files)) > 1 and not ctx.resilient_parsing:
             ignored = ", ".join(one for one in dict.fromkeys(self.files) if one != self.files[-1])
-            _say(f"warning: `{name}` is about one cluster. It uses {self.files[-1]} and ignores {ignored}")
+            _print_to_stderr(f"warning: `{name}` is about one cluster. It uses {self.files[-1]} and ignores {ignored}")
         return name, command, rest
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
@@ -119,10 +145,18 @@ class LazyGroup(Group):
             return None
         command = getattr(importlib.import_module(COMMANDS[cmd_name][0]), cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)  # noqa: S101 - a wrong line in COMMANDS
-        if not isinstance(command, click.Group) and not any(one.name in ("config", "configs") for one in command.params):
-            command.params.append(click.Option(
-                ["-c", "--config"], type=click.Path(path_type=Path), expose_value=False, callback=_use_config,
-                help="The file that describes the cluster. It may also stand before the command."))
+        if not isinstance(command, click.Group) and not any(
+            one.name in ("config", "configs") for one in command.params
+        ):
+            command.params.append(
+                click.Option(
+                    ["-c", "--config"],
+                    type=click.Path(path_type=Path),
+                    expose_value=False,
+                    callback=_store_config_option,
+                    help="The file that describes the cluster. It may also stand before the command.",
+                )
+            )
         return command
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
@@ -137,7 +171,7 @@ class LazyGroup(Group):
             formatter.write_dl([(name, text) for name, (_, text) in COMMANDS.items()])
 
 
-def _apart(args: list[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _split_off_config_args(args: list[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The files that -c names, and the other words except --json."""
     files, others, words = [], [], iter(args)
     for word in words:
@@ -150,18 +184,30 @@ def _apart(args: list[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     return tuple(files), tuple(others)
 
 
-def _use_config(ctx: click.Context, _: click.Parameter, value: Path | None) -> None:
+def _store_config_option(ctx: click.Context, _: click.Parameter, value: Path | None) -> None:
     """`orchestrate status -c FILE` is `orchestrate -c FILE status`."""
     if value is not None:
         ctx.ensure_object(dict)["config"] = value
-        TYPED_FILE.set(value)
+        GIVEN_CONFIG_PATH.set(value)
 
 
-@click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("-c", "--config", type=click.Path(path_type=Path), envvar="ORCHESTRATE_CONFIG", default=Path("cluster.toml"),
-              show_default=True, help="The file that describes the cluster.")
-@click.option("--log", type=click.Path(path_type=Path), envvar="ORCHESTRATE_LOG", default=None, help="Also write a log to this file, as "
-                                                                                                     "JSON lines.")
+@click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]})
+@click.option(
+    "-c",
+    "--config",
+    type=click.Path(path_type=Path),
+    envvar="ORCHESTRATE_CONFIG",
+    default=Path("cluster.toml"),
+    show_default=True,
+    help="The file that describes the cluster.",
+)
+@click.option(
+    "--log",
+    type=click.Path(path_type=Path),
+    envvar="ORCHESTRATE_LOG",
+    default=None,
+    help="Also write a log to this file, as JSON lines.",
+)
 @click.version_option(__version__)
 @click.pass_context
 def cli(ctx: click.Context, config: Path, log: Path | None) -> None:
@@ -181,21 +227,23 @@ def cli(ctx: click.Context, config: Path, log: Path | None) -> None:
       75   another orchestrate command is running
       130  interrupted, or a question was answered with no
     """
-    if sys.platform != "linux" and ctx.invoked_subcommand not in ANYWHERE:
-        raise ConfigError(f"`{ctx.invoked_subcommand}` runs on Linux only\n"
-                          "  Install orchestrate on a Linux machine that reaches both servers by SSH, and type it there")
+    if sys.platform != "linux" and ctx.invoked_subcommand not in PORTABLE_COMMANDS:
+        raise ConfigError(
+            f"`{ctx.invoked_subcommand}` runs on Linux only\n"
+            "  Install orchestrate on a Linux machine that reaches both servers by SSH, and type it there"
+        )
     ctx.obj = {"config": config, "log": log}
-    TYPED_FILE.set(None if ctx.get_parameter_source("config") is ParameterSource.DEFAULT else config)
+    GIVEN_CONFIG_PATH.set(None if ctx.get_parameter_source("config") is ParameterSource.DEFAULT else config)
 
 
 def main(argv: list[str] | None = None) -> None:
     """Run a command, and turn every error into a message and an exit code. The traceback of a bug goes to a file."""
-    copy_context().run(_main, argv)  # so that TYPED_FILE ends with the command
+    copy_context().run(_run_and_report_errors, argv)  # so that TYPED_FILE ends with the command
 
 
-def _main(argv: list[str] | None) -> None:
+def _run_and_report_errors(argv: list[str] | None) -> None:
     if sys.stdout is None:  # closed by the program that started us
-        _say("stdout is closed, so nothing can be printed")
+        _print_to_stderr("stdout is closed, so nothing can be printed")
         sys.exit(74)
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # as stderr does with a letter that the locale lacks
@@ -204,33 +252,41 @@ def _main(argv: list[str] | None) -> None:
         code: Any = cli.main(args=argv, standalone_mode=False)
         sys.stdout.flush()
     except OrchestrateError as error:
-        from orchestrator.cli.refusal import Refusal, in_words
+        from orchestrator.cli.error_report import ErrorReport, format_error_message
 
-        _say(in_words(error))
-        sys.exit(error.code if error.in_result else _end(Refusal.of(error)))
+        _print_to_stderr(format_error_message(error))
+        sys.exit(error.code if error.in_result else _print_json_error_if_asked(ErrorReport.from_error(error)))
     except click.ClickException as error:
-        from orchestrator.cli.refusal import of_usage
+        from orchestrator.cli.error_report import report_from_usage_error
 
         error.show()
-        sys.exit(_end(of_usage(error)))
+        sys.exit(_print_json_error_if_asked(report_from_usage_error(error)))
     except (click.Abort, KeyboardInterrupt):
-        sys.exit(_say_and_end(INTERRUPTED, 130))
+        sys.exit(_print_error_text_and_json(INTERRUPTED, 130))
     except (StdoutClosedError, BrokenPipeError):
-        _give_up_stdout()
+        _redirect_stdout_to_null()
         sys.exit(141)
     except Exception as error:  # noqa: BLE001 - the last line of defence: said, written down, and exit 1
-        if isinstance(error, OSError) and _stdout_is_full(error):
-            _give_up_stdout()
-            _say(f"stdout cannot be written: {error.strerror}\n  Only the output is lost. Make room, then type the command again")
+        if isinstance(error, OSError) and _is_stdout_write_error(error):
+            _redirect_stdout_to_null()
+            _print_to_stderr(
+                f"stdout cannot be written: {error.strerror}\n  Only the output is lost. Make room, then type the "
+                "command again"
+            )
             sys.exit(74)
-        from orchestrator.logs import write_crash
+        from orchestrator.logs import write_traceback_file
 
-        sys.exit(_say_and_end(f"a bug: {type(error).__name__}: {error}\n"
-                              f"  Please report it with the traceback: {write_crash(error)}", 1))
+        sys.exit(
+            _print_error_text_and_json(
+                f"a bug: {type(error).__name__}: {error}\n"
+                f"  Please report it with the traceback: {write_traceback_file(error)}",
+                1,
+            )
+        )
     sys.exit(code if isinstance(code, int) else 0)
 
 
-def _stdout_is_full(error: OSError) -> bool:
+def _is_stdout_write_error(error: OSError) -> bool:
     """True if stdout, and not another file, could not be written: one more line fails in the same way."""
     if error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO):
         return False
@@ -241,29 +297,34 @@ def _stdout_is_full(error: OSError) -> bool:
     return False
 
 
-def _give_up_stdout() -> None:
+def _redirect_stdout_to_null() -> None:
     """Drop what is still to be written. Otherwise Python would try again when it exits, and fail."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
-def _say_and_end(text: str, code: int) -> int:
+def _print_error_text_and_json(text: str, code: int) -> int:
     """Tell people and scripts. Returns the exit code."""
-    from orchestrator.cli.refusal import Refusal
+    from orchestrator.cli.error_report import ErrorReport
 
-    _say(text)
-    return _end(Refusal.read(text, code))
+    _print_to_stderr(text)
+    return _print_json_error_if_asked(ErrorReport.parse_message(text, code))
 
 
-def _end(refusal: Refusal) -> int:
+def _print_json_error_if_asked(refusal: ErrorReport) -> int:
     """With --json, print why there is no result in its place. Returns the exit code."""
     if cli.as_json:
         try:
-            click.echo(json.dumps({"error": refusal.document(cli.typed)}, indent=2))
+            click.echo(json.dumps({"error": refusal.to_json(cli.typed)}, indent=2))
         except OSError:
-            _give_up_stdout()  # stderr and the exit code say it as well
+            _redirect_stdout_to_null()  # stderr and the exit code say it as well
     return refusal.exit_code
 
 
-def _say(text: str) -> None:
-    text = f"orchestrate: {as_typed(text)}"
-    click.echo(wrapped(text, shutil.get_terminal_size().columns) if sys.stderr is not None and sys.stderr.isatty() else text, err=True)
+def _print_to_stderr(text: str) -> None:
+    text = f"orchestrate: {add_current_config_option(text)}"
+    click.echo(
+        wrap_to_width(text, shutil.get_terminal_size().columns)
+        if sys.stderr is not None and sys.stderr.isatty()
+        else text,
+        err=True,
+    )

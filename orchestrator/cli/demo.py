@@ -9,71 +9,93 @@ from typing import TYPE_CHECKING
 
 import click
 
+from orchestrator.cli.move import move
 from orchestrator.cli.plan import plan
-from orchestrator.cli.run import up
-from orchestrator.cli.service import move
 from orchestrator.cli.status import status
+from orchestrator.cli.up_down import up
 from orchestrator.config import load
 from orchestrator.errors import ConfigError, OrchestrateError, StepFailedError
 
 if TYPE_CHECKING:
     from fixtures.lab import Lab
 
-DISK, MEMORY = 256, 400
-"""MiB of each new node's data disk: large enough to see the first copy, small enough to wait for it; and of its memory."""
-SMALL_DISK = 96
+DISK_MIB, MEMORY_MIB = 256, 400
+"""MiB of each new node's data disk: large enough to see the first copy, small enough to wait for it; and of its
+memory."""
+SMALL_DISK_MIB = 96
 """MiB of a node's disk for a service, so that the first copy takes seconds."""
 WITH_SERVICE = "service.toml"
 """Beside the lab's own cluster.toml."""
-PUT = "head -c 1000000 /dev/urandom >/tmp/demo && smbclient -N //localhost/{share} -c 'put /tmp/demo demo' >&2 && sha256sum </tmp/demo"
+PUT = (
+    "head -c 1000000 /dev/urandom >/tmp/demo && smbclient -N //localhost/{share} -c 'put /tmp/demo demo' >&2 && "
+    "sha256sum </tmp/demo"
+)
 GET = "smbclient -N //localhost/{share} -c 'get demo /tmp/demo' >&2 && sha256sum </tmp/demo"
 
 SIMULATED = "simulated"
 """The folder of simulated nodes, in the lab's."""
 
 
-class NoLabError(OrchestrateError):
+class LabUnavailableError(OrchestrateError):
     """The lab or the simulated nodes cannot run here."""
 
     code = 4
 
 
 @click.command()
-@click.option("--dir", "folder", envvar="ORCHESTRATE_LAB", default="lab", show_default=True, type=click.Path(path_type=Path),
-              help="The folder for the test nodes. It is created if needed.")
-@click.option("--keep/--down", default=None,
-              help="Keep the nodes running, or stop them. Default: a lab keeps running, simulated nodes stop. Simulated nodes that are "
-                   "kept "
-                   "stop with Ctrl-C.")
-@click.option("--service", is_flag=True, help="Show a pair that serves from one node, and move the service while a client writes.")
-@click.option("--simulated/--lab", default=None, help="Simulated nodes, or a lab with real kernels. Default: a lab if it can run here.")
+@click.option(
+    "--dir",
+    "folder",
+    envvar="ORCHESTRATE_LAB",
+    default="lab",
+    show_default=True,
+    type=click.Path(path_type=Path),
+    help="The folder for the test nodes. It is created if needed.",
+)
+@click.option(
+    "--keep/--down",
+    default=None,
+    help=(
+        "Keep the nodes running, or stop them. Default: a lab keeps running, simulated nodes stop. Simulated nodes "
+        "that are kept stop with Ctrl-C."
+    ),
+)
+@click.option(
+    "--service", is_flag=True, help="Show a pair that serves from one node, and move the service while a client writes."
+)
+@click.option(
+    "--simulated/--lab",
+    default=None,
+    help="Simulated nodes, or a lab with real kernels. Default: a lab if it can run here.",
+)
 @click.pass_context
 def demo(ctx: click.Context, folder: Path, keep: bool | None, service: bool, simulated: bool | None) -> int:
     """Show `up` on two test nodes on this machine.
 
-    It starts two real kernels with blank disks and types `plan`, `up` and `status` on them. Then it writes a file through SMB on one node
-    and reads it on the other. This needs a machine on which `orchestrate lab` works.
+    It starts two real kernels with blank disks and types `plan`, `up` and `status` on them. Then it writes a file
+    through SMB on one node and reads it on the other. This needs a machine on which `orchestrate lab` works.
 
-    With --simulated, or if no lab can run here, it shows DRBD alone on simulated nodes. That needs no root and takes about half a
-    minute."""
+    With --simulated, or if no lab can run here, it shows DRBD alone on simulated nodes. That needs no root and takes
+    about half a minute."""
     if not simulated:
-        why = _in_lab(ctx, folder, keep is not False, insist=simulated is False, service=service)
+        why = _run_demo_in_lab(ctx, folder, keep is not False, insist=simulated is False, service=service)
         if why is None:
             return 0
-        _say(f"no lab can run here: {why}")
-    _simulated(ctx, folder / SIMULATED, keep is True, service=service)
+        _print_demo_message(f"no lab can run here: {why}")
+    _run_simulated_demo(ctx, folder / SIMULATED, keep is True, service=service)
     return 0
 
 
-def _in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bool, service: bool) -> str | None:
-    """Run the demo on the lab's real kernels. Returns why there is no lab; with `insist`, that is raised as an error."""
+def _run_demo_in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bool, service: bool) -> str | None:
+    """Run the demo on the lab's real kernels. Returns why there is no lab; with `insist`, that is raised as an
+    error."""
     from fixtures.lab import Lab, LabError, LabSpec
 
     lab = Lab(folder)
     try:
         try:
-            _say("starting a lab: two nodes, each with its own Linux kernel and a blank disk")
-            new = LabSpec(disk=SMALL_DISK) if service else LabSpec(disk=DISK, memory=MEMORY, flavour="full")
+            _print_demo_message("starting a lab: two nodes, each with its own Linux kernel and a blank disk")
+            new = LabSpec(disk=SMALL_DISK_MIB) if service else LabSpec(disk=DISK_MIB, memory=MEMORY_MIB, flavour="full")
             lab.up(None if lab.layout.state.exists() else new)
         except LabError as error:
             made = lab.layout.state.exists()
@@ -84,54 +106,67 @@ def _in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bool, servi
             return str(error)
         try:
             if service:
-                _move_while_writing(ctx, lab)
+                _move_service_under_writes(ctx, lab)
             else:
-                _play(ctx, lab.config_path)
-                _through_smb(lab)
+                _run_plan_up_status(ctx, lab.config_path)
+                _check_smb_round_trip(lab)
         except OrchestrateError:
             if keep:
-                _say(f"to start from blank disks again: `{_lab(folder)} down`, then the demo")
+                _print_demo_message(
+                    f"to start from blank disks again: `{_lab_command_prefix(folder)} down`, then the demo"
+                )
             raise
         finally:
             if not keep:
                 lab.down()
     except LabError as error:
-        raise NoLabError(f"the lab cannot run: {error}\n  Without a lab: `orchestrate demo --simulated`") from error
+        raise LabUnavailableError(
+            f"the lab cannot run: {error}\n  Without a lab: `orchestrate demo --simulated`"
+        ) from error
     if keep:
-        _what_next(lab, folder, service=service)
+        _print_commands_to_try(lab, folder, service=service)
     return None
 
 
-def _simulated(ctx: click.Context, folder: Path, keep: bool, *, service: bool) -> None:
+def _run_simulated_demo(ctx: click.Context, folder: Path, keep: bool, *, service: bool) -> None:
     """Run the demo on simulated nodes. They run in another process, which ends with this one."""
     from fixtures.sim.stage import DEMO, DEMO_OF_A_SERVICE, staged
 
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise ConfigError(f"{folder} cannot be created: {error.strerror}\n"
-                          "  To use another folder: orchestrate demo --simulated --dir FOLDER") from error
-    _say("THE NODES ARE SIMULATED: another process models two machines with DRBD. No kernel is involved.")
+        raise ConfigError(
+            f"{folder} cannot be created: {error.strerror}\n"
+            "  To use another folder: orchestrate demo --simulated --dir FOLDER"
+        ) from error
+    _print_demo_message(
+        "THE NODES ARE SIMULATED: another process models two machines with DRBD. No kernel is involved."
+    )
     if not service:
-        _say("This demo shows DRBD only. The cluster, GFS2 and Samba run in the lab.")
-    _say("SSH is real, and so are the commands, scripts, rules and the journal.")
+        _print_demo_message("This demo shows DRBD only. The cluster, GFS2 and Samba run in the lab.")
+    _print_demo_message("SSH is real, and so are the commands, scripts, rules and the journal.")
     try:
         with staged(folder.absolute(), DEMO_OF_A_SERVICE if service else DEMO) as (config,):
-            _play(ctx, config)
+            _run_plan_up_status(ctx, config)
             if service:
-                _move(ctx, config)
-            _say("That ran on simulated nodes. For real kernels: `orchestrate explain lab`")
+                _run_move_command(ctx, config)
+            _print_demo_message("That ran on simulated nodes. For real kernels: `orchestrate explain lab`")
             if keep:
-                _stay(folder / config.name)
+                _wait_for_ctrl_c(folder / config.name)
     except OSError as error:
-        raise NoLabError(f"the demo cannot run: {error}") from error
-    _say(f"The nodes are stopped. To see what was done, and why: `orchestrate -c {shlex.quote(str(folder / config.name))} journal`")
+        raise LabUnavailableError(f"the demo cannot run: {error}") from error
+    _print_demo_message(
+        "The nodes are stopped. To see what was done, and why: `orchestrate -c "
+        f"{shlex.quote(str(folder / config.name))} journal`"
+    )
 
 
-def _stay(config: Path) -> None:
+def _wait_for_ctrl_c(config: Path) -> None:
     """Wait for Ctrl-C."""
     words = f"orchestrate -c {shlex.quote(str(config))}"
-    _say(f"The nodes run until you press Ctrl-C. In another terminal: `{words} status`, `{words} up`, `{words} down`")
+    _print_demo_message(
+        f"The nodes run until you press Ctrl-C. In another terminal: `{words} status`, `{words} up`, `{words} down`"
+    )
     try:
         while True:
             signal.pause()
@@ -139,84 +174,105 @@ def _stay(config: Path) -> None:
         return
 
 
-def _play(ctx: click.Context, config: Path) -> None:
+def _run_plan_up_status(ctx: click.Context, config: Path) -> None:
     """Run `plan`, `up` and `status`, as a user would type them."""
     ctx.obj = {**ctx.obj, "config": config}
-    _say("`orchestrate plan`")
+    _print_demo_message("`orchestrate plan`")
     if ctx.invoke(plan) != 0:
-        _say("`orchestrate up`")
+        _print_demo_message("`orchestrate up`")
         ctx.invoke(up)
-    _say("`orchestrate status`")
+    _print_demo_message("`orchestrate status`")
     ctx.invoke(status)
 
 
-def _move(ctx: click.Context, config: Path) -> None:
+def _run_move_command(ctx: click.Context, config: Path) -> None:
     """Run `move` for the only service."""
     name = next(iter(load(config).service))
-    _say(f"`orchestrate move {name}`")
+    _print_demo_message(f"`orchestrate move {name}`")
     ctx.invoke(move, service=name)
 
 
-def _move_while_writing(ctx: click.Context, lab: Lab) -> None:
+def _move_service_under_writes(ctx: click.Context, lab: Lab) -> None:
     """Start a service on one node, and move it while a client writes. Raises StepFailedError if a line is lost."""
     from fixtures.lab import notes
 
-    _say("both nodes get a small program that writes down what clients send, and answers once it is on the disk")
+    _print_demo_message(
+        "both nodes get a small program that writes down what clients send, and answers once it is on the disk"
+    )
     notes.install(lab)
     config = lab.config_path.with_name(WITH_SERVICE)
     config.write_text(lab.config_path.read_text() + notes.SERVICE)
-    _play(ctx, config)
-    _say(f"a client writes to {notes.ADDRESS}, line after line")
+    _run_plan_up_status(ctx, config)
+    _print_demo_message(f"a client writes to {notes.ADDRESS}, line after line")
     with notes.writing(lab) as writer:
-        _move(ctx, config)
-    written = next(done.stdout.split() for name in lab.names() if (done := lab.run(name, f"cat {notes.WHERE}/notes")).returncode == 0)
+        _run_move_command(ctx, config)
+    written = next(
+        done.stdout.split()
+        for name in lab.names()
+        if (done := lab.run(name, f"cat {notes.WHERE}/notes")).returncode == 0
+    )
     lost = writer.answered.keys() - set(map(int, written))
     if lost:
         raise StepFailedError(f"{len(lost)} lines that were promised to the client are not in the file")
-    _say(f"the client waited for {writer.longest:.1f} s at most. All {len(writer.answered)} lines that it was promised are in the file")
+    _print_demo_message(
+        f"the client waited for {writer.longest:.1f} s at most. All {len(writer.answered)} lines that it was promised "
+        "are in the file"
+    )
 
 
-def _through_smb(lab: Lab) -> None:
-    """Write a file on one node and read it on the other. Raises StepFailedError if that fails or the file has changed."""
+def _check_smb_round_trip(lab: Lab) -> None:
+    """Write a file on one node and read it on the other. Raises StepFailedError if that fails or the file has
+    changed."""
     share = next(iter(load(lab.config_path).share), None)
     if share is None:
-        _say("This lab has DRBD only, so no files are served. A lab that the demo creates serves a share.")
+        _print_demo_message(
+            "This lab has DRBD only, so no files are served. A lab that the demo creates serves a share."
+        )
         return
     first, second = lab.names()[:2]
     sums = []
     for node, script, what in ((first, PUT, "written through"), (second, GET, "read through")):
         done = lab.run(node, script.format(share=share))
         if done.returncode:
-            raise StepFailedError(f"{node}: smbclient ended with {done.returncode}: {done.stderr.strip() or done.stdout.strip()}")
+            raise StepFailedError(
+                f"{node}: smbclient ended with {done.returncode}: {done.stderr.strip() or done.stdout.strip()}"
+            )
         sums.append(done.stdout.split()[0])
-        _say(f"a file of 1000000 bytes was {what} SMB on {node}: sha256 {sums[-1]}")
+        _print_demo_message(f"a file of 1000000 bytes was {what} SMB on {node}: sha256 {sums[-1]}")
     if sums[0] != sums[1]:
         raise StepFailedError(f"the file that was written on {first} has other contents on {second}")
 
 
-def _what_next(lab: Lab, folder: Path, *, service: bool) -> None:
+def _print_commands_to_try(lab: Lab, folder: Path, *, service: bool) -> None:
     config = f"orchestrate -c {shlex.quote(str(folder / (WITH_SERVICE if service else lab.config_path.name)))}"
     first, second = lab.names()[:2]
     steps: tuple[tuple[str, str], ...] = (
         (f"{config} up", "changes nothing, because everything runs"),
         (f"{config} journal", "what was done, and why"),
-        (f"{_lab(folder)} ssh {first} ls -l /srv/share0", "look at a node yourself"),
-        (f"{_lab(folder)} power-off {second}", f"then `status`, `power-on {second}`, `up`"),
-        (f"{_lab(folder)} cut {second}", f"pull a cable: one node is fenced, the other serves; then `heal`, `power-on {second}`, `up`"),
-        (f"{_lab(folder)} down", "delete the nodes and their disks"),
+        (f"{_lab_command_prefix(folder)} ssh {first} ls -l /srv/share0", "look at a node yourself"),
+        (f"{_lab_command_prefix(folder)} power-off {second}", f"then `status`, `power-on {second}`, `up`"),
+        (
+            f"{_lab_command_prefix(folder)} cut {second}",
+            f"pull a cable: one node is fenced, the other serves; then `heal`, `power-on {second}`, `up`",
+        ),
+        (f"{_lab_command_prefix(folder)} down", "delete the nodes and their disks"),
     )
     if service:
         steps = (
-            steps[0], (f"{config} move notes", "back to where it was"), steps[1],
-            (f"{_lab(folder)} power-off {first}", f"then `fence-ack {first}`, `up --degraded`"), steps[-1])
-    _say("try next (after `make demo`, the commands are in .venv/bin)")
+            steps[0],
+            (f"{config} move notes", "back to where it was"),
+            steps[1],
+            (f"{_lab_command_prefix(folder)} power-off {first}", f"then `fence-ack {first}`, `up --degraded`"),
+            steps[-1],
+        )
+    _print_demo_message("try next (after `make demo`, the commands are in .venv/bin)")
     for command, what in steps:
         click.echo(f"  {command:<48}  {what}", err=True)
 
 
-def _lab(folder: Path) -> str:
+def _lab_command_prefix(folder: Path) -> str:
     return "orchestrate lab" + ("" if folder == Path("lab") else f" --dir {shlex.quote(str(folder))}")
 
 
-def _say(text: str) -> None:
+def _print_demo_message(text: str) -> None:
     click.echo(f"demo: {text}", err=True)

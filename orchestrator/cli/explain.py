@@ -14,17 +14,17 @@ from rich.console import Console
 from rich.markdown import Markdown
 from rich.text import Text
 
-from orchestrator.cli import completing
+from orchestrator.cli import completers
 from orchestrator.errors import ConfigError
-from orchestrator.manual import Found, find, pages, titles, unfolded
-from orchestrator.near import meant
+from orchestrator.manual_search import ManualExcerpt, page_titles, read_manual_pages, search_manual, unfold_tables
+from orchestrator.text.did_you_mean import did_you_mean_hint
 
 LINK_TO_A_PAGE = re.compile(r"\[([^\]]+)\]\((?!https?:)[^)]*\)")
 """It leads nowhere on a terminal."""
 
 
 @click.command()
-@click.argument("topic", nargs=-1, shell_complete=completing.topics)
+@click.argument("topic", nargs=-1, shell_complete=completers.complete_explain_topics)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def explain(topic: tuple[str, ...], as_json: bool) -> int:
     """Explain what TOPIC means, and what to do. Without TOPIC, list the pages of the documentation.
@@ -38,29 +38,35 @@ def explain(topic: tuple[str, ...], as_json: bool) -> int:
       a heading, or a page           orchestrate explain hazards
 
     What is longer than the terminal is shown with the program in PAGER, or with `less`."""
-    known = pages()
+    known = read_manual_pages()
     wanted = " ".join(topic)
-    found = find(wanted, known) if topic else tuple(Found(page, title, "") for page, title in titles(known).items())
+    found = (
+        search_manual(wanted, known)
+        if topic
+        else tuple(ManualExcerpt(page, title, "") for page, title in page_titles(known).items())
+    )
     if not found:
-        raise ConfigError(f"the documentation does not explain {wanted!r}.{meant(wanted, _topics(known))}\n"
-                          "  To list its pages: `orchestrate explain`")
+        raise ConfigError(
+            f"the documentation does not explain {wanted!r}.{did_you_mean_hint(wanted, _known_topics(known))}\n"
+            "  To list its pages: `orchestrate explain`"
+        )
     if as_json:
         click.echo(json.dumps([asdict(one) for one in found], indent=2))
     elif not topic:
         click.echo("\n".join(f"{one.page:20} {one.heading}" for one in found))
     elif not sys.stdout.isatty():
         for one in found:
-            click.echo(f"{_where(one)}\n\n{one.text}\n")
+            click.echo(f"{_excerpt_location(one)}\n\n{one.text}\n")
     else:
-        show(drawn(found, shutil.get_terminal_size().columns))
+        print_or_page(render_excerpts(found, shutil.get_terminal_size().columns))
     return 0
 
 
-def _where(found: Found) -> str:
+def _excerpt_location(found: ManualExcerpt) -> str:
     return f"docs/{found.page}.md" + (f", {found.heading}" if found.heading else "")
 
 
-def show(lines: list[str]) -> None:
+def print_or_page(lines: list[str]) -> None:
     """Print lines on a terminal: with a pager if they do not fit."""
     text = "\n".join(lines)
     if len(lines) < shutil.get_terminal_size().lines - 1:  # the prompt before it and after it
@@ -69,16 +75,18 @@ def show(lines: list[str]) -> None:
         click.echo_via_pager(text)
 
 
-def drawn(found: tuple[Found, ...], width: int) -> list[str]:
+def render_excerpts(found: tuple[ManualExcerpt, ...], width: int) -> list[str]:
     """These places, for a terminal."""
-    console = Console(width=width, force_terminal=True, color_system="standard" if "NO_COLOR" not in os.environ else None)
+    console = Console(
+        width=width, force_terminal=True, color_system="standard" if "NO_COLOR" not in os.environ else None
+    )
     with console.capture() as printed:
         for one in found:
-            console.rule(Text(_where(one)), align="left")
-            console.print(Markdown(unfolded(LINK_TO_A_PAGE.sub(r"\1", one.text))))
+            console.rule(Text(_excerpt_location(one)), align="left")
+            console.print(Markdown(unfold_tables(LINK_TO_A_PAGE.sub(r"\1", one.text))))
     return [line.rstrip() for line in printed.get().splitlines()]
 
 
-def _topics(known: dict[str, str]) -> set[str]:
+def _known_topics(known: dict[str, str]) -> set[str]:
     """Pages, and the words that begin a row of a table."""
     return {word for text in known.values() for word in re.findall(r"^\| `([^`]+)`", text, re.MULTILINE)} | set(known)

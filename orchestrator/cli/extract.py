@@ -11,26 +11,34 @@ import click
 
 @click.command()
 @click.argument("archive", type=click.Path(path_type=Path, exists=True, file_okay=False))
-@click.option("--file", "path", help="Copy one file. Give its path below the mount point, VG/LV/PATH, or r0/1/PATH "
-                                     "for volume 1 of r0.")
+@click.option(
+    "--file",
+    "path",
+    help="Copy one file. Give its path below the mount point, VG/LV/PATH, or r0/1/PATH for volume 1 of r0.",
+)
 @click.option("--all", "everything", is_flag=True, help="Copy all files into a new or empty folder.")
-@click.option("--to", type=click.Path(path_type=Path), help="The new file, or the folder. Default: a file of the same name in the "
-                                                            "current folder.")
+@click.option(
+    "--to",
+    type=click.Path(path_type=Path),
+    help="The new file, or the folder. Default: a file of the same name in the current folder.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def extract(archive: Path, path: str | None, everything: bool, to: Path | None, as_json: bool) -> int:
     """Copy files of the discarded side out of ARCHIVE. Checksums are compared, and no existing file is overwritten."""
-    from orchestrator.recovery.saved_files import take_all, take_one
-    from orchestrator.recovery.volume_archives import saved_files_in, with_file
+    from orchestrator.recovery.saved_files import extract_all_files, extract_one_file
+    from orchestrator.recovery.volume_archives import saved_files_holding_path, saved_files_in
 
     if everything == (path is not None):
         raise click.UsageError("give either --file PATH or --all")
     saved = saved_files_in(archive)
     if path is not None:
-        written = take_one(with_file(saved, path), path, to)
-        click.echo(json.dumps({"to": str(written), "names": 1}) if as_json else os.fsencode(written))  # a name may be in any encoding
+        written = extract_one_file(saved_files_holding_path(saved, path), path, to)
+        click.echo(
+            json.dumps({"to": str(written), "names": 1}) if as_json else os.fsencode(written)
+        )  # a name may be in any encoding
     elif to is None:
         raise click.UsageError("--all also needs --to FOLDER")
     else:
-        names = take_all(saved[0], to, *saved[1:])
+        names = extract_all_files(saved[0], to, *saved[1:])
         click.echo(json.dumps({"to": str(to), "names": names}) if as_json else f"{names} names below {to}")
     return 0

@@ -7,7 +7,7 @@ import json
 import click
 
 from orchestrator.graph import MACHINES, as_dot, as_mermaid
-from states.vocabulary import By
+from states.model.state_enums import TransitionTrigger
 
 
 @click.command()
@@ -20,10 +20,22 @@ def graph(machine: str, dot: bool, feared: bool, as_json: bool) -> int:
 
     Solid lines are steps that orchestrate takes. Dashed lines are events that it waits for."""
     if as_json:
-        click.echo(json.dumps([
-            {"from": row.source.value, "to": row.target.value, "event": row.event, "by": row.by.value,
-             "because": row.because}
-            for row in MACHINES[machine] if feared or row.by is not By.FEARED], indent=2))
+        click.echo(
+            json.dumps(
+                [
+                    {
+                        "from": row.source.value,
+                        "to": row.target.value,
+                        "event": row.event,
+                        "by": row.by.value,
+                        "because": row.because,
+                    }
+                    for row in MACHINES[machine]
+                    if feared or row.by is not TransitionTrigger.FEARED
+                ],
+                indent=2,
+            )
+        )
         return 0
     click.echo((as_dot if dot else as_mermaid)(MACHINES[machine], feared=feared), nl=False)
     return 0

@@ -1,121 +1,120 @@
-"""`orchestrate plan --to modern`: the move to newer programs, for people to carry out. Shown, never done."""
+"""`orchestrate move`: a service on the other node, with as short a pause as can be."""
 
 from __future__ import annotations
 
 import json
-from typing import TextIO
+import time
+from pathlib import Path
 
+import anyio
 import click
 from attrs import evolve
-from rich.table import Table
-from rich.text import Text
 
+from orchestrator.cli import completers
+from orchestrator.cli.common import connect_and_look_at_nodes, read_config, require_known_node, require_known_service
+from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
-from orchestrator.errors import RefusedError
-from orchestrator.render import console
-from states.advice.move import TARGETS, MoveStep, Moving, Site, Still, Where, moving, unfit
-from states.facts import ClusterFacts
+from orchestrator.config.service import goal_for_service_move
+from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.render.progress_screen import ProgressScreen
+from orchestrator.run.journal import Journal
+from states.machines.layer_state import node_to_run_service
+from states.model.goal import Action, Refused, Step
+from states.model.service_checks import single_node_layers
+from states.model.state_enums import Layer
 
 
-def site_of(config: Config) -> Site:
-    """What the move needs of cluster.toml. The first node that serves is moved first."""
-    serve = [name for name in config.samba.serve_on if name in config.storage]
-    first = serve[0] if serve else config.storage[0]
-    second = next(name for name in config.storage if name != first)
-    stack = config.stack()
-    stopped = [placed for placed in stack.layers if placed.spec.stop and first in placed.nodes] if stack is not None else []
-    reached = {name: f"{config.ssh.user}@{config.node[name].address}" for name in config.storage}
-    return Site(
-        first, second, reached[first], reached[second], tuple(config.resource),
-        volumes=tuple((config.volume_of(name)[0], one.mount) for name, one in config.filesystem.items()),
-        disks=tuple((config.disk_of(name, first), config.disk_of(name, second)) for name in config.resource),
-        verified=tuple(name for name, one in config.resource.items() if one.verify_alg),
-        services=len(stopped) + len(config.resource), old=config.path.name, known_hosts=config.ssh.known_hosts,
-        name=config.supervise.names.name if config.supervise.names.backend else "",
-    )
+class DowntimeMeasuringScreen(ProgressScreen):
+    """Also knows when clients began to wait, and when they could go on. Seconds of this machine's clock."""
+
+    began: float | None = None
+    ended: float = 0.0
+    _first: str = ""
+
+    def on_step_sent(self, step: Step) -> None:
+        """See Watch."""
+        super().on_step_sent(step)
+        if step.do is Action.STOP_LAYER and self.began is None:
+            self.began, self._first = time.monotonic(), step.key
+
+    def on_step_finished(self, key: str, code: int, seconds: float) -> None:
+        """See Watch."""
+        super().on_step_finished(key, code, seconds)
+        self.ended = time.monotonic()
+        if key == self._first and self.began is not None:  # clients are served until the address is gone
+            self.began, self._first = self.began + seconds, ""
 
 
-def draw_move(found: Moving, site: Site, stream: TextIO) -> None:
-    """Print what changes, the steps, what is not served meanwhile and for how long, and what to type."""
-    out = console(stream)
-    out.print(f"From rhcs to modern, {site.first} first. This command only shows the steps: you carry them out.\n")
-    changes = _table("now", "then", "by")
-    for change in found.changes:
-        changes.add_row(change.was, change.becomes, change.by)
-    out.print(changes)
-    out.print()
-    steps = _table("#", "after", "node", "service", "what", "lasts", "the way back")
-    for number, step in enumerate(found.steps, 1):
-        still = Text(step.still.value, "bold red" if step.still is Still.ALL else "")
-        what = Text(f"NO RETURN FROM HERE: {step.what}", "bold") if step.no_return else Text(step.what)
-        steps.add_row(str(number), ",".join(map(str, after(found, step))), _nodes(step, site), still, what, step.lasts, step.back)
-    out.print(steps)
-    out.print("\nto type:")
-    for number, step in enumerate(found.steps, 1):
-        for line in step.typed:
-            out.print(f"{number:3}  {line}")
-    out.print(f"\n{_outage(found)}")
-    for note in found.notes:
-        out.print(f"note: {note}", style="yellow")
+def _node_running_service(config: Config, service: str) -> str:
+    """The node on which a fresh look shows all of the service Up; "" if there is none."""
+    layers = single_node_layers(goal_for_service_move(config, service), config.service[service].resource)
+    nodes = anyio.run(connect_and_look_at_nodes, config).nodes
+    return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
 
 
-def _table(*headings: str) -> Table:
-    table = Table(box=None, pad_edge=False)
-    for heading in headings:
-        table.add_column(heading, justify="right" if heading == "#" else "left")
-    return table
+def _roll_back_failed_move(
+    config: Config, service: str, way: tuple[str, str], error: RefusedError, journal: Journal, screen: ProgressScreen
+) -> None:
+    """After a move that ended with an error: start the service where it was, unless it runs somewhere. `way`: from,
+    to."""
+    here, there = way
+    node = _node_running_service(config, service)
+    if node:
+        click.echo(f"{service} {'still ' if node == here else ''}runs on {node}.", err=True)
+        return
+    screen.show_message(f"{service} cannot run on {there}. Starting it again on {here}.")
+    back = goal_for_service_move(config, service, here)
+    try:
+        run_to_goal(
+            config, evolve(back, resources=tuple(evolve(one, forced=True) for one in back.resources)), journal, screen
+        )
+    except OrchestrateError as again:
+        if _node_running_service(config, service) != here:
+            raise StepFailedError(
+                f"{service} was stopped, and may not run on any node now.\n"
+                f"  seen: on {there}: {error.refused.evidence}; on {here}: {again}\n"
+                "  next: remove these causes; then: orchestrate up"
+            ) from error
+    click.echo(f"{service} runs on {here} again.", err=True)
 
 
-def after(found: Moving, step: MoveStep) -> list[int]:
-    """The numbers of the steps that have to come before this one."""
-    return [number for number, one in enumerate(found.steps, 1) if one.name in step.needs]
+@click.command()
+@click.argument("service", shell_complete=completers.complete_service_names)
+@click.option("--to", metavar="NODE", help="The node that is to serve. Default: the other one.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+@click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@click.pass_obj
+def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: bool, quiet: bool) -> int:
+    """Move SERVICE, a [service.NAME] of cluster.toml, to the other node.
 
-
-def _nodes(step: MoveStep, site: Site) -> str:
-    return {Where.HERE: "here", Where.BOTH: "both", Where.FIRST: site.first, Where.SECOND: site.second}[step.where]
-
-
-def _outage(found: Moving) -> str:
-    began, ended = found.still
-    parts = "; ".join(step.lasts for step in found.steps[began - 1:ended])
-    return f"No files are served from step {began} to the end of step {ended}. That takes: {parts}."
-
-
-def as_document(found: Moving, site: Site) -> dict[str, object]:
-    """The move as JSON. It is to be shown to people: no program may carry it out."""
-    steps = [
-        {"number": number, "name": step.name, "what": step.what, "node": _nodes(step, site), "after": after(found, step),
-         "stands_still": step.still.name.lower(), "lasts": step.lasts, "back": step.back, "no_return": step.no_return,
-         "type": list(step.typed)}
-        for number, step in enumerate(found.steps, 1)
-    ]
-    changes = [{"now": one.was, "then": one.becomes, "by": one.by} for one in found.changes]
-    return {"changes": changes, "steps": steps, "nobody_is_served": list(found.still), "notes": list(found.notes)}
-
-
-def show_move(config: Config, facts: ClusterFacts | None, *, as_json: bool, stream: TextIO) -> int:
-    """Print the move. `facts`: what was seen of the nodes, None if no node was looked at. Returns 0 if there is nothing to move, else
-    10."""
-    if config.cluster.profile in TARGETS:
-        done = f"nothing to move: {config.path.name} has profile {config.cluster.profile}"
-        click.echo(json.dumps({"changes": [], "steps": [], "nobody_is_served": [], "notes": [done]}, indent=2) if as_json else done, stream)
-        return 0
-    site = site_of(config)
-    found = moving(site)
-    found = evolve(found, notes=(*found.notes, *_unseen(facts)))
+    Clients wait for some seconds meanwhile. If the service cannot start there, it is started again where it was. It
+    stays on its new node until you move it again."""
+    config = read_config(obj)
+    require_known_service(config, service)
+    goal = goal_for_service_move(config, service, require_known_node(config, to) if to else "")
+    facts = anyio.run(connect_and_look_at_nodes, config)
+    if any(node.layer(f"formatted {service}").state is Layer.DOWN for node in facts.nodes):
+        raise RefusedError(
+            Refused("layer-needs-lower", f"move {service}", "it has no file system yet", "to start it: orchestrate up")
+        )
+    here = node_to_run_service(goal, facts, goal.resources[0])
+    there = to or next(name for name in goal.resources[0].nodes if name != here)
+    if there not in goal.resources[0].nodes:
+        raise ConfigError(f"{there} has no storage. {service} can run on {' or '.join(goal.resources[0].nodes)}")
+    with open_journal_and_screen(obj, config, quiet=quiet, kind=DowntimeMeasuringScreen) as (journal, screen):
+        assert isinstance(screen, DowntimeMeasuringScreen)  # noqa: S101 - narrows the type
+        try:
+            _, _, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
+        except RefusedError as error:
+            if screen.began is not None:  # else no stop was sent
+                _roll_back_failed_move(config, service, (here, there), error, journal, screen)
+            raise
+    pause = None if screen.began is None else round(screen.ended - screen.began, 1)
     if as_json:
-        click.echo(json.dumps(as_document(found, site), indent=2), stream)
-    else:
-        draw_move(found, site, stream)
-    refused = unfit(facts, tuple(config.wanted(name) for name in config.resource)) if facts is not None else None
-    if refused is not None:
-        raise RefusedError(refused)
-    return 10
-
-
-def _unseen(facts: ClusterFacts | None) -> list[str]:
-    """Notes on nodes that were not seen. A move may begin only if both sides are UpToDate."""
-    if facts is None:
-        return ["No node was looked at. Step 1 does that."]
-    return [f"{node.name} was not seen: {node.why}. Step 1 has to see it connected and UpToDate"
-            for node in facts.nodes if not node.reachable]
+        click.echo(json.dumps({"service": service, "node": there, "steps_sent": sent, "pause_seconds": pause}))
+    elif not quiet:
+        waited = "" if pause is None else f" Clients waited for {pause:.1f} s."
+        click.echo(
+            f"{service} runs on {there}.{waited}" if sent else f"Nothing to do: {service} runs on {there} already."
+        )
+    return 0

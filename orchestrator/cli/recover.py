@@ -1,4 +1,5 @@
-"""`orchestrate recover-splitbrain`: shows the evidence, asks for a victim, saves its changes, discards them, and starts the pair again."""
+"""`orchestrate recover-splitbrain`: shows the evidence, asks for a victim, saves its changes, discards them, and starts
+the pair again."""
 
 from __future__ import annotations
 
@@ -14,279 +15,430 @@ import anyio
 import click
 from attrs import evolve, frozen
 
-from orchestrator.cli import completing
-from orchestrator.cli.busy import saying
-from orchestrator.cli.common import journal_path, known_node, known_resource, look_once, new_run, reaching, read_config, wall_clock
-from orchestrator.cli.run import opened, tell
+from orchestrator.cli import completers
+from orchestrator.cli.busy_notice import run_with_busy_notice
+from orchestrator.cli.common import (
+    connect_and_look_at_nodes,
+    connect_to_nodes,
+    journal_path,
+    new_holder_and_run_id,
+    read_config,
+    require_known_node,
+    require_known_resource,
+    wall_clock,
+)
+from orchestrator.cli.up_down import open_journal_and_screen, print_run_outcome
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.account import Ended, since_consent, unreported, write_account
-from orchestrator.recovery.assessed import as_document
-from orchestrator.recovery.consents import OperatorChoice, ascertain, consents_for
-from orchestrator.recovery.file_report import approximate
-from orchestrator.recovery.file_table import draw_files
-from orchestrator.recovery.files import FileReport
-from orchestrator.recovery.power import Power, hanging
-from orchestrator.recovery.request import Sides
-from orchestrator.recovery.run import Saving
-from orchestrator.recovery.seen import every_choice, meant
-from orchestrator.recovery.withdraw import withdraw
-from orchestrator.render.assessment import draw_assessment
-from orchestrator.render.screen import Screen
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
+from orchestrator.recovery.assessment_json import assessment_as_json
+from orchestrator.recovery.compare_files import approximate_file_report
+from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
+from orchestrator.recovery.file_changes import FileReport
+from orchestrator.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
+from orchestrator.recovery.print_file_report import print_file_table
+from orchestrator.recovery.report import FinishedRecovery, records_since_consent, unreported_recovery, write_report
+from orchestrator.recovery.save_request import VictimAndSurvivor
+from orchestrator.recovery.victim_saver import VictimSaver
+from orchestrator.recovery.withdraw_victim import withdraw_victim
+from orchestrator.render.progress_screen import ProgressScreen
+from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine
-from orchestrator.run.journal import Journal, newest
-from states.consent import Consent
-from states.diagnosis import BY_HAND, in_short
-from states.facts import ClusterFacts
-from states.goal import Direction, Goal, Ledger, Reached, Refused
-from states.machines.pair import Pair
-from states.planning.assessment import Assessment, assess, on_its_own, recovered
-from states.rules.config import undescribed
-from states.rules.recovery import hung_layers
+from orchestrator.run.journal import Journal, last_known_identifiers
+from states.diagnosis import REPAIR_BY_HAND_TEXT, diagnose_without_evidence
+from states.machines.resource_pair import Pair
+from states.model.discard_consent import Consent
+from states.model.facts import ClusterFacts
+from states.model.goal import Direction, Goal, GoalReached, Refused, RunLedger
+from states.planning.split_brain_assessment import (
+    SplitBrainAssessment,
+    assess_split_brain,
+    goal_for_single_resource,
+    is_recovery_complete,
+)
+from states.rules.config import refuse_unsupported_definition
+from states.rules.split_brain_recovery import hung_layer_names
 
 
 @click.command(name="recover-splitbrain")
-@click.argument("resource", required=False, shell_complete=completing.resources)
+@click.argument("resource", required=False, shell_complete=completers.complete_resource_names)
 @click.option("--all", "every", is_flag=True, help="Repair every resource that has a split brain.")
-@click.option("--plan", "only_plan", is_flag=True, help="Show what happened, and what each choice would lose. Changes nothing.")
-@click.option("--victim", metavar="NODE", shell_complete=completing.nodes, help="The node whose changes are saved and then discarded.")
-@click.option("--shown", metavar="TOKEN", help="The token that --plan printed. It makes sure that nothing has changed since you looked.")
-@click.option("--forget", is_flag=True, help="Withdraw the choice of --victim. Possible until its changes are discarded.")
-@click.option("--archive", type=click.Path(path_type=Path, file_okay=False), help="The folder for archives. Default: beside the journal.")
-@click.option("--no-save", metavar="REASON", default="", help="Discard the changes without saving them. They are lost. The reason goes "
-                                                              "into the report.")
-@click.option("--no-image", is_flag=True, help="Read only the changed blocks. On a big disk this saves hours, but later only files can be "
-              "restored, and not the whole disk. If the files cannot be read, only the changed blocks are saved.")
+@click.option(
+    "--plan", "only_plan", is_flag=True, help="Show what happened, and what each choice would lose. Changes nothing."
+)
+@click.option(
+    "--victim",
+    metavar="NODE",
+    shell_complete=completers.complete_node_names,
+    help="The node whose changes are saved and then discarded.",
+)
+@click.option(
+    "--shown",
+    metavar="TOKEN",
+    help="The token that --plan printed. It makes sure that nothing has changed since you looked.",
+)
+@click.option(
+    "--forget", is_flag=True, help="Withdraw the choice of --victim. Possible until its changes are discarded."
+)
+@click.option(
+    "--archive",
+    type=click.Path(path_type=Path, file_okay=False),
+    help="The folder for archives. Default: beside the journal.",
+)
+@click.option(
+    "--no-save",
+    metavar="REASON",
+    default="",
+    help="Discard the changes without saving them. They are lost. The reason goes into the report.",
+)
+@click.option(
+    "--no-image",
+    is_flag=True,
+    help="Read only the changed blocks. On a big disk this saves hours, but later only files can be "
+    "restored, and not the whole disk. If the files cannot be read, only the changed blocks are saved.",
+)
 @click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
 @click.option("--json", "as_json", is_flag=True, help="Print the assessment, or the outcome, as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
 @click.pass_obj
 def recover_splitbrain(
-    obj: dict[str, Path | None], resource: str | None, every: bool, only_plan: bool, victim: str | None, shown: str | None, forget: bool,
-    archive: Path | None, no_save: str, no_image: bool, apply_config: bool, as_json: bool, quiet: bool,
+    obj: dict[str, Path | None],
+    resource: str | None,
+    every: bool,
+    only_plan: bool,
+    victim: str | None,
+    shown: str | None,
+    forget: bool,
+    archive: Path | None,
+    no_save: str,
+    no_image: bool,
+    apply_config: bool,
+    as_json: bool,
+    quiet: bool,
 ) -> int:
     """Repair a split brain of RESOURCE, after both nodes have changed their data on their own.
 
-    First look at the choices: `orchestrate recover-splitbrain RESOURCE --plan`. Then name the victim: the node whose changes are given
-    up. They are saved in an archive, and the archive is checked. Then the victim gets the data of the other node, which serves all the
-    while. If a node has changed nothing, no --victim is needed.
+    First look at the choices: `orchestrate recover-splitbrain RESOURCE --plan`. Then name the victim: the node whose
+    changes are given up. They are saved in an archive, and the archive is checked. Then the victim gets the data of the
+    other node, which serves all the while. If a node has changed nothing, no --victim is needed.
 
     If the command is interrupted, type it again: it continues."""
     if forget and (only_plan or victim or shown):
         raise click.UsageError("--forget cannot be combined with --plan, --victim or --shown")
     config = read_config(obj)
-    names = _chosen(config, resource, every, victim)
+    names = _selected_resources(config, resource, every, victim)
     if forget:
-        return _withdraw_victims(obj, config, names, as_json=as_json, quiet=quiet)
-    look = partial(_looked, config, names, apply_config, every=every, quiet=quiet)
+        return _withdraw_victim_choices(obj, config, names, as_json=as_json, quiet=quiet)
+    look = partial(_read_goal_and_facts, config, names, apply_config, every=every, quiet=quiet)
     whole, facts = look()
     if only_plan:
-        found = every_choice(whole, facts, names, config.agents)
-        files = anyio.run(partial(_files, config, whole, facts, found, quiet=quiet))
-        return _show(config, whole, facts, found, files, as_json=as_json)
-    goal, found = meant(whole, facts, names, config.agents, victim, shown)
-    with opened(obj, config, quiet=quiet) as (journal, screen):
-        reports = Reports(journal, (archive or journal_path(config).parent / "archives").absolute(), screen)
-        late = reports.late(goal, facts, found)
+        found = assess_resources(whole, facts, names, config.nodes_with_fence_agent)
+        files = anyio.run(partial(_list_differing_files, config, whole, facts, found, quiet=quiet))
+        return _show_and_record_assessments(config, whole, facts, found, files, as_json=as_json)
+    goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
+    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
+        reports = RecoveryReportWriter(
+            journal, (archive or journal_path(config).parent / "archives").absolute(), screen
+        )
+        late = reports.write_missing_reports(goal, facts, found)
         found = tuple(one for one in found if one.resource not in late)
-        said = OperatorChoice(f"{getpass.getuser()} at this machine", victim, shown, _told(journal, found))
+        said = OperatorChoice(f"{getpass.getuser()} at this machine", victim, shown, _last_shown_tokens(journal, found))
         try:
-            consents = consents_for(goal, facts, found, said, one=not every)
+            consents = decide_consents(goal, facts, found, said, one=not every)
         except RefusedError:  # the nodes are not looked at in the same moment: the sides may have connected in between
             whole, facts = look()
-            goal, found = meant(whole, facts, names, config.agents, victim, shown)
-            consents = consents_for(goal, facts, found, said, one=not every)
+            goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
+            consents = decide_consents(goal, facts, found, said, one=not every)
         if not consents:
-            screen.note("Nothing to repair: no resource has a split brain." if not late else f"{' and '.join(late)}: repaired already.")
+            screen.show_message(
+                "Nothing to repair: no resource has a split brain."
+                if not late
+                else f"{' and '.join(late)}: repaired already."
+            )
             if as_json:
-                tell(config, Reached(), facts, 0, as_json=True, quiet=quiet)
+                print_run_outcome(config, GoalReached(), facts, 0, as_json=True, quiet=quiet)
             return 0
-        _write_consents(journal, found, consents)
-        saves = partial(Saving, config, folder=reports.folder, consents=consents, watch=screen, waived=no_save, image=not no_image)
-        outcome = anyio.run(_recover, config, evolve(whole, consents=consents), journal, screen, saves)
+        _write_consents_to_journal(journal, found, consents)
+        saves = partial(
+            VictimSaver,
+            config,
+            folder=reports.folder,
+            consents=consents,
+            watch=screen,
+            waived=no_save,
+            image=not no_image,
+        )
+        outcome = anyio.run(_run_recovery, config, evolve(whole, consents=consents), journal, screen, saves)
         for consent in consents:
-            if isinstance(outcome[0], Reached) or recovered(goal, outcome[1], consent.resource):
+            if isinstance(outcome[0], GoalReached) or is_recovery_complete(goal, outcome[1], consent.resource):
                 reports.write(consent, goal, outcome[1], found)
-    if not isinstance(outcome[0], Reached):
+    if not isinstance(outcome[0], GoalReached):
         raise outcome[0]
-    tell(config, outcome[0], *outcome[1:], as_json=as_json, quiet=quiet)
+    print_run_outcome(config, outcome[0], *outcome[1:], as_json=as_json, quiet=quiet)
     return 0
 
 
-def _withdraw_victims(
+def _withdraw_victim_choices(
     obj: dict[str, Path | None], config: Config, names: tuple[str, ...], *, as_json: bool, quiet: bool
 ) -> int:
     """Withdraw the chosen victim of each resource."""
-    async def one(resource: str) -> tuple[str, ...]:
-        with screen:
-            async with reaching(config) as remote:
-                return await withdraw(remote, journal, config.goal(Direction.UP), config.wanted(resource), *new_run(), screen)
 
-    with opened(obj, config, quiet=quiet) as (journal, screen):
-        withdrawn = {name: anyio.run(one, name) for name in names}
+    async def withdraw_for_resource(resource: str) -> tuple[str, ...]:
+        with screen:
+            async with connect_to_nodes(config) as remote:
+                return await withdraw_victim(
+                    remote,
+                    journal,
+                    config.build_goal(Direction.UP),
+                    config.wanted_resource_state(resource),
+                    *new_holder_and_run_id(),
+                    screen,
+                )
+
+    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
+        withdrawn = {name: anyio.run(withdraw_for_resource, name) for name in names}
         for name, nodes in withdrawn.items():
             named = " and ".join(nodes)
-            screen.note(f"{name}: {named} is no longer the victim. To choose again: `orchestrate recover-splitbrain {name} --plan`" if named
-                        else f"{name}: no victim was chosen, so there is nothing to withdraw.")
+            screen.show_message(
+                f"{name}: {named} is no longer the victim. To choose again: `orchestrate recover-splitbrain {name} "
+                "--plan`"
+                if named
+                else f"{name}: no victim was chosen, so there is nothing to withdraw."
+            )
     if as_json:
         click.echo(json.dumps([{"resource": name, "withdrawn": list(nodes)} for name, nodes in withdrawn.items()]))
     return 0
 
 
-def _told(journal: Journal, found: tuple[Assessment, ...]) -> dict[str, str]:
+def _last_shown_tokens(journal: Journal, found: tuple[SplitBrainAssessment, ...]) -> dict[str, str]:
     """The token that --plan showed last on this machine, for each resource and its two nodes."""
     thirds = {one.resource: one.third for one in found}
-    return {record["resource"]: record["token"] for record in journal.past
-            if record["kind"] == "assessed" and record.get("third", "") == thirds.get(record["resource"], "")}
+    return {
+        record["resource"]: record["token"]
+        for record in journal.past
+        if record["kind"] == "assessed" and record.get("third", "") == thirds.get(record["resource"], "")
+    }
 
 
-def _looked(config: Config, names: tuple[str, ...], apply_config: bool, *, every: bool, quiet: bool) -> tuple[Goal, ClusterFacts]:
+def _read_goal_and_facts(
+    config: Config, names: tuple[str, ...], apply_config: bool, *, every: bool, quiet: bool
+) -> tuple[Goal, ClusterFacts]:
     """Look at the nodes. Returns the goal of this command, and what was seen."""
-    facts = anyio.run(partial(saying, "looking at the nodes", partial(look_once, config), quiet=quiet))
-    goal = config.goal(Direction.UP, apply_config)
+    facts = anyio.run(
+        partial(run_with_busy_notice, "looking at the nodes", partial(connect_and_look_at_nodes, config), quiet=quiet)
+    )
+    goal = config.build_goal(Direction.UP, apply_config)
     for name in names:
-        wanted = config.wanted(name)
-        refused = undescribed(goal, facts, wanted)
-        if refused is None and wanted.links and wanted.as_found:
-            refused = Refused("cannot-describe", f"recover {name}", f"it has {len(wanted.nodes)} copies", BY_HAND)
+        wanted = config.wanted_resource_state(name)
+        refused = refuse_unsupported_definition(goal, facts, wanted)
+        if refused is None and wanted.node_pair_links and wanted.as_found:
+            refused = Refused(
+                "cannot-describe", f"recover {name}", f"it has {len(wanted.nodes)} copies", REPAIR_BY_HAND_TEXT
+            )
         if refused is not None:
             raise RefusedError(refused)
     if not every:
-        goal = on_its_own(goal, facts, names[0])
+        goal = goal_for_single_resource(goal, facts, names[0])
     return goal, facts
 
 
 @frozen
-class Reports:
+class RecoveryReportWriter:
     """Writes the report of each recovery that has ended into `folder`, beside the archives."""
 
     journal: Journal
     folder: Path
-    screen: Screen
+    screen: ProgressScreen
 
-    def late(self, goal: Goal, facts: ClusterFacts, found: tuple[Assessment, ...]) -> tuple[str, ...]:
+    def write_missing_reports(
+        self, goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...]
+    ) -> tuple[str, ...]:
         """Write the reports that an interrupted run did not write. Returns their resources."""
         written = []
         for one in found:
-            consent = unreported(self.journal.past, one.resource, self.folder) if recovered(goal, facts, one.resource) else None
+            consent = (
+                unreported_recovery(self.journal.past, one.resource, self.folder)
+                if is_recovery_complete(goal, facts, one.resource)
+                else None
+            )
             if consent is not None:
                 self.write(consent, goal, facts, found)
                 written.append(one.resource)
         return tuple(written)
 
-    def write(self, consent: Consent, goal: Goal, facts: ClusterFacts, found: tuple[Assessment, ...]) -> None:
+    def write(self, consent: Consent, goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...]) -> None:
         """Write one report, and print where it is. `found`: the resources as they were before."""
         before = next(one for one in found if one.resource == consent.resource)
         place = before.agreed.saved if before.agreed is not None else ""
-        ended = Ended(consent, before, assess(goal, facts, consent.resource), since_consent(self.journal.path, consent), place)
-        there = write_account(ended, self.folder)
-        self.journal.write({"kind": "reported", "resource": consent.resource, "token": consent.token, "place": str(there)})
-        self.screen.note(f"{consent.resource}: a report of what was done, and why, is in {there}")
+        ended = FinishedRecovery(
+            consent,
+            before,
+            assess_split_brain(goal, facts, consent.resource),
+            records_since_consent(self.journal.path, consent),
+            place,
+        )
+        there = write_report(ended, self.folder)
+        self.journal.write(
+            {"kind": "reported", "resource": consent.resource, "token": consent.identifiers_token, "place": str(there)}
+        )
+        self.screen.show_message(f"{consent.resource}: a report of what was done, and why, is in {there}")
 
 
-def _chosen(config: Config, resource: str | None, every: bool, victim: str | None) -> tuple[str, ...]:
+def _selected_resources(config: Config, resource: str | None, every: bool, victim: str | None) -> tuple[str, ...]:
     if (resource is None) != every:
         raise ConfigError("name one resource, or give --all")
     if victim is not None:
-        known_node(config, victim)
-    return tuple(config.resource) if resource is None else (known_resource(config, resource),)
+        require_known_node(config, victim)
+    return tuple(config.resource) if resource is None else (require_known_resource(config, resource),)
 
 
-async def _files(
-    config: Config, goal: Goal, facts: ClusterFacts, found: tuple[Assessment, ...], *, quiet: bool,
+async def _list_differing_files(
+    config: Config,
+    goal: Goal,
+    facts: ClusterFacts,
+    found: tuple[SplitBrainAssessment, ...],
+    *,
+    quiet: bool,
 ) -> dict[str, FileReport]:
-    """List which files differ, by the token of each split that a human has to decide. Both nodes keep writing, so the list is
-    approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack hangs, no file is read,
-    because reading would hang, too."""
+    """List which files differ, by the token of each split that a human has to decide. Both nodes keep writing, so the
+    list is approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack
+    hangs, no file is read, because reading would hang, too."""
     reports = {}
-    async with reaching(config, compare=False) as remote:
+    async with connect_to_nodes(config, compare=False) as remote:
         for one in found:
             if one.split and one.agreed is None and one.harmless is None:  # else nobody has to choose
                 victim, survivor = one.sides[1].node, one.sides[0].node
-                if why := _unreadable(goal, facts, one):
+                if why := _why_files_unreadable(goal, facts, one):
                     reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
                     continue
-                compare = partial(approximate, remote, Sides(one.resource, victim, survivor))
+                compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
                 try:
-                    reports[one.token] = await saying(f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet)
+                    reports[one.token] = await run_with_busy_notice(
+                        f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet
+                    )
                 except StepFailedError as why:  # the rest of the evidence is worth showing all the same
                     unseen = f"no file could be read: {why}"
                     reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
     return reports
 
 
-def _unreadable(goal: Goal, facts: ClusterFacts, found: Assessment) -> str:
+def _why_files_unreadable(goal: Goal, facts: ClusterFacts, found: SplitBrainAssessment) -> str:
     """Why no file of this resource can be read by name now; "" if nothing is known to hang."""
-    hung = [f"{hangs[0]} hangs on {side.node}" for side in found.sides if (hangs := hung_layers(goal, facts.node(side.node)))]
+    hung = [
+        f"{hangs[0]} hangs on {side.node}"
+        for side in found.sides
+        if (hangs := hung_layer_names(goal, facts.node(side.node)))
+    ]
     return f"{' and '.join(hung)}. Which files differ can be seen after a power cycle" if hung else ""
 
 
-def _show(
-    config: Config, goal: Goal, facts: ClusterFacts, found: tuple[Assessment, ...], files: dict[str, FileReport], *, as_json: bool,
+def _show_and_record_assessments(
+    config: Config,
+    goal: Goal,
+    facts: ClusterFacts,
+    found: tuple[SplitBrainAssessment, ...],
+    files: dict[str, FileReport],
+    *,
+    as_json: bool,
 ) -> int:
-    """Print the assessments, and write their tokens to the journal, because a consent is valid only for what was shown. Returns 10 if there
-    is a split brain. Raises RefusedError if that cannot be told, because a node cannot be reached."""
+    """Print the assessments, and write their tokens to the journal, because a consent is valid only for what was shown.
+    Returns 10 if there is a split brain. Raises RefusedError if that cannot be told, because a node cannot be
+    reached."""
     with Journal(journal_path(config), wall_clock) as journal:
         for one in found:
-            journal.write({"kind": "assessed", "resource": one.resource, "token": one.token, "split": one.split, "third": one.third})
+            journal.write(
+                {
+                    "kind": "assessed",
+                    "resource": one.resource,
+                    "token": one.token,
+                    "split": one.split,
+                    "third": one.third,
+                }
+            )
     if as_json:
-        lists = {name: report.document() for name, report in files.items()}
-        click.echo(json.dumps([{**as_document(one), "files": lists.get(one.token)} for one in found], indent=2))
+        lists = {name: report.as_json() for name, report in files.items()}
+        click.echo(json.dumps([{**assessment_as_json(one), "files": lists.get(one.token)} for one in found], indent=2))
     else:
         for one in found:
-            draw_assessment(one, sys.stdout)
-            _, said, type_next = in_short(Pair.of(facts, config.wanted(one.resource), Ledger()), facts)
+            print_split_brain_assessment(one, sys.stdout)
+            _, said, type_next = diagnose_without_evidence(
+                Pair.from_facts(facts, config.wanted_resource_state(one.resource), RunLedger()), facts
+            )
             if not one.split and str(type_next):
                 click.echo(f"{said}\n    type next: {type_next}")
             if one.token in files:
-                draw_files(files[one.token], sys.stdout)
+                print_file_table(files[one.token], sys.stdout)
     if any(one.split for one in found):
         return 10
     try:
         for one in found:
-            ascertain(goal, facts, one)
+            refuse_if_split_unknown(goal, facts, one)
     except RefusedError as error:
         error.in_result = as_json
         raise
     return 0
 
 
-# -- the run -------------------------------------------------------------------------------------------------------------
+# -- the run -----------------------------------------------------------------------------------------------------------
 
-def _write_consents(journal: Journal, found: tuple[Assessment, ...], consents: tuple[Consent, ...]) -> None:
+
+def _write_consents_to_journal(
+    journal: Journal, found: tuple[SplitBrainAssessment, ...], consents: tuple[Consent, ...]
+) -> None:
     """Write to disk who agreed to what, and on what evidence, before anything is done."""
     for consent in consents:
         seen = next(one for one in found if one.resource == consent.resource)
-        record: dict[str, Any] = {"kind": "consent", "resource": consent.resource, "victim": consent.victim, "by": consent.by}
-        journal.write({**record, "token": consent.token, "seen": as_document(seen)})
+        record: dict[str, Any] = {
+            "kind": "consent",
+            "resource": consent.resource,
+            "victim": consent.victim,
+            "by": consent.by,
+        }
+        journal.write({**record, "token": consent.identifiers_token, "seen": assessment_as_json(seen)})
 
 
-Outcome = tuple[Reached | OrchestrateError, ClusterFacts, int]
+Outcome = tuple[GoalReached | OrchestrateError, ClusterFacts, int]
 """What was reached or the error that ended the run, what was seen then, and the number of steps that were sent."""
 
 
-async def _recover(config: Config, goal: Goal, journal: Journal, screen: Screen, saves: Callable[[Remote], Saving]) -> Outcome:
-    """Run the recovery once. An error is returned, not raised, because one resource may be repaired while another is refused."""
-    name, run_id = new_run()
+async def _run_recovery(
+    config: Config,
+    goal: Goal,
+    journal: Journal,
+    screen: ProgressScreen,
+    saves: Callable[[NodeScriptRunner], VictimSaver],
+) -> Outcome:
+    """Run the recovery once. An error is returned, not raised, because one resource may be repaired while another is
+    refused."""
+    name, run_id = new_holder_and_run_id()
     with screen:
-        async with reaching(config) as remote:
+        async with connect_to_nodes(config) as remote:
             saving = saves(remote)
 
-            def engine() -> Engine:
-                return Engine(remote, journal, goal, name, run_id, screen, Ledger(newest=newest(journal.past)), saver=saving)
+            def make_engine() -> Engine:
+                return Engine(
+                    remote,
+                    journal,
+                    goal,
+                    name,
+                    run_id,
+                    screen,
+                    RunLedger(newest=last_known_identifiers(journal.past)),
+                    saver=saving,
+                )
 
-            run = engine()
+            run = make_engine()
             try:
                 try:
                     reached = await run.run()
                 except RefusedError:
-                    ill = hanging(goal, run.facts)
-                    if ill is None or not config.has_agent(ill.victim):
+                    ill = recovery_with_hung_victim(goal, run.facts)
+                    if ill is None or not config.has_fence_agent(ill.victim):
                         raise
-                    await Power(remote, journal, goal, name, f"{run_id}p", screen).cycle(ill)
+                    await VictimPowerCycler(remote, journal, goal, name, f"{run_id}p", screen).cycle_if_still_hung(ill)
                     run_id = f"{run_id}r"  # operation ids of another run
-                    run = engine()
+                    run = make_engine()
                     reached = await run.run()
             except OrchestrateError as error:
                 return error, run.facts, len(run.ledger.sent)

@@ -1,4 +1,5 @@
-"""`orchestrate splitbrain`: shows and restores what was saved before a split brain was repaired. Connects to no node."""
+"""`orchestrate splitbrain`: shows and restores what was saved before a split brain was repaired. Connects to no
+node."""
 
 from __future__ import annotations
 
@@ -12,21 +13,29 @@ from functools import partial
 from pathlib import Path
 
 import click
-from rich.progress import BarColumn, DownloadColumn, Progress, TaskID, TextColumn, TimeRemainingColumn, TransferSpeedColumn
+from rich.progress import (
+    BarColumn,
+    DownloadColumn,
+    Progress,
+    TaskID,
+    TextColumn,
+    TimeRemainingColumn,
+    TransferSpeedColumn,
+)
 
 from orchestrator.cli.extract import extract
-from orchestrator.cli.group import Group
+from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.recovery.archive import Archive
 from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.manifest import Changed, Manifest
+from orchestrator.recovery.manifest import ChangedBlocks, Manifest
 from orchestrator.recovery.volume_archives import VolumeArchives
-from orchestrator.render import console
-from states.amounts import size_words
+from orchestrator.render import make_console
+from states.model.size_format import format_size
 
 ARCHIVE = click.Path(path_type=Path, exists=True, file_okay=False)
 
 
-@click.group(cls=Group)
+@click.group(cls=SuggestingGroup)
 def splitbrain() -> None:
     """Show or restore what was saved before a split brain was repaired."""
 
@@ -42,19 +51,19 @@ def show(archive: Path, as_json: bool, verify: bool) -> int:
     """Show what ARCHIVE holds: blocks of which node, from when, how many, and whether changed files were saved by name.
 
     If the resource has several volumes, ARCHIVE/0 is the archive of volume 0."""
-    several = VolumeArchives.read(archive)
-    archives = several.archives if several is not None else (Archive.open(archive),)
+    several = VolumeArchives.from_folder(archive)
+    archives = several.opened_archives if several is not None else (Archive.open(archive),)
     if verify:
-        with bars() as told:
+        with progress_bars() as told:
             for one in archives:
-                one.verify(partial(_checked, told, one.manifest))
+                one.verify(partial(_report_verify_progress, told, one.manifest))
     if as_json:
         documents = [{**json.loads(one.manifest.to_json()), "verified_now": verify} for one in archives]
-        found = documents[0] if several is None else {**several.document(), "volumes": documents}
+        found = documents[0] if several is None else {**several.manifest_json(), "volumes": documents}
         click.echo(json.dumps(found, indent=1))
         return 0
     for one in archives:
-        click.echo("\n".join(describe(one)))
+        click.echo("\n".join(archive_summary_lines(one)))
     if several is not None:
         for number in several.unchanged:
             why = f"because {several.victim} had changed nothing there"
@@ -64,57 +73,72 @@ def show(archive: Path, as_json: bool, verify: bool) -> int:
     return 0
 
 
-def _checked(told: Callable[[str, int, int], None], manifest: Manifest, done: int) -> None:
-    told(f"checking the archive of {manifest.resource}", done, manifest.length)
+def _report_verify_progress(told: Callable[[str, int, int], None], manifest: Manifest, done: int) -> None:
+    told(f"checking the archive of {manifest.resource}", done, manifest.saved_bytes)
 
 
 @splitbrain.command()
 @click.argument("archive", type=ARCHIVE)
-@click.option("--to", "target", type=click.Path(path_type=Path, exists=True, dir_okay=False), required=True,
-              help="A device or an image file that holds a copy of the surviving side, made when the archive was made.")
+@click.option(
+    "--to",
+    "target",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    required=True,
+    help="A device or an image file that holds a copy of the surviving side, made when the archive was made.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def restore(archive: Path, target: Path, as_json: bool) -> int:
     """Restore the discarded side, byte for byte, from ARCHIVE and a copy of the surviving side.
 
     If the resource has several volumes, name the archive of one: ARCHIVE/0 for volume 0."""
-    from orchestrator.recovery.restore import restore as bring_back
+    from orchestrator.recovery.restore_image import restore_victim_image as bring_back
 
     found = Archive.open(archive)
-    with bars() as told:
+    with progress_bars() as told:
         changed = bring_back(found, target, told)
     manifest = found.manifest
     if as_json:
-        click.echo(json.dumps({
-            "resource": manifest.resource, "node": manifest.victim.node, "to": str(target), "changed": changed}))
+        click.echo(
+            json.dumps(
+                {"resource": manifest.resource, "node": manifest.victim.node, "to": str(target), "changed": changed}
+            )
+        )
         return 0
     what = f"{manifest.resource} as {manifest.victim.node} had it"
     click.echo(f"{target} now holds {what}." if changed else f"{target} held {what} already.")
     return 0
 
 
-def describe(archive: Archive) -> Iterator[str]:
+def archive_summary_lines(archive: Archive) -> Iterator[str]:
     """An archive for people."""
     manifest = archive.manifest
     saved = manifest.saved
     yield f"{manifest.resource}: data that only {manifest.victim.node} had, and not {manifest.survivor.node}"
-    yield f"  taken          {_when(manifest.flushed)}, verified {_when(manifest.verified)}"
-    yield f"  device         {size_words(manifest.size / 1024)}"
-    yield f"  saved          {saved.blocks} blocks ({size_words(manifest.length / 1024)}) in {len(saved.runs)} runs"
-    yield from _side("victim", manifest.victim, manifest.whole)
-    yield from _side("survivor", manifest.survivor, manifest.whole)
+    yield f"  taken          {_format_utc_time(manifest.flushed)}, verified {_format_utc_time(manifest.verified)}"
+    yield f"  device         {format_size(manifest.size / 1024)}"
+    yield (
+        f"  saved          {saved.block_count} blocks ({format_size(manifest.saved_bytes / 1024)}) in "
+        f"{len(saved.runs)} runs"
+    )
+    yield from _side_summary_lines("victim", manifest.victim, manifest.covers_whole_disk)
+    yield from _side_summary_lines("survivor", manifest.survivor, manifest.covers_whole_disk)
     both = manifest.victim.extents & manifest.survivor.extents
-    yield f"  both changed   {both.blocks} blocks"
-    yield f"  image          {_image(archive)}"
+    yield f"  both changed   {both.block_count} blocks"
+    yield f"  image          {_image_restore_hint(archive)}"
     if manifest.survivor_base_sha256:
         equal = manifest.survivor_base_sha256 == manifest.base_sha256
-        words = "is the same on both" if equal else f"differs, because {manifest.survivor.node} also wrote elsewhere before it was read"
+        words = (
+            "is the same on both"
+            if equal
+            else f"differs, because {manifest.survivor.node} also wrote elsewhere before it was read"
+        )
         yield f"  all the rest   {words}"
     yield f"  changed files  {'also saved by name' if manifest.files is not None else 'not saved by name'}"
 
 
-def _image(archive: Archive) -> str:
+def _image_restore_hint(archive: Archive) -> str:
     manifest = archive.manifest
-    if manifest.whole:
+    if manifest.covers_whole_disk:
         restore = f"orchestrate splitbrain restore {archive.folder} --to FILE"
         return f"complete. To restore it: truncate -s {manifest.size} FILE; {restore}"
     if manifest.base_sha256:
@@ -122,30 +146,42 @@ def _image(archive: Archive) -> str:
     return "cannot be restored: made with --no-image"
 
 
-def _side(what: str, side: Changed, whole: bool) -> Iterator[str]:
-    """`whole`: all of the disk was saved. A bitmap that marks nothing or everything then proves nothing: a power cut leaves both."""
-    guess = f"; after a crash: up to {size_words(side.inflated)} of it may be unchanged" if side.inflated else ""
-    if whole and (not side.extents or Extents.whole(side.size) <= side.extents):
+def _side_summary_lines(what: str, side: ChangedBlocks, whole: bool) -> Iterator[str]:
+    """`whole`: all of the disk was saved. A bitmap that marks nothing or everything then proves nothing: a power cut
+    leaves both."""
+    guess = f"; after a crash: up to {format_size(side.inflated)} of it may be unchanged" if side.inflated else ""
+    if whole and (not side.extents or Extents.whole_device(side.size) <= side.extents):
         yield f"  {what:<14} {side.node}: it is not known which blocks it changed"
     else:
-        yield f"  {what:<14} {side.node} changed {side.extents.blocks} blocks ({size_words(side.extents.kib)}){guess}"
+        yield (
+            f"  {what:<14} {side.node} changed {side.extents.block_count} blocks "
+            f"({format_size(side.extents.size_kib)}){guess}"
+        )
     yield f"                 identifiers {side.identifiers}; {side.versions}"
 
 
-def _when(at: float) -> str:
+def _format_utc_time(at: float) -> str:
     return dt.datetime.fromtimestamp(at, dt.UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 @contextmanager
-def bars() -> Iterator[Callable[[str, int, int], None]]:
+def progress_bars() -> Iterator[Callable[[str, int, int], None]]:
     """Progress on stderr: a bar for each task on a terminal, else a line every ten seconds."""
-    out = console(sys.stderr)
-    shown = Progress(TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TransferSpeedColumn(), TimeRemainingColumn(),
-                     console=out, transient=True, disable=not out.is_terminal)
+    out = make_console(sys.stderr)
+    shown = Progress(
+        TextColumn("{task.description}"),
+        BarColumn(),
+        DownloadColumn(),
+        TransferSpeedColumn(),
+        TimeRemainingColumn(),
+        console=out,
+        transient=True,
+        disable=not out.is_terminal,
+    )
     tasks: dict[str, TaskID] = {}
     last = [time.monotonic()]
 
-    def told(what: str, done: int, total: int) -> None:
+    def update_progress(what: str, done: int, total: int) -> None:
         if what not in tasks:
             tasks[what] = shown.add_task(what, total=total)
         shown.update(tasks[what], completed=done)
@@ -154,4 +190,4 @@ def bars() -> Iterator[Callable[[str, int, int], None]]:
             out.print(f"{what}: {100 * done // max(total, 1)} %")
 
     with shown:
-        yield told
+        yield update_progress

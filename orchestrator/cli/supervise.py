@@ -11,77 +11,122 @@ from pathlib import Path
 import anyio
 import click
 
-from orchestrator.advised import TYPED_FILE, advice_document, with_file
-from orchestrator.cli.common import journal_path, look_at_all, make_transport, reaching, wall_clock, with_definitions
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_option, advice_to_json
+from orchestrator.cli.common import (
+    complete_config_from_nodes,
+    connect_to_nodes,
+    journal_path,
+    look_at_all_nodes,
+    make_transport,
+    wall_clock,
+)
 from orchestrator.config import Config
-from orchestrator.durable import private_files
+from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError
-from orchestrator.logs import Form, Told
-from orchestrator.node.lease import holder
-from orchestrator.supervisor.service import Service, read_all
-from orchestrator.wrapped import by_sentence
-from states.alarm import Alarm
-from states.goal import Direction, Ledger
-from states.watch.flap import History
-from states.watch.supervise import Policies, Verdict, judge
+from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.node.lease import own_holder_id
+from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
+from orchestrator.text.wrap_text import one_sentence_per_line
+from states.model.alarm import Alarm
+from states.model.goal import Direction, RunLedger
+from states.watch.repair_limits import RepairHistory
+from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair
 
 
 @click.command()
-@click.option("-c", "--config", "configs", multiple=True, type=click.Path(path_type=Path),
-              help="A cluster.toml, or a folder of them. Can be given more than once.")
-@click.option("--check", "only_check", is_flag=True, help="Print what it would repair and which alarms it would raise now, and end. "
-                                                          "Changes nothing.")
-@click.option("--standby", is_flag=True, help="If another supervisor watches, wait and take over when that one ends or vanishes.")
-@click.option("--log-format", type=click.Choice([form.value for form in Form]), default=None,
-              help="The format of the log on stderr. Default: text on a terminal, else JSON lines.")
-@click.option("--json", "as_json", is_flag=True,
-              help="Print the result of --check as JSON. Without --check: --log-format json.")
+@click.option(
+    "-c",
+    "--config",
+    "configs",
+    multiple=True,
+    type=click.Path(path_type=Path),
+    help="A cluster.toml, or a folder of them. Can be given more than once.",
+)
+@click.option(
+    "--check",
+    "only_check",
+    is_flag=True,
+    help="Print what it would repair and which alarms it would raise now, and end. Changes nothing.",
+)
+@click.option(
+    "--standby", is_flag=True, help="If another supervisor watches, wait and take over when that one ends or vanishes."
+)
+@click.option(
+    "--log-format",
+    type=click.Choice([form.value for form in LogFormat]),
+    default=None,
+    help="The format of the log on stderr. Default: text on a terminal, else JSON lines.",
+)
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the result of --check as JSON. Without --check: --log-format json."
+)
 @click.pass_obj
 def supervise(
-    obj: dict[str, Path | None], configs: tuple[Path, ...], only_check: bool, standby: bool, log_format: str | None, as_json: bool
+    obj: dict[str, Path | None],
+    configs: tuple[Path, ...],
+    only_check: bool,
+    standby: bool,
+    log_format: str | None,
+    as_json: bool,
 ) -> int:
     """Watch clusters, repair what can be repaired without losing data, and raise alarms for the rest.
 
     It runs until SIGTERM. SIGHUP makes it read cluster.toml again. Commands that you type (`up`, `down`, ...) go
-    first: the supervisor lets go of the nodes for them. The exit code is 75 if another supervisor watches the cluster already, unless
-    you give --standby."""
+    first: the supervisor lets go of the nodes for them. The exit code is 75 if another supervisor watches the cluster
+    already, unless you give --standby."""
     paths = configs or (obj["config"] or Path("cluster.toml"),)
     if only_check:
-        return _check(paths, as_json=as_json)
-    form = Form(log_format) if log_format else Form.CONSOLE if sys.stderr.isatty() and not as_json else Form.JSON
+        return _dry_run_all_clusters(paths, as_json=as_json)
+    form = (
+        LogFormat(log_format)
+        if log_format
+        else LogFormat.CONSOLE
+        if sys.stderr.isatty() and not as_json
+        else LogFormat.JSON
+    )
     linecache.clearcache()  # the source attrs has written for every class: 0.7 MiB that nobody reads
     try:
-        with private_files(), Told(sys.stderr, form) as told:
-            anyio.run(Service(paths, make_transport, journal_path, holder(), wall_clock, told.log, standby).run)
+        with owner_only_umask(), BackgroundLogWriter(sys.stderr, form) as told:
+            anyio.run(
+                SupervisorDaemon(
+                    paths, make_transport, journal_path, own_holder_id(), wall_clock, told.log, standby
+                ).run
+            )
     finally:
-        gc.freeze()  # else Python looks through all objects once more before it ends: 0.15 s of CPU, on a busy machine seconds
+        # else Python looks through all objects once more before it ends: 0.15 s of CPU, on a busy machine seconds
+        gc.freeze()
     return 0
 
 
-def _check(paths: tuple[Path, ...], *, as_json: bool) -> int:
-    """Judge all clusters at once. One that cannot be judged does not hold back the others: its error is raised at the end."""
+def _dry_run_all_clusters(paths: tuple[Path, ...], *, as_json: bool) -> int:
+    """Judge all clusters at once. One that cannot be judged does not hold back the others: its error is raised at the
+    end."""
     errors: list[OrchestrateError] = []
-    configs = read_all(paths, lambda _, error: errors.append(error))
-    verdicts: dict[Path, Verdict] = {}
+    configs = load_all_configs(paths, lambda _, error: errors.append(error))
+    verdicts: dict[Path, SupervisorDecision] = {}
 
-    async def one(config: Config) -> None:
+    async def judge_one_cluster(config: Config) -> None:
         try:
-            verdicts[config.path] = await _judge(config)
+            verdicts[config.path] = await _decide_alarms_and_repair(config)
         except OrchestrateError as error:
             errors.append(error)
 
-    async def each() -> None:
+    async def judge_all_clusters() -> None:
         async with anyio.create_task_group() as group:
             for config in configs.values():
-                group.start_soon(one, config)
+                group.start_soon(judge_one_cluster, config)
 
-    anyio.run(each)
+    anyio.run(judge_all_clusters)
     found = [(config, verdicts[config.path]) for config in configs.values() if config.path in verdicts]
     if not as_json:
         for config, verdict in found:
-            _draw(config.cluster.name, verdict, None if config.path == Path("cluster.toml") else config.path)
+            _print_verdict(config.cluster.name, verdict, None if config.path == Path("cluster.toml") else config.path)
     elif found:
-        click.echo(json.dumps([as_document(config.cluster.name, verdict, config.path) for config, verdict in found], indent=2))
+        click.echo(
+            json.dumps(
+                [verdict_to_json(config.cluster.name, verdict, config.path) for config, verdict in found], indent=2
+            )
+        )
     if errors and not found:
         raise errors[0]
     for error in errors:
@@ -90,40 +135,59 @@ def _check(paths: tuple[Path, ...], *, as_json: bool) -> int:
     return errors[0].code if errors else max(codes)
 
 
-def as_document(cluster: str, verdict: Verdict, file: Path | None = None) -> dict[str, object]:
+def verdict_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> dict[str, object]:
     """What --check found, for scripts. `file`: the cluster.toml that commands name."""
-    alarms = [{"name": one.name, "about": one.about, "severity": one.severity.value, "what": one.what, "seen": one.evidence or None,
-               "type_next": with_file(one.remedy, file) or None, "advice": advice_document(one.advice, file)} for one in verdict.alarms]
+    alarms = [
+        {
+            "name": one.name,
+            "about": one.about,
+            "severity": one.severity.value,
+            "what": one.what,
+            "seen": one.evidence or None,
+            "type_next": add_config_option(one.remedy, file) or None,
+            "advice": advice_to_json(one.advice, file),
+        }
+        for one in verdict.alarms
+    ]
     return {"cluster": cluster, "alarms": alarms, "repair": verdict.repair.why if verdict.repair is not None else None}
 
 
-def _draw(cluster: str, verdict: Verdict, file: Path | None = None) -> None:
+def _print_verdict(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> None:
     """Print what --check found."""
-    from orchestrator.render import console, say
+    from orchestrator.render import make_console, print_wrapped
 
-    out = console(sys.stdout)
-    TYPED_FILE.set(file)  # of several clusters, each has its own
-    say(out, f"cluster {cluster}")
+    out = make_console(sys.stdout)
+    GIVEN_CONFIG_PATH.set(file)  # of several clusters, each has its own
+    print_wrapped(out, f"cluster {cluster}")
     for alarm in verdict.alarms:
-        say(out, with_file(words(alarm), file))
+        print_wrapped(out, add_config_option(format_alarm(alarm), file))
     if verdict.repair is not None:
-        say(out, f"A supervisor would repair this now: {verdict.repair.why}")
+        print_wrapped(out, f"A supervisor would repair this now: {verdict.repair.why}")
     else:
-        say(out, f"A supervisor would repair nothing now{': ' + verdict.why if verdict.why else '.'}")
+        print_wrapped(out, f"A supervisor would repair nothing now{': ' + verdict.why if verdict.why else '.'}")
 
 
-async def _judge(config: Config) -> Verdict:
-    config = await with_definitions(config)
-    async with reaching(config) as remote:
-        facts = await look_at_all(remote)
+async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
+    config = await complete_config_from_nodes(config)
+    async with connect_to_nodes(config) as remote:
+        facts = await look_at_all_nodes(remote)
     section = config.supervise
-    policies = Policies(section.policy, section.resources, section.layers)
+    policies = RepairPolicies(section.policy, section.resources, section.layers)
     leased = next((node.leased for node in facts.nodes if node.leased), "")
-    return judge(policies, config.goal(Direction.UP), facts, Ledger(), History(section.flaps, section.flap_window), wall_clock(), leased)
+    return decide_alarms_and_repair(
+        policies,
+        config.build_goal(Direction.UP),
+        facts,
+        RunLedger(),
+        RepairHistory(section.flaps, section.flap_window),
+        wall_clock(),
+        leased,
+    )
 
 
-def words(alarm: Alarm) -> str:
+def format_alarm(alarm: Alarm) -> str:
     """An alarm, and below it what to do."""
     evidence = f": {alarm.evidence}" if alarm.evidence else ""
     return f"{alarm.severity.value}: {alarm.what} ({alarm.name}){evidence}" + (
-        f"\n    {by_sentence(alarm.remedy, ' ' * 4)}" if alarm.remedy else "")
+        f"\n    {one_sentence_per_line(alarm.remedy, ' ' * 4)}" if alarm.remedy else ""
+    )

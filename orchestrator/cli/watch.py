@@ -14,173 +14,187 @@ import click
 from rich.console import Console
 from rich.live import Live
 
-from orchestrator.cli.common import SUDO_PASSWORD, reaching, read_config, wall_clock
-from orchestrator.cli.status import as_document
+from orchestrator.cli.common import SUDO_PASSWORD, connect_to_nodes, read_config, wall_clock
+from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
-from orchestrator.render import console
-from orchestrator.render.board import board, move_line
+from orchestrator.render import make_console
+from orchestrator.render.dashboard import render_dashboard, state_change_line
 from orchestrator.supervisor.observe.observer import Observer
-from orchestrator.supervisor.supervisor import marked
-from states.evolve import evolve
-from states.goal import Direction, Ledger, Run
-from states.watch.picture import Move, Picture
-from states.watch.watchful import alarms_of
+from orchestrator.supervisor.supervisor import facts_with_maintenance
+from states.model.fast_evolve import evolve
+from states.model.goal import Direction, RunLedger, RunState
+from states.watch.alarms import cluster_alarms
+from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 
-REDRAW = 0.1
+MIN_REDRAW_SECONDS = 0.1
 """Shortest time between two screens, in seconds, so that a storm of events is not drawn one by one."""
-TICK = 1.0
+IDLE_REDRAW_SECONDS = 1.0
 """Seconds after which the screen is drawn again without an event, because it shows times."""
 
 
 @click.command()
 @click.option("--once", is_flag=True, help="Print the whole picture once, and end.")
-@click.option("--web", is_flag=True, help="Show it in a browser instead: print the address of a page that only this machine can open.")
-@click.option("--json", "as_json", is_flag=True,
-              help="Print JSON lines: what `status --json` prints, then every change.")
+@click.option(
+    "--web",
+    is_flag=True,
+    help="Show it in a browser instead: print the address of a page that only this machine can open.",
+)
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print JSON lines: what `status --json` prints, then every change."
+)
 @click.pass_obj
 def watch(obj: dict[str, Path | None], once: bool, web: bool, as_json: bool) -> int:
     """Show the whole cluster live on one screen. End it with Ctrl-C.
 
-    It changes nothing, and works while other commands run. If the output is not a terminal, it prints the picture once, then a line for
-    every change. With --once, the exit code is 6 if a node cannot be reached.
+    It changes nothing, and works while other commands run. If the output is not a terminal, it prints the picture once,
+    then a line for every change. With --once, the exit code is 6 if a node cannot be reached.
     """
     if (once or as_json) and web:
         raise click.UsageError("--once and --json print to the terminal, so they cannot be used with --web")
     config = read_config(obj)
     if web:
         with suppress(KeyboardInterrupt):
-            anyio.run(_serve, config)
+            anyio.run(_serve_web_page, config)
         return 0
-    shown = JsonLines(config) if as_json else Shown(console(sys.stdout))
+    shown = JsonLinesDisplay(config) if as_json else WatchDisplay(make_console(sys.stdout))
     with suppress(KeyboardInterrupt):  # the way it is ended
-        anyio.run(_watch, config, shown, once)
+        anyio.run(_watch_in_terminal, config, shown, once)
     seen = shown.picture is not None and all(node.reachable for node in shown.picture.facts.nodes)
     return 6 if once and not seen else 0
 
 
-async def _watch(config: Config, shown: Shown, once: bool) -> None:
-    async with reaching(config, compare=False) as remote, anyio.create_task_group() as group:
-        observer = Observer(remote, config.goal(Direction.UP), wall_clock)
-        group.start_soon(observer.run, lambda picture: shown.take(alarmed(picture, observer.ledger)))
-        group.start_soon(_until_told, group.cancel_scope)
+async def _watch_in_terminal(config: Config, shown: WatchDisplay, once: bool) -> None:
+    async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
+        observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
+        group.start_soon(
+            observer.run, lambda picture: shown.set_latest_picture(picture_with_alarms(picture, observer.ledger))
+        )
+        group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         if once:
-            await shown.first()
-        elif shown.is_live:
-            await shown.live()
+            await shown.print_first_picture()
+        elif shown.is_full_screen:
+            await shown.run_full_screen()
         else:
-            await shown.lines()
+            await shown.print_changes_as_lines()
         group.cancel_scope.cancel()
 
 
-async def _serve(config: Config) -> None:
+async def _serve_web_page(config: Config) -> None:
     """Serve the page on a free port of the loopback."""
     from orchestrator.logs import open_log
-    from orchestrator.supervisor.tell.http import Pages
-    from orchestrator.supervisor.tell.metrics import Board, Metrics
-    from orchestrator.web import Doorman, WebSite
+    from orchestrator.supervisor.listeners.http_server import HttpServer
+    from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+    from orchestrator.web import PageAccessGuard, StatusWebSite
 
-    board = Board()
-    metrics = Metrics(board, config)
-    pages = Pages("127.0.0.1:0", board, wall_clock, open_log(None), WebSite(board, wall_clock, Doorman()))
-    async with reaching(config, compare=False) as remote, anyio.create_task_group() as group:
-        group.start_soon(_until_told, group.cancel_scope)
+    board = PictureBoard()
+    metrics = MetricsListener(board, config)
+    pages = HttpServer(
+        "127.0.0.1:0", board, wall_clock, open_log(None), StatusWebSite(board, wall_clock, PageAccessGuard())
+    )
+    async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
+        group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         _, port = await group.start(pages.run)
         click.echo(f"The page is at http://localhost:{port}/ until you press Ctrl-C.")
-        observer = Observer(remote, config.goal(Direction.UP), wall_clock)
-        await observer.run(lambda picture: metrics.picture(alarmed(picture, observer.ledger)))
+        observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
+        await observer.run(lambda picture: metrics.on_picture(picture_with_alarms(picture, observer.ledger)))
 
 
-async def _until_told(scope: anyio.CancelScope) -> None:
+async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
     """TERM ends it as Ctrl-C does: the terminal is to be left as it was."""
     with anyio.open_signal_receiver(signal.SIGTERM) as signals:
         async for _ in signals:
             scope.cancel()
 
 
-def alarmed(picture: Picture, ledger: Ledger) -> Picture:
+def picture_with_alarms(picture: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
     """The picture with the alarms that a supervisor would raise. None has to be running."""
-    facts = marked(picture)
+    facts = facts_with_maintenance(picture)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
-    return evolve(picture, facts=facts, maintenance=kept, alarms=alarms_of(Run(picture.goal, facts, ledger), kept, frozenset()))
+    return evolve(
+        picture,
+        facts=facts,
+        maintenance=kept,
+        alarms=cluster_alarms(RunState(picture.goal, facts, ledger), kept, frozenset()),
+    )
 
 
-class Shown:
+class WatchDisplay:
     """The newest picture, and what was drawn of it."""
 
     def __init__(self, out: Console, now: Callable[[], float] = wall_clock) -> None:
         self.out = out
         self._now = now
-        self.picture: Picture | None = None
-        self._last: Move | None = None
+        self.picture: ClusterSnapshot | None = None
+        self._last: StateTransition | None = None
         self._news = anyio.Event()
 
     @property
-    def is_live(self) -> bool:
+    def is_full_screen(self) -> bool:
         """It is drawn on one screen, again and again."""
         return self.out.is_terminal and not self.out.is_dumb_terminal
 
-    def draw(self, picture: Picture) -> None:
+    def print_picture(self, picture: ClusterSnapshot) -> None:
         """Print a picture whole."""
-        self.out.print(board(picture, self._now(), self.out))
+        self.out.print(render_dashboard(picture, self._now(), self.out))
 
-    def draw_move(self, move: Move) -> None:
+    def print_state_change(self, move: StateTransition) -> None:
         """Print a change."""
-        self.out.print(move_line(move))
+        self.out.print(state_change_line(move))
 
-    def take(self, picture: Picture) -> None:
+    def set_latest_picture(self, picture: ClusterSnapshot) -> None:
         """The observer's newest picture."""
         self.picture = picture
         self._news.set()
 
-    async def _next(self) -> Picture:
+    async def _wait_for_picture(self) -> ClusterSnapshot:
         await self._news.wait()
         self._news = anyio.Event()
         if self.picture is None:
             raise AssertionError("news without a picture")
         return self.picture
 
-    async def first(self) -> None:
+    async def print_first_picture(self) -> None:
         """Draw the first picture there is."""
-        picture = await self._next()
-        self.draw(picture)
+        picture = await self._wait_for_picture()
+        self.print_picture(picture)
         self._last = picture.moves[-1] if picture.moves else None
 
-    async def lines(self) -> None:
+    async def print_changes_as_lines(self) -> None:
         """The first picture, then every move as a line."""
-        await self.first()
+        await self.print_first_picture()
         while True:
-            picture = await self._next()
-            for move in picture.moves_since(self._last):
-                self.draw_move(move)
+            picture = await self._wait_for_picture()
+            for move in picture.transitions_after(self._last):
+                self.print_state_change(move)
                 self._last = move
 
-    async def live(self) -> None:
+    async def run_full_screen(self) -> None:
         """A screen that is always the newest picture."""
         with Live(console=self.out, screen=True, auto_refresh=False) as screen:
             screen.update("Looking at every node ...", refresh=True)
-            picture = await self._next()
+            picture = await self._wait_for_picture()
             while True:
                 if not SUDO_PASSWORD.lock.locked():  # a question stands on the screen
-                    screen.update(board(picture, self._now(), self.out, self.out.size.height), refresh=True)
-                await anyio.sleep(REDRAW)
-                with anyio.move_on_after(TICK - REDRAW):
-                    picture = await self._next()
+                    screen.update(render_dashboard(picture, self._now(), self.out, self.out.size.height), refresh=True)
+                await anyio.sleep(MIN_REDRAW_SECONDS)
+                with anyio.move_on_after(IDLE_REDRAW_SECONDS - MIN_REDRAW_SECONDS):
+                    picture = await self._wait_for_picture()
 
 
-class JsonLines(Shown):
+class JsonLinesDisplay(WatchDisplay):
     """The same for scripts: what `status --json` prints, on one line, then a line for every change."""
 
-    is_live = False
+    is_full_screen = False
 
     def __init__(self, config: Config) -> None:
-        super().__init__(console(sys.stdout))
+        super().__init__(make_console(sys.stdout))
         self._config = config
 
-    def draw(self, picture: Picture) -> None:
+    def print_picture(self, picture: ClusterSnapshot) -> None:
         """See Shown."""
         verified = {one.resource: one for one in picture.verified}
-        click.echo(json.dumps(as_document(self._config, picture.facts, verified)))
+        click.echo(json.dumps(status_to_json(self._config, picture.facts, verified)))
 
-    def draw_move(self, move: Move) -> None:
+    def print_state_change(self, move: StateTransition) -> None:
         """See Shown."""
-        click.echo(json.dumps(move.document()))
+        click.echo(json.dumps(move.to_json_dict()))

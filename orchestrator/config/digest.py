@@ -1,7 +1,7 @@
 """A short name for what a cluster.toml means, so that two machines can tell whether they have the same one.
 
-Comments, the order of keys and defaults do not count, nor does what belongs to one machine: paths, SSH, the page. Of a secret
-only its presence counts, because every user of a node can see the digest, and could test guesses against it.
+Comments, the order of keys and defaults do not count, nor does what belongs to one machine: paths, SSH, the page. Of a
+secret only its presence counts, because every user of a node can see the digest, and could test guesses against it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from attrs import NOTHING, Factory, fields, has
 
 from orchestrator.config.sections import Config, ResourceSection
 
-OF_ONE_MACHINE = {
+MACHINE_LOCAL_KEYS = {
     "Config": {"ssh", "path", "given", "ssh_given", "found", "resource"},
     "ClusterSection": {"journal"},
     "NodeSection": {"port", "legacy"},
@@ -24,26 +24,37 @@ OF_ONE_MACHINE = {
 """Keys that are left out, by the class of their section. `resource` is added apart."""
 
 
-def digest_of(config: Config) -> str:
+def config_digest(config: Config) -> str:
     """16 hexadecimal digits. They stay the same when the nodes' own definitions have completed the configuration."""
-    resources = {name: _written(section, config.given.get(name, frozenset())) for name, section in config.resource.items()}
-    meaning = [_plain(config), config.names, resources]
+    resources = {
+        name: _explicit_resource_keys(section, config.given.get(name, frozenset()))
+        for name, section in config.resource.items()
+    }
+    meaning = [_to_json_without_defaults(config), config.node_names, resources]
     return hashlib.sha256(json.dumps(meaning, sort_keys=True, default=str).encode()).hexdigest()[:16]
 
 
-def _written(section: ResourceSection, given: frozenset[str]) -> dict[str, object]:
+def _explicit_resource_keys(section: ResourceSection, given: frozenset[str]) -> dict[str, object]:
     """The keys that the file has for a resource. The others may have come from the nodes."""
-    found = {one.name: _plain(getattr(section, one.name)) if one.repr else True for one in fields(ResourceSection) if one.name in given}
-    found["resync"] = {one.name: getattr(section.resync, one.name) for one in fields(type(section.resync)) if f"resync.{one.name}" in given}
+    found = {
+        one.name: _to_json_without_defaults(getattr(section, one.name)) if one.repr else True
+        for one in fields(ResourceSection)
+        if one.name in given
+    }
+    found["resync"] = {
+        one.name: getattr(section.resync, one.name)
+        for one in fields(type(section.resync))
+        if f"resync.{one.name}" in given
+    }
     return found
 
 
-def _plain(value: object) -> object:
+def _to_json_without_defaults(value: object) -> object:
     """A section as JSON has it, without defaults, so that a version with more keys comes to the same digest."""
     if isinstance(value, dict):
-        return {key: _plain(one) for key, one in value.items()}
+        return {key: _to_json_without_defaults(one) for key, one in value.items()}
     if isinstance(value, tuple | list):
-        return [_plain(one) for one in value]
+        return [_to_json_without_defaults(one) for one in value]
     if isinstance(value, set | frozenset):
         return sorted(map(str, value))
     kind = type(value)
@@ -52,12 +63,12 @@ def _plain(value: object) -> object:
     found = {}
     for one in fields(kind):
         given = getattr(value, one.name)
-        if one.name not in OF_ONE_MACHINE.get(kind.__name__, ()) and given != _default(one.default):
-            found[one.name] = _plain(given) if one.repr else True
+        if one.name not in MACHINE_LOCAL_KEYS.get(kind.__name__, ()) and given != _field_default_value(one.default):
+            found[one.name] = _to_json_without_defaults(given) if one.repr else True
     return {key: one for key, one in found.items() if one != {}}
 
 
-def _default(default: object) -> object:
+def _field_default_value(default: object) -> object:
     if isinstance(default, Factory):  # type: ignore[arg-type]
         return NOTHING if default.takes_self else default.factory()  # type: ignore[attr-defined]
     return default

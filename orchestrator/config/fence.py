@@ -13,17 +13,30 @@ MODES = ("agent", "manual")
 ACTIONS = ("off", "reboot")
 LONGEST_TRY_SECONDS = 300.0
 AROUND_A_TRY_SECONDS = 25.0
-"""What fence.sh adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node to fall silent."""
+"""What fence.sh adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node
+to fall silent."""
 MOST_DEVICES = 8
 
 _SHARED_DISK = "only blocks shared storage, and DRBD writes to the node's own disks"
-CUT_NO_POWER = {
+AGENTS_WITHOUT_POWER_OFF = {
     "fence_sbd": "only leaves a message on a disk. The daemon that obeys it runs with Pacemaker",
     "fence_watchdog": "only waits for sbd's watchdog, which runs with Pacemaker",
     "fence_sanlock": "only leaves a message on a disk, for a daemon that orchestrate does not watch",
-    **dict.fromkeys(("fence_scsi", "fence_mpath", "fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_mcdata", "fence_vixel"),
-                    _SHARED_DISK),
-    **dict.fromkeys(("fence_ifmib", "fence_aws_vpc_net"), "only cuts a network, and the node goes on writing to its own disks"),
+    **dict.fromkeys(
+        (
+            "fence_scsi",
+            "fence_mpath",
+            "fence_brocade",
+            "fence_cisco_mds",
+            "fence_sanbox2",
+            "fence_mcdata",
+            "fence_vixel",
+        ),
+        _SHARED_DISK,
+    ),
+    **dict.fromkeys(
+        ("fence_ifmib", "fence_aws_vpc_net"), "only cuts a network, and the node goes on writing to its own disks"
+    ),
     "fence_heuristics_ping": "only tests the network",
     "fence_kdump": "only waits for a message of a kernel that has crashed",
     "fence_crosslink": "takes a node for off if one cable does not answer",
@@ -35,8 +48,8 @@ CUT_NO_POWER = {
 
 @frozen
 class FenceDeviceSection:
-    """[node.NAME.fence.device.NAME]: a further BMC or power strip. All devices of one `level` have to switch the node off. If one of
-    them fails, the next level is tried."""
+    """[node.NAME.fence.device.NAME]: a further BMC or power strip. All devices of one `level` have to switch the node
+    off. If one of them fails, the next level is tried."""
 
     agent: str
     options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
@@ -46,10 +59,11 @@ class FenceDeviceSection:
 
 @frozen
 class FenceSection:
-    """[node.NAME.fence]: how this node is switched off. `agent`: a program of fence-agents, `options` as its man page has them.
+    """[node.NAME.fence]: how this node is switched off. `agent`: a program of fence-agents, `options` as its man page
+    has them.
 
-    `method = "manual"`: a human does it and says so with `orchestrate fence-ack NAME`. `timeout`: seconds one try may take; 0: as long
-    as the agent's own time limits allow.
+    `method = "manual"`: a human does it and says so with `orchestrate fence-ack NAME`. `timeout`: seconds one try may
+    take; 0: as long as the agent's own time limits allow.
     """
 
     method: str = "agent"
@@ -60,44 +74,47 @@ class FenceSection:
     device: dict[str, FenceDeviceSection] = field(factory=dict)
 
     @property
-    def written(self) -> dict[str, FenceDeviceSection]:
-        """Every device by its name, in the order in which they are tried. The section's own agent has the name "", and level 1."""
-        own = {"": FenceDeviceSection(self.agent, self.options, 1, self.timeout)} if self.agent or not self.device else {}
+    def configured_devices(self) -> dict[str, FenceDeviceSection]:
+        """Every device by its name, in the order in which they are tried. The section's own agent has the name "", and
+        level 1."""
+        own = (
+            {"": FenceDeviceSection(self.agent, self.options, 1, self.timeout)} if self.agent or not self.device else {}
+        )
         return dict(sorted({**own, **self.device}.items(), key=lambda item: item[1].level))
 
     @property
-    def distrust(self) -> str:
+    def why_agent_untrusted(self) -> str:
         """Why the agent's success would not prove that the node is off; "" if it does."""
         if self.method != "agent":
             return ""
-        if self.agent in CUT_NO_POWER:
-            return _no_power(self.agent)
-        return CYCLE if self.action == "reboot" and _cycles(self.options) else ""
+        if self.agent in AGENTS_WITHOUT_POWER_OFF:
+            return _cuts_no_power_message(self.agent)
+        return CYCLE if self.action == "reboot" and _uses_cycle_method(self.options) else ""
 
     @property
-    def automatic(self) -> bool:
+    def is_automatic(self) -> bool:
         """Agents switch the node off. An agent that is not trusted is never called: a person has to do its work."""
-        return self.method == "agent" and not self.distrust
+        return self.method == "agent" and not self.why_agent_untrusted
 
     @property
-    def devices(self) -> dict[str, FenceDeviceSection]:
+    def usable_devices(self) -> dict[str, FenceDeviceSection]:
         """The devices that are used."""
-        return self.written if self.automatic else {}
+        return self.configured_devices if self.is_automatic else {}
 
     @property
-    def longest_seconds(self) -> float:
+    def max_fence_seconds(self) -> float:
         """How long it can take to try every device once."""
-        return sum((one.timeout or LONGEST_TRY_SECONDS) + AROUND_A_TRY_SECONDS for one in self.devices.values())
+        return sum((one.timeout or LONGEST_TRY_SECONDS) + AROUND_A_TRY_SECONDS for one in self.usable_devices.values())
 
 
 CYCLE = 'with method = "cycle", an agent may report success before the power is gone'
 
 
-def _no_power(agent: str) -> str:
-    return f"{agent} cuts no power: it {CUT_NO_POWER[agent]}"
+def _cuts_no_power_message(agent: str) -> str:
+    return f"{agent} cuts no power: it {AGENTS_WITHOUT_POWER_OFF[agent]}"
 
 
-def _cycles(options: dict[str, str]) -> bool:
+def _uses_cycle_method(options: dict[str, str]) -> bool:
     return options.get("method", "").strip().lower() == "cycle"
 
 
@@ -108,13 +125,15 @@ def fence_problems(node: str, fence: FenceSection | None, profile: str = "") -> 
     at = f"node.{node}.fence"
     found = []
     if fence.agent == "fence_manual":
-        found.append(f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". After you '
-                     f"have switched {node} off, confirm that with `orchestrate fence-ack {node}`")
+        found.append(
+            f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". '
+            f"After you have switched {node} off, confirm that with `orchestrate fence-ack {node}`"
+        )
     if fence.method not in MODES:
         found.append(f"{at}.method: agent or manual was expected, found {fence.method!r}")
     if fence.action not in ACTIONS:
         found.append(f"{at}.action: off or reboot was expected, found {fence.action!r}")
-    for name, device in fence.written.items():
+    for name, device in fence.configured_devices.items():
         found += _device_problems(node, name, device, needs_agent=fence.method == "agent")
     if not fence.device:
         return found
@@ -124,15 +143,15 @@ def fence_problems(node: str, fence: FenceSection | None, profile: str = "") -> 
         found.append(f"{at}.device: profile rhcs has one agent for each node")
     if len(fence.device) > MOST_DEVICES:
         found.append(f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}")
-    return [*found, *fence_refusals(node, fence)]
+    return [*found, *unsafe_agent_problems(node, fence)]
 
 
-def _key(node: str, device: str) -> str:
+def _device_key_path(node: str, device: str) -> str:
     return f"node.{node}.fence.device.{device}" if device else f"node.{node}.fence"
 
 
 def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_agent: bool) -> list[str]:
-    at, found = _key(node, name), []
+    at, found = _device_key_path(node, name), []
     if name and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}", name):
         found.append(f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected")
     if needs_agent and not re.fullmatch(r"fence_[a-z0-9_]+", device.agent):
@@ -143,22 +162,35 @@ def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_
         found.append(f"{at}.level: a number from 1 to 9 was expected, found {device.level}")
     if "action" in device.options:
         found.append(f"{at}.options.action: write it as node.{node}.fence.action")
-    found += [f"{at}.options.{key}: remove it, because orchestrate sets it" for key in ("name", "agent") if key in device.options]
-    return found + [f"{at}.options.{key}: a name and one line of text were expected"
-                    for key, value in device.options.items() if not OPTION.fullmatch(key) or CONTROL.search(value)]
+    found += [
+        f"{at}.options.{key}: remove it, because orchestrate sets it"
+        for key in ("name", "agent")
+        if key in device.options
+    ]
+    return found + [
+        f"{at}.options.{key}: a name and one line of text were expected"
+        for key, value in device.options.items()
+        if not OPTION.fullmatch(key) or CONTROL.search(value)
+    ]
 
 
-def fence_refusals(node: str, fence: FenceSection | None) -> list[str]:
-    """Agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them, so a file with a single
-    agent for the node is still read: its owner needs `status` and `up`."""
+def unsafe_agent_problems(node: str, fence: FenceSection | None) -> list[str]:
+    """Agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them, so a file
+    with a single agent for the node is still read: its owner needs `status` and `up`."""
     found = []
-    for name, device in fence.written.items() if fence is not None and fence.method == "agent" else ():
-        at = _key(node, name)
-        if device.agent in CUT_NO_POWER:
-            found.append(f"{at}.agent: {_no_power(device.agent)}. Name an agent for the node's BMC, power strip or hypervisor, or write "
-                         'method = "manual"')
-        if _cycles(device.options):
+    for name, device in fence.configured_devices.items() if fence is not None and fence.method == "agent" else ():
+        at = _device_key_path(node, name)
+        if device.agent in AGENTS_WITHOUT_POWER_OFF:
+            found.append(
+                f"{at}.agent: {_cuts_no_power_message(device.agent)}. Name an agent for the node's BMC, power strip or "
+                'hypervisor, or write method = "manual"'
+            )
+        if _uses_cycle_method(device.options):
             found.append(f"{at}.options.method: {CYCLE}. Remove this option")
-        found += [f"{at}.options.{key}: only Pacemaker reads this option. Remove it, and write the outlet or virtual machine of {node} "
-                  'as plug = "..." if the agent needs one' for key in device.options if key.startswith("pcmk_")]
+        found += [
+            f"{at}.options.{key}: only Pacemaker reads this option. Remove it, and write the outlet or virtual machine "
+            f'of {node} as plug = "..." if the agent needs one'
+            for key in device.options
+            if key.startswith("pcmk_")
+        ]
     return found

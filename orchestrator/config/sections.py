@@ -9,32 +9,41 @@ from pathlib import Path
 
 from attrs import Factory, evolve, field, frozen
 
-from orchestrator.config.parts import named_services
-from orchestrator.config.places import NodePlace, VolumePlace
-from orchestrator.config.service import ServiceSection, service_on, service_stack
-from orchestrator.config.stack import (
+from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
+from orchestrator.config.service import ServiceSection, service_layer_stack, service_of_resource
+from orchestrator.config.service_parts import services_with_parts
+from orchestrator.config.stack_sections import (
     CorosyncSection,
     FenceSection,
     FilesystemSection,
     NfsSection,
     SambaSection,
     ShareSection,
-    in_bytes,
+    lvm_size_in_bytes,
 )
 from orchestrator.config.supervise import SuperviseSection
-from states.goal import Direction, Goal, Wanted
-from states.stacks import LOCKS, NFS, SERVERS, STACKS, Stack, Volume, build
+from states.model.goal import Direction, Goal, WantedResource
+from states.model.profiles import (
+    LAYERS_BEFORE_PROMOTE,
+    NFS,
+    SAMBA_LAYERS,
+    STACKS,
+    FileSystemSpec,
+    LayerStack,
+    place_layers,
+)
 
 DLM_PORT, CTDB_PORT = 21064, 4379
 """Where the kernel's lock manager (fs/dlm/config.c) and ctdb (ctdb(7)) listen; neither is asked for another."""
 
-TOKEN_COEFFICIENT = 650
+TOKEN_COEFFICIENT_MS = 650
 """Milliseconds."""
 
 
 @frozen
 class ClusterSection:
-    """[cluster]: `accept_no_fencing` allows two Primaries without fencing, with a warning at every `up`. `profile`: of the stack."""
+    """[cluster]: `accept_no_fencing` allows two Primaries without fencing, with a warning at every `up`. `profile`: of
+    the stack."""
 
     name: str
     profile: str = "modern"
@@ -44,7 +53,8 @@ class ClusterSection:
 
 @frozen
 class SshSection:
-    """[ssh]: how nodes are reached. Times in seconds. `legacy` allows the algorithms of sshd 5.3. `sudo`: `user` becomes root by it."""
+    """[ssh]: how nodes are reached. Times in seconds. `legacy` allows the algorithms of sshd 5.3. `sudo`: `user`
+    becomes root by it."""
 
     user: str = "root"
     key: str = ""
@@ -61,8 +71,8 @@ class SshSection:
 class NodeSection:
     """[node.NAME]: NAME is what `uname -n` says there. `replication_address` is where DRBD listens, and corosync.
 
-    `storage = false`: a third node that only votes, in corosync if there is a [filesystem.NAME], else in DRBD's quorum. `legacy`: as in
-    [ssh], for this node alone.
+    `storage = false`: a third node that only votes, in corosync if there is a [filesystem.NAME], else in DRBD's quorum.
+    `legacy`: as in [ssh], for this node alone.
     """
 
     address: str
@@ -90,8 +100,8 @@ class ResyncSection:
 
 @frozen
 class VolumeSection:
-    """[resource.NAME.volume.N]: a further volume, from 1 up. `meta_disk`: "/dev/vg0/md" or "/dev/sdc[0]", if the metadata is not on the
-    disk itself."""
+    """[resource.NAME.volume.N]: a further volume, from 1 up. `meta_disk`: "/dev/vg0/md" or "/dev/sdc[0]", if the
+    metadata is not on the disk itself."""
 
     minor: int
     disk: str = ""
@@ -101,8 +111,8 @@ class VolumeSection:
 
 @frozen
 class ResourceSection:
-    """[resource.NAME]: `disk` for all nodes or `disks` by node; `primaries` 0, 1 or 2; deadlines in seconds. `disk`, `disks`, `minor`
-    and `meta_disk` are those of volume 0. `quorum`: "" is "majority" with three nodes, else "off"."""
+    """[resource.NAME]: `disk` for all nodes or `disks` by node; `primaries` 0, 1 or 2; deadlines in seconds. `disk`,
+    `disks`, `minor` and `meta_disk` are those of volume 0. `quorum`: "" is "majority" with three nodes, else "off"."""
 
     disk: str = ""
     disks: dict[str, str] = Factory(dict)
@@ -130,10 +140,10 @@ class ResourceSection:
 
 @frozen
 class Config:
-    """A whole cluster.toml. `path` is where it was read; relative paths in it start there. `given`: the keys it has for each resource,
-    as `port` and `resync.rate`: what it does not name is left as a node has it. `ssh_given`: the keys it has in [ssh] (as "") and in each
-    [node.NAME]: what it does not name is left to ssh's own configuration. `found`: by resource and node, where the nodes' own definitions
-    have what cluster.toml does not say."""
+    """A whole cluster.toml. `path` is where it was read; relative paths in it start there. `given`: the keys it has for
+    each resource, as `port` and `resync.rate`: what it does not name is left as a node has it. `ssh_given`: the keys it
+    has in [ssh] (as "") and in each [node.NAME]: what it does not name is left to ssh's own configuration. `found`: by
+    resource and node, where the nodes' own definitions have what cluster.toml does not say."""
 
     cluster: ClusterSection
     node: dict[str, NodeSection]
@@ -149,48 +159,54 @@ class Config:
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)
-    found: dict[str, dict[str, NodePlace]] = Factory(dict)
+    found: dict[str, dict[str, ResourcePlacement]] = Factory(dict)
 
     @property
-    def names(self) -> tuple[str, ...]:
+    def node_names(self) -> tuple[str, ...]:
         """Node names in the order of the file."""
         return tuple(self.node)
 
     @property
-    def storage(self) -> tuple[str, ...]:
+    def storage_nodes(self) -> tuple[str, ...]:
         """The nodes that have the data, in the order of the file: the first is promoted first."""
         return tuple(name for name, node in self.node.items() if node.storage)
 
     @property
-    def voters(self) -> tuple[str, ...]:
+    def quorum_only_nodes(self) -> tuple[str, ...]:
         """Nodes without storage."""
         return tuple(name for name, node in self.node.items() if not node.storage)
 
-    def tie_breaker(self, resource: str) -> str:
-        """The node without storage that votes in this resource's quorum; "" if none does. With a file system the nodes' definitions decide,
-        because corosync has a quorum of its own."""
+    def tie_breaker_node(self, resource: str) -> str:
+        """The node without storage that votes in this resource's quorum; "" if none does. With a file system the nodes'
+        definitions decide, because corosync has a quorum of its own."""
         if self.filesystem or resource in self.found:
-            return next((name for name in self.voters if name in self.found.get(resource, {})), "")
-        return next(iter(self.voters), "")
+            return next((name for name in self.quorum_only_nodes if name in self.found.get(resource, {})), "")
+        return next(iter(self.quorum_only_nodes), "")
 
-    def on_no_quorum(self, resource: str) -> str:
+    def no_quorum_policy(self, resource: str) -> str:
         """What becomes of writes without quorum; "" if the resource does without a quorum."""
         section = self.resource[resource]
-        third = self.tie_breaker(resource) != "" or (len(self.storage) > 2 and bool(section.disk or section.disks))
+        third = self.tie_breaker_node(resource) != "" or (
+            len(self.storage_nodes) > 2 and bool(section.disk or section.disks)
+        )
         asks = section.quorum == "majority" or (section.quorum == "" and third)
         return section.on_no_quorum if asks else ""
 
     @property
-    def open(self) -> tuple[str, ...]:
-        """Resources whose disks cluster.toml leaves to the nodes' own definitions, as long as nobody has asked for them."""
-        return tuple(name for name, section in self.resource.items()
-                     if not section.disk and not section.disks and name not in self.found)
+    def resources_without_disk_keys(self) -> tuple[str, ...]:
+        """Resources whose disks cluster.toml leaves to the nodes' own definitions, as long as nobody has asked for
+        them."""
+        return tuple(
+            name
+            for name, section in self.resource.items()
+            if not section.disk and not section.disks and name not in self.found
+        )
 
-    def file(self, text: str) -> Path:
+    def resolve_path(self, text: str) -> Path:
         """A path of this file, relative to its folder."""
         return (self.path.parent / Path(text).expanduser()).absolute()
 
-    def place(self, resource: str, node: str) -> NodePlace:
+    def resource_placement(self, resource: str, node: str) -> ResourcePlacement:
         """Where a node has a resource. A tie-breaker has the device and no disk."""
         found = self.found.get(resource, {}).get(node)
         if found is not None:
@@ -198,36 +214,54 @@ class Config:
         section = self.resource[resource]
         written: dict[int, ResourceSection | VolumeSection] = {0: section}
         written |= {int(number): one for number, one in section.volume.items()}
-        bare = node in self.voters
-        volumes = tuple(VolumePlace(number, one.minor, "none" if bare else one.disks.get(node) or one.disk,
-                                    "internal" if bare else one.meta_disk or "internal") for number, one in sorted(written.items()))
-        return NodePlace(volumes, replication_address(self, node), section.port)
+        bare = node in self.quorum_only_nodes
+        volumes = tuple(
+            VolumePlacement(
+                number,
+                one.minor,
+                "none" if bare else one.disks.get(node) or one.disk,
+                "internal" if bare else one.meta_disk or "internal",
+            )
+            for number, one in sorted(written.items())
+        )
+        return ResourcePlacement(volumes, replication_address(self, node), section.port)
 
     def minor_of(self, resource: str, node: str) -> int:
         """The number of its DRBD device on one node."""
-        return self.place(resource, node).volumes[0].minor
+        return self.resource_placement(resource, node).volumes[0].minor
 
     @property
-    def minors(self) -> dict[int, str]:
+    def resources_by_minor(self) -> dict[int, str]:
         """The resource that each DRBD device belongs to."""
-        return {minor: name for name in self.resource for node in self.storage for minor in self.place(name, node).minors}
+        return {
+            minor: name
+            for name in self.resource
+            for node in self.storage_nodes
+            for minor in self.resource_placement(name, node).minors
+        }
 
     @property
-    def volume_numbers(self) -> dict[int, int]:
+    def volume_numbers_by_minor(self) -> dict[int, int]:
         """The number of the volume that each DRBD device is."""
-        return {volume.minor: volume.number for name in self.resource for node in self.storage for volume in self.place(name, node).volumes}
+        return {
+            volume.minor: volume.number
+            for name in self.resource
+            for node in self.storage_nodes
+            for volume in self.resource_placement(name, node).volumes
+        }
 
-    def disks_on(self, node: str) -> tuple[str, ...]:
+    def backing_disks_on_node(self, node: str) -> tuple[str, ...]:
         """The backing devices of all volumes on one node."""
-        return tuple(volume.disk for name in self.resource for volume in self.place(name, node).volumes)
+        return tuple(volume.disk for name in self.resource for volume in self.resource_placement(name, node).volumes)
 
-    def disk_of(self, resource: str, node: str) -> str:
+    def backing_disk_of(self, resource: str, node: str) -> str:
         """The backing device of a resource on one node."""
-        return self.place(resource, node).volumes[0].disk
+        return self.resource_placement(resource, node).volumes[0].disk
 
-    def ways(self, resource: str) -> tuple[tuple[str, int], ...]:
-        """Protocols and ports on which each node has to accept the other one. The first resource also has those of the cluster."""
-        found = [("tcp", self.place(resource, self.storage[0]).port)]
+    def firewall_ports(self, resource: str) -> tuple[tuple[str, int], ...]:
+        """Protocols and ports on which each node has to accept the other one. The first resource also has those of the
+        cluster."""
+        found = [("tcp", self.resource_placement(resource, self.storage_nodes[0]).port)]
         if self.filesystem and resource == next(iter(self.resource)):
             found += [("udp", self.corosync.port), ("tcp", DLM_PORT)]
             if self.cluster.profile == "rhcs":
@@ -236,84 +270,140 @@ class Config:
                 found.append(("tcp", CTDB_PORT))
         return tuple(found)
 
-    def goal(self, direction: Direction, apply_config: bool = False, only: frozenset[str] = frozenset(), degraded: bool = False) -> Goal:
+    def build_goal(
+        self,
+        direction: Direction,
+        apply_config: bool = False,
+        only: frozenset[str] = frozenset(),
+        degraded: bool = False,
+    ) -> Goal:
         """What a run is to reach, in the words of `states`."""
-        wanted = tuple(self.wanted(name) for name in self.resource)
-        return Goal(direction, wanted, apply_config, self.stack(), only, degraded, cluster=self.cluster.name, named=named_services(self))
+        wanted = tuple(self.wanted_resource_state(name) for name in self.resource)
+        return Goal(
+            direction,
+            wanted,
+            apply_config,
+            self.build_layer_stack(),
+            only,
+            degraded,
+            cluster=self.cluster.name,
+            named=services_with_parts(self),
+        )
 
     @property
-    def fencing(self) -> str:
-        """How lost nodes are dealt with: `agent` if every node with storage has one, `manual` if any waits for a human, else `none`."""
-        fences = [self.node[name].fence for name in self.storage]
+    def fencing_mode(self) -> str:
+        """How lost nodes are dealt with: `agent` if every node with storage has one, `manual` if any waits for a human,
+        else `none`."""
+        fences = [self.node[name].fence for name in self.storage_nodes]
         if any(fence is None for fence in fences):
             return "none"
-        return "manual" if any(fence is not None and not fence.automatic for fence in fences) else "agent"
+        return "manual" if any(fence is not None and not fence.is_automatic for fence in fences) else "agent"
 
-    def has_agent(self, node: str) -> bool:
+    def has_fence_agent(self, node: str) -> bool:
         """A program can switch that node off and on again. cman's `fence_node` does only what its fenced would."""
         fence = self.node[node].fence
-        return fence is not None and fence.automatic and self.cluster.profile != "rhcs"
+        return fence is not None and fence.is_automatic and self.cluster.profile != "rhcs"
 
-    def fence_seconds(self, node: str) -> float:
-        """How long it can take to switch that node off. Two rounds of its agents, because another caller may be at work already, or the
-        node is switched on again; then the cluster has to notice."""
+    def fence_timeout_seconds(self, node: str) -> float:
+        """How long it can take to switch that node off. Two rounds of its agents, because another caller may be at work
+        already, or the node is switched on again; then the cluster has to notice."""
         fence = self.node[node].fence
-        return 2 * (fence.longest_seconds if fence is not None else 0.0) + self.lost_after + 30
+        return 2 * (fence.max_fence_seconds if fence is not None else 0.0) + self.node_loss_seconds + 30
 
     @property
-    def lost_after(self) -> float:
-        """Seconds from a node's last word until corosync has lost it: the token's time-out, and 1.2 times that for the others to agree.
-        For each node above two corosync adds to the token (corosync.conf(5), token_coefficient)."""
-        return (self.corosync.token + TOKEN_COEFFICIENT * max(0, len(self.names) - 2)) * 2.2 / 1000
+    def node_loss_seconds(self) -> float:
+        """Seconds from a node's last word until corosync has lost it: the token's time-out, and 1.2 times that for the
+        others to agree. For each node above two corosync adds to the token (corosync.conf(5), token_coefficient)."""
+        return (self.corosync.token + TOKEN_COEFFICIENT_MS * max(0, len(self.node_names) - 2)) * 2.2 / 1000
 
     @property
-    def agents(self) -> frozenset[str]:
+    def nodes_with_fence_agent(self) -> frozenset[str]:
         """Nodes that a program can switch off and on."""
-        return frozenset(name for name in self.names if self.has_agent(name))
+        return frozenset(name for name in self.node_names if self.has_fence_agent(name))
 
-    def volume_of(self, name: str) -> tuple[str, str]:
+    def lvm_group_and_volume(self, name: str) -> tuple[str, str]:
         """The volume group and the logical volume of a file system."""
         section = self.filesystem[name]
         return section.vg or f"vg_{name}", section.lv or name
 
-    def stack(self) -> Stack | None:
+    def build_layer_stack(self) -> LayerStack | None:
         """The layers above DRBD; None where neither a file system nor a service is asked for."""
         if not self.filesystem:
-            return service_stack(self) if self.service else None
-        volumes = tuple(Volume(name, one.resource, self.wanted(one.resource).nodes, in_bytes(one.size) is not None)
-                        for name, one in self.filesystem.items())
+            return service_layer_stack(self) if self.service else None
+        volumes = tuple(
+            FileSystemSpec(
+                name,
+                one.resource,
+                self.wanted_resource_state(one.resource).nodes,
+                lvm_size_in_bytes(one.size) is not None,
+            )
+            for name, one in self.filesystem.items()
+        )
         clustering = self.samba.clustering if self.share else "none"
-        specs = (*STACKS[self.cluster.profile], *SERVERS[clustering], *((NFS,) if self.nfs.node else ()))
+        specs = (*STACKS[self.cluster.profile], *SAMBA_LAYERS[clustering], *((NFS,) if self.nfs.node else ()))
         served_on = {"samba": tuple(self.samba.serve_on), "nfs": (self.nfs.node,)}
-        layers = tuple(evolve(one, nodes=served_on.get(one.name) or one.nodes) for one in build(specs, volumes, self.storage, self.voters))
-        return Stack(layers, self.names, self.fencing, self.cluster.accept_no_fencing, self.voters, self.cluster.profile)
+        layers = tuple(
+            evolve(one, nodes=served_on.get(one.name) or one.nodes)
+            for one in place_layers(specs, volumes, self.storage_nodes, self.quorum_only_nodes)
+        )
+        return LayerStack(
+            layers,
+            self.node_names,
+            self.fencing_mode,
+            self.cluster.accept_no_fencing,
+            self.quorum_only_nodes,
+            self.cluster.profile,
+        )
 
-    def wanted(self, name: str) -> Wanted:
+    def wanted_resource_state(self, name: str) -> WantedResource:
         """One resource in the form that `states` works with."""
         section = self.resource[name]
-        locks = LOCKS[self.cluster.profile] if self.filesystem else ()
+        locks = LAYERS_BEFORE_PROMOTE[self.cluster.profile] if self.filesystem else ()
         mine = name not in self.found or bool(self.filesystem or self.service)
-        found = service_on(self, name)
+        found = service_of_resource(self, name)
         first = found[1].prefer if found is not None else ""
-        layers = ("config", "module", *(("boot",) if mine else ()), *(("port",) if section.manage_firewall else ()), *locks)
-        return Wanted(
-            name, in_order(self.storage, first), section.primaries, section.skip_initial_sync, net_settings(section),
-            fencing="resource-and-stonith" if self.fencing != "none" and self.filesystem else "dont-care",
-            accept_no_fencing=self.cluster.accept_no_fencing, accept_auto_discard=section.accept_auto_discard,
-            connect_deadline=section.connect_deadline, stall_after=section.stall_after, layers=layers, repairs=bool(self.filesystem),
-            as_found=name in self.found, prefers_first=bool(first),
-            unused_fence=not (self.filesystem or self.service) and any(node.fence is not None for node in self.node.values()),
-            tie_breaker=self.tie_breaker(name), on_no_quorum=self.on_no_quorum(name),
+        layers = (
+            "config",
+            "module",
+            *(("boot",) if mine else ()),
+            *(("port",) if section.manage_firewall else ()),
+            *locks,
+        )
+        return WantedResource(
+            name,
+            preferred_node_first(self.storage_nodes, first),
+            section.primaries,
+            section.skip_initial_sync,
+            net_settings(section),
+            fencing="resource-and-stonith" if self.fencing_mode != "none" and self.filesystem else "dont-care",
+            accept_no_fencing=self.cluster.accept_no_fencing,
+            accept_auto_discard=section.accept_auto_discard,
+            connect_deadline=section.connect_deadline,
+            stall_after=section.stall_after,
+            layers=layers,
+            repairs=bool(self.filesystem),
+            as_found=name in self.found,
+            prefers_first=bool(first),
+            unused_fence=not (self.filesystem or self.service)
+            and any(node.fence is not None for node in self.node.values()),
+            tie_breaker=self.tie_breaker_node(name),
+            on_no_quorum=self.no_quorum_policy(name),
         )
 
 
 # -- reading -----------------------------------------------------------------------------------------------------------
 
-HEADS = {"node": "address", "resource": "disk", "filesystem": "resource", "share": "filesystem", "service": "resource"}
+IDENTIFYING_KEYS = {
+    "node": "address",
+    "resource": "disk",
+    "filesystem": "resource",
+    "share": "filesystem",
+    "service": "resource",
+}
 """Sections with names of the user's, each with a key by which one is known."""
 
 
-def in_order(storage: tuple[str, ...], first: str) -> tuple[str, ...]:
+def preferred_node_first(storage: tuple[str, ...], first: str) -> tuple[str, ...]:
     """The nodes of a resource, the one that is promoted first before the others."""
     return tuple(sorted(storage, key=lambda name: name != first))
 

@@ -15,7 +15,7 @@ POLICIES = ("repair", "observe", "off")
 """May act; only watches and tells; is left out altogether."""
 BACK_ENDS = ("", "dns", "exec", "hosts")
 DNS_NAME = r"(?=.{0,253}\Z)(([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?)?"
-MOST_SWEEP = 5.0
+MAX_SWEEP_SECONDS = 5.0
 """Seconds: followers that say nothing for twice as long are given up."""
 ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1", "hmac-md5")
 """Algorithms of TSIG keys. The last two are for old servers."""
@@ -23,9 +23,9 @@ ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-
 
 @frozen
 class AlertsSection:
-    """[supervise.alerts]: `command` gets an alert as JSON on stdin; `webhook` is a URL it is posted to, signed with what
-    `webhook_secret_file` holds; `mail_to` goes through the machine's own sendmail. An alert that stays is told again
-    every `repeat` seconds (0: once)."""
+    """[supervise.alerts]: `command` gets an alert as JSON on stdin; `webhook` is a URL it is posted to, signed with
+    what `webhook_secret_file` holds; `mail_to` goes through the machine's own sendmail. An alert that stays is told
+    again every `repeat` seconds (0: once)."""
 
     command: tuple[str, ...] = ()
     webhook: str = field(default="", repr=False)  # its path is often a password
@@ -39,10 +39,11 @@ class AlertsSection:
 class NamesSection:
     """[supervise.names]: one name whose addresses are those of the healthy nodes.
 
-    `backend`: "dns" (RFC 2136 to `server`, `port`, signed with the TSIG key `key_name` from `key_file`), "exec" (`command`,
-    with the records as JSON on stdin), "hosts" (`file`), or "" for none. `addresses`: node to the address clients use,
-    where it is not `[node.X] address`. A node whose one-minute load per core is above `load_high` (0: never) or that has more
-    than `sessions_high` SMB sessions is left out until it is below the `_low` ones. `keep_last`: the last one stays, healthy or not.
+    `backend`: "dns" (RFC 2136 to `server`, `port`, signed with the TSIG key `key_name` from `key_file`), "exec"
+    (`command`, with the records as JSON on stdin), "hosts" (`file`), or "" for none. `addresses`: node to the address
+    clients use, where it is not `[node.X] address`. A node whose one-minute load per core is above `load_high` (0:
+    never) or that has more than `sessions_high` SMB sessions is left out until it is below the `_low` ones.
+    `keep_last`: the last one stays, healthy or not.
     """
 
     backend: str = ""
@@ -67,8 +68,8 @@ class NamesSection:
 
 @frozen
 class PageSection:
-    """[supervise.page]: who may see the page from other machines. `token_file` holds the password that it asks for; `certificate` and
-    `key` are PEM files for TLS, on the whole port (`key` may be in `certificate`)."""
+    """[supervise.page]: who may see the page from other machines. `token_file` holds the password that it asks for;
+    `certificate` and `key` are PEM files for TLS, on the whole port (`key` may be in `certificate`)."""
 
     token_file: str = ""
     certificate: str = ""
@@ -79,9 +80,9 @@ class PageSection:
 class SuperviseSection:
     """[supervise]: `policy` for everything, `resources` and `layers` by name where they differ.
 
-    `sweep`: how often a node's own follower compares what announces nothing. `look_every`: a full look, though nothing has
-    happened. `flaps` repairs of one thing within `flap_window` are enough: then it waits for a human. `listen`: address:port
-    of the page, /metrics, /healthz and /readyz ("" for none).
+    `sweep`: how often a node's own follower compares what announces nothing. `look_every`: a full look, though nothing
+    has happened. `flaps` repairs of one thing within `flap_window` are enough: then it waits for a human. `listen`:
+    address:port of the page, /metrics, /healthz and /readyz ("" for none).
     """
 
     policy: str = "repair"
@@ -99,32 +100,49 @@ class SuperviseSection:
 
 def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> list[str]:
     """Every mistake as `key: what was expected`."""
-    found = [f"supervise.{key}: one of {', '.join(POLICIES)} was expected, found {value!r}"
-             for key, value in _policies(section) if value not in POLICIES]
-    found += [f"supervise.resources.{name}: there is no such resource" for name in section.resources if name not in resources]
-    if section.listen and (not re.fullmatch(r"\S+:[0-9]{1,5}", section.listen) or int(section.listen.rpartition(":")[2]) > 65535):
+    found = [
+        f"supervise.{key}: one of {', '.join(POLICIES)} was expected, found {value!r}"
+        for key, value in _policy_keys_and_values(section)
+        if value not in POLICIES
+    ]
+    found += [
+        f"supervise.resources.{name}: there is no such resource" for name in section.resources if name not in resources
+    ]
+    if section.listen and (
+        not re.fullmatch(r"\S+:[0-9]{1,5}", section.listen) or int(section.listen.rpartition(":")[2]) > 65535
+    ):
         found.append(f'supervise.listen: "ADDRESS:PORT" was expected, found {section.listen!r}')
     for key, least in (("sweep", 0.2), ("look_every", 5.0), ("flap_window", 1.0)):
         if getattr(section, key) < least:
             found.append(f"supervise.{key}: at least {least} s was expected, found {getattr(section, key)}")
-    if section.sweep > MOST_SWEEP:
-        found.append(f"supervise.sweep: at most {MOST_SWEEP} s was expected, found {section.sweep}, which would notice a silent node too "
-                     f"late")
+    if section.sweep > MAX_SWEEP_SECONDS:
+        found.append(
+            f"supervise.sweep: at most {MAX_SWEEP_SECONDS} s was expected, found {section.sweep}, which would notice a "
+            "silent node too late"
+        )
     if section.flaps < 1:
-        found.append(f"supervise.flaps: at least 1 was expected, found {section.flaps}. To repair nothing, write policy = \"observe\"")
+        found.append(
+            f"supervise.flaps: at least 1 was expected, found {section.flaps}. To repair nothing, write policy = "
+            '"observe"'
+        )
     if section.page.key and not section.page.certificate:
         found.append("supervise.page.key: it needs a `certificate`, which it belongs to")
-    return found + _alerts_problems(section.alerts) + _names_problems(section.names, nodes)
+    return found + _alerts_problems(section.alerts) + _dns_names_section_problems(section.names, nodes)
 
 
-def layer_problems(layers: dict[str, str], there: tuple[str, ...]) -> list[str]:
-    """Names in [supervise.layers] that no layer has. They would forbid nothing. `there`: the full name of every layer."""
+def unknown_layer_problems(layers: dict[str, str], there: tuple[str, ...]) -> list[str]:
+    """Names in [supervise.layers] that no layer has. They would forbid nothing. `there`: the full name of every
+    layer."""
     known = tuple(dict.fromkeys(one for name in there for one in (name.partition(" ")[0], name)))
-    return [f"supervise.layers.{name!r}: there is no such layer. The layers are {', '.join(known) or 'none without a [filesystem.NAME]'}"
-            for name in layers if name not in known]
+    return [
+        f"supervise.layers.{name!r}: there is no such layer. The layers are "
+        f"{', '.join(known) or 'none without a [filesystem.NAME]'}"
+        for name in layers
+        if name not in known
+    ]
 
 
-def _policies(section: SuperviseSection) -> list[tuple[str, str]]:
+def _policy_keys_and_values(section: SuperviseSection) -> list[tuple[str, str]]:
     named = [("policy", section.policy)]
     named += [(f"resources.{name}", value) for name, value in section.resources.items()]
     return named + [(f"layers.{name}", value) for name, value in section.layers.items()]
@@ -140,27 +158,38 @@ def _alerts_problems(alerts: AlertsSection) -> list[str]:
     if alerts.webhook_secret_file and not alerts.webhook:
         found.append(f"{at}.webhook_secret_file: it needs a `webhook`, whose messages it signs")
     for key, addresses in (("mail_to", alerts.mail_to), ("mail_from", (alerts.mail_from,))):
-        found += [f"{at}.{key}: a mail address was expected, found {one!r}" for one in addresses
-                  if not re.fullmatch(r"[^\s-]\S*", one, re.ASCII)]
+        found += [
+            f"{at}.{key}: a mail address was expected, found {one!r}"
+            for one in addresses
+            if not re.fullmatch(r"[^\s-]\S*", one, re.ASCII)
+        ]
     if alerts.repeat < 0:
         found.append(f"{at}.repeat: 0 or more seconds were expected, found {alerts.repeat}")
     return found
 
 
-def _names_problems(names: NamesSection, nodes: tuple[str, ...]) -> list[str]:
+def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> list[str]:
     at = "supervise.names"
     if names.backend not in BACK_ENDS:
         return [f"{at}.backend: one of {', '.join(BACK_ENDS[1:])} was expected, found {names.backend!r}"]
-    needs = {"dns": ("name", "zone", "server"), "exec": ("name", "command"), "hosts": ("name", "file")}.get(names.backend, ())
-    found = [f"{at}.{key}: missing. backend = \"{names.backend}\" needs it" for key in needs if not getattr(names, key)]
-    found += [f"{at}.addresses.{node}: there is no such node. The nodes are {', '.join(nodes)}"
-              for node in names.addresses if node not in nodes]
+    needs = {"dns": ("name", "zone", "server"), "exec": ("name", "command"), "hosts": ("name", "file")}.get(
+        names.backend, ()
+    )
+    found = [f'{at}.{key}: missing. backend = "{names.backend}" needs it' for key in needs if not getattr(names, key)]
+    found += [
+        f"{at}.addresses.{node}: there is no such node. The nodes are {', '.join(nodes)}"
+        for node in names.addresses
+        if node not in nodes
+    ]
     if names.backend == "dns" and not f".{names.name.rstrip('.')}".endswith(f".{names.zone.rstrip('.')}"):
         found.append(f"{at}.name: a name in the zone {names.zone} was expected, found {names.name}")
     if names.key_algorithm not in ALGORITHMS:
         found.append(f"{at}.key_algorithm: one of {', '.join(ALGORITHMS)} was expected, found {names.key_algorithm!r}")
-    found += [f"{at}.{key}: a name of letters, digits, _, - and dots was expected, found {getattr(names, key)!r}"
-              for key in ("name", "zone", "key_name") if not re.fullmatch(DNS_NAME, getattr(names, key))]
+    found += [
+        f"{at}.{key}: a name of letters, digits, _, - and dots was expected, found {getattr(names, key)!r}"
+        for key in ("name", "zone", "key_name")
+        if not re.fullmatch(DNS_NAME, getattr(names, key))
+    ]
     for key, low, high in (("port", 1, 65535), ("ttl", 0, 86400), ("timeout", 0.1, 60)):
         if not low <= getattr(names, key) <= high:
             found.append(f"{at}.{key}: a number from {low} to {high} was expected, found {getattr(names, key)}")
@@ -173,21 +202,21 @@ def _names_problems(names: NamesSection, nodes: tuple[str, ...]) -> list[str]:
     return found
 
 
-def address_problems(names: NamesSection, nodes: dict[str, str]) -> list[str]:
+def client_address_problems(names: NamesSection, nodes: dict[str, str]) -> list[str]:
     """What is wrong with the addresses clients are sent to. `nodes`: those with storage, and where SSH reaches them."""
     if not names.backend:
         return []
     found, owners = [], dict[str, str]()
     for node, address in nodes.items():
         for one in names.addresses.get(node) or (address,):
-            if not is_address(one):
+            if not is_ip_address(one):
                 found.append(f"supervise.names.addresses.{node}: an IP address was expected, found {one!r}")
             elif owners.setdefault(one, node) != node:
                 found.append(f"supervise.names.addresses.{node}: node {owners[one]} has {one} already")
     return found
 
 
-def is_address(text: str) -> bool:
+def is_ip_address(text: str) -> bool:
     """An IPv4 or IPv6 address that means the same everywhere: none with a %zone."""
     try:
         ipaddress.ip_address(text)

@@ -7,13 +7,13 @@ from collections.abc import Mapping
 
 from attrs import frozen
 
-from orchestrator.definitions.dump import Defined, Host, Volume
-from orchestrator.definitions.syntax import parse
-from orchestrator.written import FENCE_PATH
+from orchestrator.definitions.parse_dump import DefinedHost, DefinedResource, DefinedVolume
+from orchestrator.definitions.parse_syntax import parse_drbd_config
+from orchestrator.text.file_templates import FENCE_PATH
 
 
 @frozen
-class Obstacle:
+class DefinitionObstacle:
     """`rule`: cannot-describe and same-device refuse every step, keep-definition refuses to write a file."""
 
     rule: str
@@ -21,63 +21,93 @@ class Obstacle:
     remedy: str
 
 
-def path_of(name: str) -> str:
+def resource_file_path(name: str) -> str:
     """The path of a definition that `orchestrate` writes."""
     return f"/etc/drbd.d/{name}.res"
 
 
-def unreadable(node: str, words: str) -> Obstacle:
+def unreadable_config_obstacle(node: str, words: str) -> DefinitionObstacle:
     """drbdadm cannot read its files, so none of its commands works, for any resource."""
     said = " ".join(line.strip() for line in words.splitlines())
     if "not found on this host" in said:
-        return Obstacle("keep-definition", f"{node} lacks an address that DRBD's configuration gives it: {said}",
-                        f"on {node}, bring up the network interface that has this address")
-    return Obstacle("keep-definition", f"drbdadm on {node} cannot read its files: {said}",
-                    f"correct them until `drbdadm dump` works on {node}")
+        return DefinitionObstacle(
+            "keep-definition",
+            f"{node} lacks an address that DRBD's configuration gives it: {said}",
+            f"on {node}, bring up the network interface that has this address",
+        )
+    return DefinitionObstacle(
+        "keep-definition",
+        f"drbdadm on {node} cannot read its files: {said}",
+        f"correct them until `drbdadm dump` works on {node}",
+    )
 
 
-def undefined(node: str, name: str) -> Obstacle:
-    """A resource that others defined has no definition here. A new one would lack what cluster.toml does not know, such as its secret."""
-    return Obstacle("keep-definition", f"no definition of {name} was found on {node}",
-                    f"copy the definition that DRBD runs with: on {node}, {path_of(name)} has to define {name}, and no other file")
+def missing_definition_obstacle(node: str, name: str) -> DefinitionObstacle:
+    """A resource that others defined has no definition here. A new one would lack what cluster.toml does not know, such
+    as its secret."""
+    return DefinitionObstacle(
+        "keep-definition",
+        f"no definition of {name} was found on {node}",
+        f"copy the definition that DRBD runs with: on {node}, {resource_file_path(name)} has to define {name}, and no "
+        "other file",
+    )
 
 
-def beyond(node: str, mine: Defined, ours: Defined | None, where: str, *, written: bool) -> Obstacle | None:
-    """The definition has something that cluster.toml cannot describe. `ours`: None if only the definition itself is judged. `written`: by
-    `orchestrate`, as cluster.toml said."""
-    names = [host.name for host in mine.pair.hosts]
+def unsupported_layout_obstacle(
+    node: str, mine: DefinedResource, ours: DefinedResource | None, where: str, *, written: bool
+) -> DefinitionObstacle | None:
+    """The definition has something that cluster.toml cannot describe. `ours`: None if only the definition itself is
+    judged. `written`: by `orchestrate`, as cluster.toml said."""
+    names = [host.name for host in mine.without_tie_breakers.hosts]
     if len(names) > 2 and not mine.stacked and not written:
-        return Obstacle("cannot-describe", f"{mine.name} has {len(names)} nodes: {', '.join(names)}",
-                        "change it with drbdadm: `orchestrate` only looks at a resource of more than two nodes that others defined, and "
-                        "verifies it")
-    votes = _votes(node, mine, ours, where)
+        return DefinitionObstacle(
+            "cannot-describe",
+            f"{mine.name} has {len(names)} nodes: {', '.join(names)}",
+            "change it with drbdadm: `orchestrate` only looks at a resource of more than two nodes that others "
+            "defined, and verifies it",
+        )
+    votes = _tie_breaker_obstacle(node, mine, ours, where)
     if votes is not None:
         return votes
-    what = _beyond(mine.pair, ours if ours is None else ours.pair)
+    what = _describe_unsupported_layout(mine.without_tie_breakers, ours if ours is None else ours.without_tie_breakers)
     if not what:
         return None
     remedy = f"use drbdadm for {mine.name} and take [resource.{mine.name}] out of cluster.toml; nothing was changed"
-    return Obstacle("cannot-describe", f"{mine.name} {what} ({where} on {node}), which orchestrate cannot handle", remedy)
+    return DefinitionObstacle(
+        "cannot-describe", f"{mine.name} {what} ({where} on {node}), which orchestrate cannot handle", remedy
+    )
 
 
-def _votes(node: str, mine: Defined, ours: Defined | None, where: str) -> Obstacle | None:
-    """The definition has another tie-breaker than cluster.toml. One that a file of `orchestrate` lacks is added to it."""
-    unknown = [name for name in mine.voters if ours is not None and name not in ours.voters]
-    if len(mine.voters) > 1:
-        return Obstacle("cannot-describe", f"{mine.name} has {len(mine.voters)} nodes without a disk ({where} on {node})",
-                        "one node that only votes is enough: remove the others there")
+def _tie_breaker_obstacle(
+    node: str, mine: DefinedResource, ours: DefinedResource | None, where: str
+) -> DefinitionObstacle | None:
+    """The definition has another tie-breaker than cluster.toml. One that a file of `orchestrate` lacks is added to
+    it."""
+    unknown = [name for name in mine.tie_breaker_names if ours is not None and name not in ours.tie_breaker_names]
+    if len(mine.tie_breaker_names) > 1:
+        return DefinitionObstacle(
+            "cannot-describe",
+            f"{mine.name} has {len(mine.tie_breaker_names)} nodes without a disk ({where} on {node})",
+            "one node that only votes is enough: remove the others there",
+        )
     if unknown:
-        return Obstacle("cannot-describe", f"{mine.name} also has {unknown[0]}, which has no disk and only votes ({where} on {node})",
-                        f"write [node.{unknown[0]}] into cluster.toml, with its `address` and storage = false")
+        return DefinitionObstacle(
+            "cannot-describe",
+            f"{mine.name} also has {unknown[0]}, which has no disk and only votes ({where} on {node})",
+            f"write [node.{unknown[0]}] into cluster.toml, with its `address` and storage = false",
+        )
     return None
 
 
-def _beyond(mine: Defined, ours: Defined | None) -> str:
+def _describe_unsupported_layout(mine: DefinedResource, ours: DefinedResource | None) -> str:
     names = tuple(host.name for host in mine.hosts)
     if mine.stacked:
         return "is stacked on another resource"
     if ours is not None and (mine.ignored or set(names) != {host.name for host in ours.hosts}):
-        return f"is defined for {' and '.join(names) or 'no node'}, not for {' and '.join(host.name for host in ours.hosts)}"
+        return (
+            f"is defined for {' and '.join(names) or 'no node'}, not for "
+            f"{' and '.join(host.name for host in ours.hosts)}"
+        )
     if not names:
         return "is defined for no node"
     for host in mine.hosts:
@@ -94,22 +124,27 @@ def _beyond(mine: Defined, ours: Defined | None) -> str:
     return ""
 
 
-def other_volumes(node: str, mine: Defined, numbers: frozenset[str], where: str) -> Obstacle | None:
+def volume_mismatch_obstacle(
+    node: str, mine: DefinedResource, numbers: frozenset[str], where: str
+) -> DefinitionObstacle | None:
     """The resource has other volumes than cluster.toml. `numbers`: those that it has there."""
     there = {volume.number: volume for volume in mine.hosts[0].volumes}
     if there.keys() == numbers:
         return None
-    lacking = [f"[resource.{mine.name}.volume.{number}]: {', '.join(_keys(mine, number).values())}" for number in there.keys() - numbers]
+    lacking = [
+        f"[resource.{mine.name}.volume.{number}]: {', '.join(_toml_lines_for_volume(mine, number).values())}"
+        for number in there.keys() - numbers
+    ]
     surplus = [f"[resource.{mine.name}.volume.{number}]" for number in numbers - there.keys()]
     remedy = [f"write into cluster.toml, below {text}" for text in sorted(lacking)]
     remedy += [f"take {' and '.join(sorted(surplus))} out of cluster.toml"] if surplus else []
     volumes = ", ".join(f"{number} on {volume.disk}" for number, volume in there.items())
     seen = f"{mine.name} has {len(there)} volume{'s' if len(there) > 1 else ''}: {volumes} ({where} on {node})"
     seen += f", and cluster.toml has only {', '.join(sorted(numbers))}" if lacking else ""
-    return Obstacle("same-device", seen, "; ".join(remedy))
+    return DefinitionObstacle("same-device", seen, "; ".join(remedy))
 
 
-def _keys(mine: Defined, number: str) -> dict[str, str]:
+def _toml_lines_for_volume(mine: DefinedResource, number: str) -> dict[str, str]:
     """How cluster.toml says where a volume is."""
     volumes = {host.name: volume for host in mine.hosts for volume in host.volumes if volume.number == number}
     one = next(iter(volumes.values()))
@@ -121,10 +156,12 @@ def _keys(mine: Defined, number: str) -> dict[str, str]:
     return found if one.metadata == "internal" else {**found, "meta_disk": f'meta_disk = "{one.metadata}"'}
 
 
-def another_device(node: str, mine: Defined, ours: Defined, where: str, links: Mapping[str, str]) -> Obstacle | None:
+def device_mismatch_obstacle(
+    node: str, mine: DefinedResource, ours: DefinedResource, where: str, links: Mapping[str, str]
+) -> DefinitionObstacle | None:
     """The definition names another device, disk or address than cluster.toml. The file counts as right, because
     DRBD runs with it."""
-    others = other_volumes(node, mine, frozenset(volume.number for volume in ours.hosts[0].volumes), where)
+    others = volume_mismatch_obstacle(node, mine, frozenset(volume.number for volume in ours.hosts[0].volumes), where)
     if others is not None:
         return others
     theirs, top = {host.name: host for host in mine.hosts}, f"[resource.{mine.name}]"
@@ -134,11 +171,14 @@ def another_device(node: str, mine: Defined, ours: Defined, where: str, links: M
     for ours_there in ours.hosts:
         host = theirs[ours_there.name]
         for has, want in zip(host.volumes, ours_there.volumes, strict=True):
-            differs = _differences(has, want, links)
+            differs = _volume_differences(has, want, links)
             seen += differs.values()
             section = below.setdefault(top if has.number == "0" else f"[resource.{mine.name}.volume.{has.number}]", {})
-            section |= {key: text for key, text in _keys(mine, has.number).items()
-                        if key in differs or (key == f"disks.{host.name}" and "disk" in differs)}
+            section |= {
+                key: text
+                for key, text in _toml_lines_for_volume(mine, has.number).items()
+                if key in differs or (key == f"disks.{host.name}" and "disk" in differs)
+            }
             if "meta_disk" in differs:
                 section["meta_disk"] = f'meta_disk = "{has.metadata}"'
         known = ours_there.address if ours_there.address in host.addresses else host.address
@@ -152,11 +192,14 @@ def another_device(node: str, mine: Defined, ours: Defined, where: str, links: M
     if not seen:
         return None
     keys = [f"{', '.join(texts.values())} below {section}" for section, texts in below.items() if texts]
-    return Obstacle("same-device", f"{mine.name} is {', '.join(dict.fromkeys(seen))} ({where} on {node})",
-                    f"write {' and '.join((*keys, *nodes))} in cluster.toml")
+    return DefinitionObstacle(
+        "same-device",
+        f"{mine.name} is {', '.join(dict.fromkeys(seen))} ({where} on {node})",
+        f"write {' and '.join((*keys, *nodes))} in cluster.toml",
+    )
 
 
-def _differences(has: Volume, want: Volume, links: Mapping[str, str]) -> dict[str, str]:
+def _volume_differences(has: DefinedVolume, want: DefinedVolume, links: Mapping[str, str]) -> dict[str, str]:
     """The differences between a volume and cluster.toml, by the key in cluster.toml."""
     found = {}
     if has.minor != want.minor:
@@ -169,26 +212,44 @@ def _differences(has: Volume, want: Volume, links: Mapping[str, str]) -> dict[st
     return found
 
 
-def in_the_way(node: str, ours: Defined, found: tuple[Defined, ...], file: str, links: Mapping[str, str]) -> Obstacle | None:
+def new_definition_obstacle(
+    node: str, ours: DefinedResource, found: tuple[DefinedResource, ...], file: str, links: Mapping[str, str]
+) -> DefinitionObstacle | None:
     """Why a new definition cannot be written: another resource has the device, or the file."""
     own = [host for host in ours.hosts if host.name == node]  # a file for DRBD 8 has no tie-breaker
     for other in found:
-        shares = next((what for wanted in own for host in other.hosts if host.name == node for what in _shared(host, wanted, links)), "")
+        shares = next(
+            (
+                what
+                for wanted in own
+                for host in other.hosts
+                if host.name == node
+                for what in _devices_and_address_in_common(host, wanted, links)
+            ),
+            "",
+        )
         if shares:
             seen = f"{shares} belongs to resource {other.name} ({other.place} on {node}), not to {ours.name}"
-            return Obstacle("keep-definition", seen, f"if you mean that resource, write [resource.{other.name}] in cluster.toml. "
-                            f"If {ours.name} is a new one, give it a disk, minor and port of its own")
-    names = [one.words[1] for one in parse(file).inside("resource") if len(one.words) > 1]
+            return DefinitionObstacle(
+                "keep-definition",
+                seen,
+                f"if you mean that resource, write [resource.{other.name}] in cluster.toml. "
+                f"If {ours.name} is a new one, give it a disk, minor and port of its own",
+            )
+    names = [one.words[1] for one in parse_drbd_config(file).subsections_of_kind("resource") if len(one.words) > 1]
     if ours.name in names:
-        return Obstacle("keep-definition", f"drbdadm on {node} does not read {path_of(ours.name)}",
-                        f'write `include "drbd.d/*.res";` into /etc/drbd.conf on {node}')
+        return DefinitionObstacle(
+            "keep-definition",
+            f"drbdadm on {node} does not read {resource_file_path(ours.name)}",
+            f'write `include "drbd.d/*.res";` into /etc/drbd.conf on {node}',
+        )
     if names:
-        seen = f"{path_of(ours.name)} on {node} defines {' and '.join(names)}, and not {ours.name}"
-        return Obstacle("keep-definition", seen, f"on {node}, move it to /etc/drbd.d/{names[0]}.res")
+        seen = f"{resource_file_path(ours.name)} on {node} defines {' and '.join(names)}, and not {ours.name}"
+        return DefinitionObstacle("keep-definition", seen, f"on {node}, move it to /etc/drbd.d/{names[0]}.res")
     return None
 
 
-def _shared(host: Host, wanted: Host, links: Mapping[str, str]) -> list[str]:
+def _devices_and_address_in_common(host: DefinedHost, wanted: DefinedHost, links: Mapping[str, str]) -> list[str]:
     """What two resources on one node both use, but must not."""
     minors = {volume.minor for volume in wanted.volumes}
     disks = {links.get(volume.disk, volume.disk) for volume in wanted.volumes}

@@ -1,8 +1,9 @@
-"""Where names are published: a DNS server, a program, or a hosts file. Which addresses is decided in `states.watch.names`.
+"""Where names are published: a DNS server, a program, or a hosts file. Which addresses is decided in
+`states.watch.dns_node_choice`.
 
 Whatever the back end, only addresses that cluster.toml gives to our nodes are ours: those are added and taken away, and
-every other record of the same name is somebody else's. So what an earlier supervisor has published is recognised without
-any memory of it, and publishing the same once more changes nothing.
+every other record of the same name is somebody else's. So what an earlier supervisor has published is recognised
+without any memory of it, and publishing the same once more changes nothing.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
-class NotPublishedError(Exception):
+class NamePublishError(Exception):
     """A back end did not do what it was asked. One sentence: what was seen. `remedy`: what to do about it."""
 
     def __init__(self, seen: str, remedy: str = "") -> None:
@@ -27,7 +28,7 @@ class NotPublishedError(Exception):
 
 
 @frozen
-class Records:
+class AddressRecordUpdate:
     """What a name is to have of ours, and what of ours it is not to have. `ttl`: seconds."""
 
     name: str
@@ -36,47 +37,50 @@ class Records:
     unwanted: frozenset[Address]
 
 
-class BackEnd(Protocol):
+class NamePublishingBackEnd(Protocol):
     """One place where a name is published. Both calls raise NotPublishedError, and nothing else a network can cause."""
 
-    async def read(self) -> frozenset[Address] | None:
+    async def read_addresses(self) -> frozenset[Address] | None:
         """Every address the name has there, ours and others'. None: this back end cannot tell."""
         ...
 
-    async def write(self, records: Records) -> None:
+    async def publish_records(self, records: AddressRecordUpdate) -> None:
         """Make it so. The same records once more change nothing."""
         ...
 
 
-def kind(address: Address) -> str:
+def dns_record_type(address: Address) -> str:
     """The type of an address's record."""
     return "AAAA" if address.version == 6 else "A"
 
 
-def in_order(addresses: frozenset[Address]) -> list[Address]:
+def sorted_addresses(addresses: frozenset[Address]) -> list[Address]:
     """As people expect them in a list."""
     return sorted(addresses, key=lambda one: (one.version, int(one)))
 
 
-def addresses_of(config: Config) -> dict[str, frozenset[Address]]:
+def client_addresses_by_node(config: Config) -> dict[str, frozenset[Address]]:
     """The addresses clients use, for each node with storage: `[supervise.names] addresses`, else `[node.X] address`."""
-    given = {name: config.supervise.names.addresses.get(name) or (config.node[name].address,) for name in config.storage}
+    given = {
+        name: config.supervise.names.addresses.get(name) or (config.node[name].address,)
+        for name in config.storage_nodes
+    }
     return {name: frozenset(map(ipaddress.ip_address, addresses)) for name, addresses in given.items()}
 
 
-def back_end(config: Config) -> BackEnd:
+def create_back_end(config: Config) -> NamePublishingBackEnd:
     """The one `[supervise.names]` asks for. Raises ValueError where it asks for none."""
-    from orchestrator.names.dns import DnsBackEnd
-    from orchestrator.names.exec import ExecBackEnd
-    from orchestrator.names.hosts import HostsBackEnd
+    from orchestrator.names.dns_update import DnsUpdateBackEnd
+    from orchestrator.names.external_program import ExternalProgramBackEnd
+    from orchestrator.names.hosts_file import HostsFileBackEnd
 
     names = config.supervise.names
     match names.backend:
         case "dns":
-            return DnsBackEnd(names, config.file(names.key_file) if names.key_file else None)
+            return DnsUpdateBackEnd(names, config.resolve_path(names.key_file) if names.key_file else None)
         case "exec":
-            return ExecBackEnd(names, config.path.parent)
+            return ExternalProgramBackEnd(names, config.path.parent)
         case "hosts":
-            return HostsBackEnd(names, config.file(names.file))
+            return HostsFileBackEnd(names, config.resolve_path(names.file))
         case other:
             raise ValueError(f"no such back end: {other!r}")

@@ -1,7 +1,7 @@
 """Looks up the addresses of a name in a thread of its own, so that the end of the process does not wait for it.
 
-The C library's resolver cannot be stopped: a name server that does not answer holds it for up to half a minute. anyio's own
-threads are waited for at the end of the program, so SIGTERM would take as long.
+The C library's resolver cannot be stopped: a name server that does not answer holds it for up to half a minute. anyio's
+own threads are waited for at the end of the program, so SIGTERM would take as long.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from contextlib import suppress
 import anyio
 from anyio.abc import SocketStream
 
-NEXT = 0.5
+TRY_NEXT_ADDRESS_SECONDS = 0.5
 """Seconds for which an address is waited for while there is another."""
 
 
-async def addresses(host: str, port: int) -> tuple[str, ...]:
+async def resolve_host(host: str, port: int) -> tuple[str, ...]:
     """The addresses of a host, the best first. Raises OSError if it has none, or if the lookup failed."""
     found: list[str] = []
     wrong: list[OSError] = []
     reading, writing = os.pipe()
 
-    def ask() -> None:
+    def run_getaddrinfo() -> None:
         try:
             answers = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
             found.extend(dict.fromkeys(str(answer[4][0]) for answer in answers))
@@ -34,7 +34,7 @@ async def addresses(host: str, port: int) -> tuple[str, ...]:
             os.write(writing, b".")
         os.close(writing)
 
-    threading.Thread(target=ask, name="resolve", daemon=True).start()
+    threading.Thread(target=run_getaddrinfo, name="resolve", daemon=True).start()
     try:
         await anyio.wait_readable(reading)
     finally:
@@ -44,14 +44,14 @@ async def addresses(host: str, port: int) -> tuple[str, ...]:
     return tuple(found)
 
 
-async def connect(host: str, port: int) -> SocketStream:
-    """A connection to the first of its addresses that takes one. One that swallows what it is sent does not keep us from the others.
-    Raises OSError."""
+async def connect_to_first_reachable(host: str, port: int) -> SocketStream:
+    """A connection to the first of its addresses that takes one. One that swallows what it is sent does not keep us
+    from the others. Raises OSError."""
     wrong: OSError = OSError(f"{host} has no address")
-    there = await addresses(host, port)
+    there = await resolve_host(host, port)
     for address in there:
         try:
-            with anyio.fail_after(None if address == there[-1] else NEXT):
+            with anyio.fail_after(None if address == there[-1] else TRY_NEXT_ADDRESS_SECONDS):
                 return await anyio.connect_tcp(address, port)
         except OSError as error:
             wrong = error

@@ -1,4 +1,5 @@
-"""Reads and names leases. A lease on every node makes sure that one orchestrator works at a time; the node's own clock counts it.
+"""Reads and names leases. A lease on every node makes sure that one orchestrator works at a time; the node's own clock
+counts it.
 
 A holder names machine, process and its start, so that a newcomer on the same machine can see that a holder is dead and
 take over at once; from elsewhere it waits until the lease runs out. Every step is checked against the epoch on the
@@ -16,15 +17,16 @@ from pathlib import Path
 
 from attrs import frozen
 
-TTL = 20
-"""Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every TTL/4 while waiting."""
+LEASE_TTL_SECONDS = 20
+"""Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every TTL/4 while
+waiting."""
 
-SUPERVISOR = ":supervise"
+SUPERVISOR_SUFFIX = ":supervise"
 """The end of a supervisor's name as a holder. A supervisor yields its lease to a command."""
 
 
 @frozen
-class Held:
+class LeaseHeldByOther:
     """Another run holds the lease of a node. `left`: seconds until it runs out."""
 
     node: str
@@ -34,13 +36,13 @@ class Held:
     who: str = ""  # COMMAND USER@HOST SECONDS since the epoch; "" for a version that does not say
 
 
-def machine() -> str:
+def local_machine_id() -> str:
     """Names this boot of this machine, and the process numbers we see: a container has its own, and the same boot."""
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip().replace("-", "")[:16]
     return boot + "".join(filter(str.isdigit, str(Path("/proc/self/ns/pid").readlink())))
 
 
-def _started(pid: int) -> str:
+def _process_start_ticks(pid: int) -> str:
     """A process's start time in clock ticks since boot (proc(5), field 22); "" if there is no such process."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19]
@@ -48,20 +50,20 @@ def _started(pid: int) -> str:
         return ""
 
 
-def holder() -> str:
+def own_holder_id() -> str:
     """This process, as a lease names it."""
-    return f"{machine()}:{os.getpid()}:{_started(os.getpid())}"
+    return f"{local_machine_id()}:{os.getpid()}:{_process_start_ticks(os.getpid())}"
 
 
-def yields(name: str) -> bool:
+def is_supervisor_holder(name: str) -> bool:
     """This holder is a supervisor: it gives its lease to a command that asks."""
-    return name.endswith(SUPERVISOR)
+    return name.endswith(SUPERVISOR_SUFFIX)
 
 
-def is_dead(name: str) -> bool:
+def is_holder_dead(name: str) -> bool:
     """True only if `name` was a process of this boot of this machine, and that process has ended."""
-    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR))
-    if match is None or match[1] != machine():
+    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR_SUFFIX))
+    if match is None or match[1] != local_machine_id():
         return False
     try:
         os.kill(int(match[2]), 0)
@@ -69,23 +71,28 @@ def is_dead(name: str) -> bool:
         return True
     except PermissionError:
         return False
-    return _started(int(match[2])) not in ("", match[3])
+    return _process_start_ticks(int(match[2])) not in ("", match[3])
 
 
-def is_at_work(name: str) -> bool:
+def is_other_live_local_holder(name: str) -> bool:
     """True only if `name` is another process of this boot of this machine, and still runs."""
-    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR))
-    return match is not None and match[0] != holder() and match[1] == machine() and _started(int(match[2])) == match[3]
+    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR_SUFFIX))
+    return (
+        match is not None
+        and match[0] != own_holder_id()
+        and match[1] == local_machine_id()
+        and _process_start_ticks(int(match[2])) == match[3]
+    )
 
 
-def read_held(node: str, text: str) -> Held | None:
+def parse_lease_held(node: str, text: str) -> LeaseHeldByOther | None:
     """The `==lease-held EPOCH HOLDER LEFT` line of a node's answer."""
     match = "==lease-held" in text and re.search(r"^==lease-held (\d+) (\S+) (-?\d+)$", text, re.MULTILINE)
     who = re.search(r"^==lease-who (.+)$", text, re.MULTILINE)
-    return Held(node, int(match[1]), match[2], int(match[3]), who[1] if who else "") if match else None
+    return LeaseHeldByOther(node, int(match[1]), match[2], int(match[3]), who[1] if who else "") if match else None
 
 
-def who_we_are(command: str, now: float) -> str:
+def describe_this_run(command: str, now: float) -> str:
     """This run as others show it to users: command, user, host and start time."""
     try:
         user = getpass.getuser()
@@ -94,7 +101,7 @@ def who_we_are(command: str, now: float) -> str:
     return f"{command} {user}@{socket.gethostname()} {now:.0f}"
 
 
-def who_in_words(who: str) -> str:
+def describe_other_run(who: str) -> str:
     """The run that `who_we_are` describes, as the subject of a sentence. "" for a version that does not say."""
     command, _, rest = who.partition(" ")
     where, _, since = rest.rpartition(" ")
@@ -105,31 +112,33 @@ def who_in_words(who: str) -> str:
     return f"Another `orchestrate {command}` ({where}, since {when})"
 
 
-def read_taken(text: str) -> int | None:
+def parse_taken_lease_epoch(text: str) -> int | None:
     """The epoch of the `==lease-taken EPOCH` line."""
     match = "==lease-taken" in text and re.search(r"^==lease-taken (\d+)$", text, re.MULTILINE)
     return int(match[1]) if match else None
 
 
-def read_unwritten(text: str) -> str:
+def parse_unwritable_lease_disk(text: str) -> str:
     """The disk (a line of df) that cannot keep our lease: the `==lease-unwritten` line; "" if it was kept."""
     match = "==lease-unwritten" in text and re.search(r"^==lease-unwritten ?(.*)$", text, re.MULTILINE)
     return (match[1] or "nobody knows which") if match else ""
 
 
-def read_forbidden(text: str) -> str:
-    """The user who could not write the lease, because it is not root: the `==lease-forbidden USER` line. "" if it was written."""
+def parse_user_denied_lease(text: str) -> str:
+    """The user who could not write the lease, because it is not root: the `==lease-forbidden USER` line. "" if it was
+    written."""
     match = "==lease-forbidden" in text and re.search(r"^==lease-forbidden (.+)$", text, re.MULTILINE)
     return match[1] if match else ""
 
 
-def read_newer(text: str) -> str:
-    """The format of records on the node that a newer version wrote: the `==newer-records FORMAT` line. "" if there are none."""
+def parse_newer_record_format(text: str) -> str:
+    """The format of records on the node that a newer version wrote: the `==newer-records FORMAT` line. "" if there are
+    none."""
     match = "==newer-records" in text and re.search(r"^==newer-records ?(.*)$", text, re.MULTILINE)
     return (match[1] or "unreadable") if match else ""
 
 
-def read_wanted(text: str) -> str:
+def parse_lease_requester(text: str) -> str:
     """The command that asks for our lease: the `==lease-wanted HOLDER` line. "" if none does."""
     match = "==lease-wanted" in text and re.search(r"^==lease-wanted (\S+)$", text, re.MULTILINE)
     return match[1] if match else ""

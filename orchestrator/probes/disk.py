@@ -9,14 +9,14 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
-from states.identifiers import Identifiers
-from states.vocabulary import Contents, Metadata
+from states.model.generation_identifiers import Identifiers
+from states.model.state_enums import DiskContents, MetadataState
 
 FOR_PEER = re.compile(r"^for (\S+) [0-9A-F]{16}:([0-9A-F]{16}):", re.MULTILINE)
 
 
 @lru_cache(256)  # an idle disk reads the same in every look
-def read_disk(text: str, peer: int = 0) -> dict[str, Any]:
+def parse_backing_disk_facts(text: str, peer: int = 0) -> dict[str, Any]:
     """The fields of a side that its disk section tells. `peer`: the line of identifiers that counts, if there are
     several."""
     holders = tuple(line.split(" ", 1)[1] for line in text.splitlines() if line.startswith("holder "))
@@ -26,46 +26,52 @@ def read_disk(text: str, peer: int = 0) -> dict[str, Any]:
     ordinary = re.search(r"^one node (.+)", text, re.MULTILINE)
     alone = re.search(r"^alone since ([0-9A-F]{16})$", text, re.MULTILINE)
     found: dict[str, Any] = {
-        "holders": holders, "users": users, "touched": "\ntouched" in text, "mounted_behind": "\nmounted behind" in text,
+        "holders": holders,
+        "users": users,
+        "touched": "\ntouched" in text,
+        "mounted_behind": "\nmounted behind" in text,
         "backing_size": int(sectors[1]) // 2 if sectors else None,
-        "elsewhere": drbd[1] if drbd else "", "grown": "\nmetadata moved" in text,
-        "let_go": "\nlet go" in text, "ordinary": ordinary[1] if ordinary else "", "alone_since": int(alone[1], 16) if alone else None,
+        "elsewhere": drbd[1] if drbd else "",
+        "grown": "\nmetadata moved" in text,
+        "let_go": "\nlet go" in text,
+        "ordinary": ordinary[1] if ordinary else "",
+        "alone_since": int(alone[1], 16) if alone else None,
     }
     if "\nnodevice" in text:
         return {**found, "signature": "there is no such device"}
-    lines = tuple(_identifiers(text))
+    lines = tuple(_parse_generation_identifiers(text))
     if lines:
         identifiers = lines[min(peer, len(lines) - 1)]
         bitmaps = tuple((name, int(number, 16)) for name, number in FOR_PEER.findall(text))
-        found |= {"identifiers": identifiers, "metadata": Metadata.VALID, "bitmaps": bitmaps}
-        return found | _contents(text) if identifiers.just_created else found
+        found |= {"identifiers": identifiers, "metadata": MetadataState.VALID, "bitmaps": bitmaps}
+        return found | _classify_disk_contents(text) if identifiers.just_created else found
     if "\nmetadata there" in text:  # somebody has the disk, so that its identifiers cannot be read
-        return {**found, "metadata": Metadata.VALID}
+        return {**found, "metadata": MetadataState.VALID}
     if "\nmetadata missing" not in text:
         return found
-    held = _contents(text)
+    held = _classify_disk_contents(text)
     ended = re.search(r"^ended (\d+)", text, re.MULTILINE)
-    if ended is not None and held.get("contents") is Contents.DATA:
+    if ended is not None and held.get("contents") is DiskContents.DATA:
         held["signature"] += f", and it is smaller than when DRBD last had it, with {int(ended[1]) // 1024} KiB"
-    return {**found, "metadata": Metadata.MISSING, **held}
+    return {**found, "metadata": MetadataState.MISSING, **held}
 
 
-def _identifiers(text: str) -> Iterator[Identifiers]:
+def _parse_generation_identifiers(text: str) -> Iterator[Identifiers]:
     for line in text.splitlines():
         with suppress(ValueError):  # any other line
             yield Identifiers.parse(line.removeprefix("gi "))
 
 
-def _contents(text: str) -> dict[str, Any]:
+def _classify_disk_contents(text: str) -> dict[str, Any]:
     kind = re.search(r"\b(?:TYPE|PTTYPE)=(\S+)", text)
     if kind is not None:
-        return {"contents": Contents.DATA, "signature": f"it carries a signature of type {kind[1]}"}
+        return {"contents": DiskContents.DATA, "signature": f"it carries a signature of type {kind[1]}"}
     if "\nzeros all" in text:
-        return {"contents": Contents.ZEROS}
+        return {"contents": DiskContents.ZEROS}
     zeros = re.search(r"^zeros (.*)$", text, re.MULTILINE)
     if zeros is None:
         return {}
     if zeros[1] in ("sampled", "not readable"):
-        return {"contents": Contents.BLANK if zeros[1] == "sampled" else Contents.UNKNOWN}
+        return {"contents": DiskContents.BLANK if zeros[1] == "sampled" else DiskContents.UNKNOWN}
     where = zeros[1].removeprefix("not").strip() or "somewhere"
-    return {"contents": Contents.DATA, "signature": f"it does not read as zeros ({where})"}
+    return {"contents": DiskContents.DATA, "signature": f"it does not read as zeros ({where})"}

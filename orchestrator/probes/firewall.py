@@ -11,12 +11,12 @@ from functools import lru_cache
 
 from attrs import frozen
 
-from orchestrator.probes.firewalld import Packet, interface_of, walk
-from states.vocabulary import Layer
+from orchestrator.probes.firewalld import Packet, firewalld_verdict, interface_towards
+from states.model.state_enums import Layer
 
 
 @frozen
-class Port:
+class FirewallPortState:
     """State of the port layer, in words, and the commands that would open it."""
 
     state: Layer
@@ -24,38 +24,45 @@ class Port:
     commands: tuple[str, ...] = ()
 
 
-Way = tuple[str, int]
+ProtocolAndPort = tuple[str, int]
 """A protocol and a port: `("tcp", 7789)`."""
 
 
-def read_ports(text: str, peers: tuple[str, ...], ways: tuple[Way, ...]) -> Port:
-    """Judge several ports for each peer. The first closed one gives the reason, and the commands open all that are closed."""
-    found = [read_port(text, peer, port, protocol) for peer in peers for protocol, port in ways]
+def firewall_state_of_ports(text: str, peers: tuple[str, ...], ways: tuple[ProtocolAndPort, ...]) -> FirewallPortState:
+    """Judge several ports for each peer. The first closed one gives the reason, and the commands open all that are
+    closed."""
+    found = [firewall_state_of_port(text, peer, port, protocol) for peer in peers for protocol, port in ways]
     closed = [one for one in found if one.state is not Layer.UP]
-    return Port(closed[0].state, closed[0].detail, tuple(command for one in closed for command in one.commands)) if closed else found[0]
+    return (
+        FirewallPortState(
+            closed[0].state, closed[0].detail, tuple(command for one in closed for command in one.commands)
+        )
+        if closed
+        else found[0]
+    )
 
 
 @lru_cache(64)
-def read_port(text: str, peer: str, port: int, protocol: str = "tcp") -> Port:
+def firewall_state_of_port(text: str, peer: str, port: int, protocol: str = "tcp") -> FirewallPortState:
     """Judge the look's firewall section for one peer address and port."""
     kinds = [part for part in re.split(r"^active ", text, flags=re.MULTILINE) if part.strip()]
     firewalld = any(part.startswith("firewalld") for part in kinds)
     if firewalld:
-        return _firewalld(kinds, peer, port, protocol)
-    found = Port(Layer.UP, "no firewall filters")
+        return _firewalld_port_state(kinds, peer, port, protocol)
+    found = FirewallPortState(Layer.UP, "no firewall filters")
     for part in kinds:
         name, _, rules = part.partition("\n")
         if name.startswith("nft"):
-            verdict = _nft(without_firewalld(rules), peer, port, protocol)
+            verdict = _nftables_port_state(strip_firewalld_table(rules), peer, port, protocol)
         else:
-            verdict = _iptables(name, rules, peer, port, protocol)
+            verdict = _iptables_port_state(name, rules, peer, port, protocol)
         if verdict.state is not Layer.UP:
             return verdict
         found = verdict
     return found
 
 
-ENDS = {"tcp": ("dport", "sport"), "udp": ("dport",)}
+PORT_MATCHES_BY_PROTOCOL = {"tcp": ("dport", "sport"), "udp": ("dport",)}
 """Packets that are let in: those to the port, and with TCP also the answers from it, because either side may
 connect first."""
 HARMLESS = frozenset({"", "ACCEPT", "LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "SET", "CLASSIFY"})
@@ -64,7 +71,8 @@ HARMLESS = frozenset({"", "ACCEPT", "LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS"
 
 # -- iptables ----------------------------------------------------------------------------------------------------------
 
-def _iptables(tool: str, rules: str, peer: str, port: int, protocol: str) -> Port:
+
+def _iptables_port_state(tool: str, rules: str, peer: str, port: int, protocol: str) -> FirewallPortState:
     """Walk INPUT of `iptables -S` in order, as the kernel would for a new connection from the peer to the port.
 
     Without iptables-legacy, `iptables` is either the one of nftables, which needs no lock, or older than 1.4.20,
@@ -74,7 +82,7 @@ def _iptables(tool: str, rules: str, peer: str, port: int, protocol: str) -> Por
     wait = " -w 5" if tool == "iptables-legacy" else ""
     commands = tuple(
         f"{tool}{wait} -I INPUT 1 -p {protocol} -s {peer} --{way} {port} -m comment --comment orchestrate -j ACCEPT"
-        for way in ENDS[protocol]
+        for way in PORT_MATCHES_BY_PROTOCOL[protocol]
     )
     for line in rules.splitlines():
         if line.startswith("-P INPUT "):
@@ -83,16 +91,18 @@ def _iptables(tool: str, rules: str, peer: str, port: int, protocol: str) -> Por
             continue
         jump = re.search(r"-j (\S+)", line)
         target = jump[1] if jump else ""
-        if target == "ACCEPT" and _accepts_peer(line, peer, port, protocol):
-            return Port(Layer.UP, f"{tool} lets {peer} in: {line}")
-        if target not in HARMLESS and _may_match(line, peer, port, protocol):  # DROP, REJECT, or a chain that may do so
-            return Port(Layer.DOWN, f"{tool} blocks {peer}: {line}", commands)
+        if target == "ACCEPT" and _rule_accepts_peer(line, peer, port, protocol):
+            return FirewallPortState(Layer.UP, f"{tool} lets {peer} in: {line}")
+        if target not in HARMLESS and _rule_may_match_peer(
+            line, peer, port, protocol
+        ):  # DROP, REJECT, or a chain that may do so
+            return FirewallPortState(Layer.DOWN, f"{tool} blocks {peer}: {line}", commands)
     if policy != "ACCEPT":
-        return Port(Layer.DOWN, f"{tool} blocks {peer}: the policy of INPUT is {policy}", commands)
-    return Port(Layer.UP, f"{tool} has no rule against {peer}")
+        return FirewallPortState(Layer.DOWN, f"{tool} blocks {peer}: the policy of INPUT is {policy}", commands)
+    return FirewallPortState(Layer.UP, f"{tool} has no rule against {peer}")
 
 
-def _accepts_peer(line: str, peer: str, port: int, protocol: str) -> bool:
+def _rule_accepts_peer(line: str, peer: str, port: int, protocol: str) -> bool:
     source = re.search(r"-s (\S+)", line)
     dport = re.search(r"--dports? (\S+)", line)
     said = re.search(r"-p (\S+)", line)
@@ -100,10 +110,10 @@ def _accepts_peer(line: str, peer: str, port: int, protocol: str) -> bool:
     ours = source is None or source[1].split("/")[0] == peer
     if not ours or narrow or "! " in line or (said is not None and said[1] != protocol):
         return False
-    return _in(dport[1], port) if dport is not None else said is None
+    return _is_port_in_ranges(dport[1], port) if dport is not None else said is None
 
 
-def _may_match(line: str, peer: str, port: int, protocol: str) -> bool:
+def _rule_may_match_peer(line: str, peer: str, port: int, protocol: str) -> bool:
     """True if a rule can match the peer's packets. A condition that cannot be evaluated (interfaces, sets) counts
     as a match."""
     source = re.search(r"(?<!! )-s (\S+)/32", line)
@@ -113,10 +123,14 @@ def _may_match(line: str, peer: str, port: int, protocol: str) -> bool:
         return False
     if source is not None and source[1] != peer:
         return False
-    return " -i lo " not in line and (dport is None or _in(dport[1], port)) and "--ctstate INVALID" not in line
+    return (
+        " -i lo " not in line
+        and (dport is None or _is_port_in_ranges(dport[1], port))
+        and "--ctstate INVALID" not in line
+    )
 
 
-def _in(text: str, port: int) -> bool:
+def _is_port_in_ranges(text: str, port: int) -> bool:
     for part in text.split(","):
         low, _, high = part.partition(":")
         if low.isdecimal() and (high or low).isdecimal() and int(low) <= port <= int(high or low):
@@ -126,7 +140,8 @@ def _in(text: str, port: int) -> bool:
 
 # -- nftables and firewalld --------------------------------------------------------------------------------------------
 
-def _nft(rules: str, peer: str, port: int, protocol: str) -> Port:
+
+def _nftables_port_state(rules: str, peer: str, port: int, protocol: str) -> FirewallPortState:
     """Every base chain of hook input has to let the peer in: by policy and no drop, or by a rule of ours."""
     for family, table, chain, policy, body in nft_input_chains(rules):
         ours = f"ip saddr {peer} {protocol} dport {port}"
@@ -136,9 +151,14 @@ def _nft(rules: str, peer: str, port: int, protocol: str) -> Port:
         blocks = policy == "drop" or re.search(r"\b(drop|reject|jump|goto|queue)\b", rest) is not None
         if blocks:
             command = f"nft insert rule {family} {table} {chain}"
-            commands = tuple(f"{command} ip saddr {peer} {protocol} {way} {port} accept comment orchestrate" for way in ENDS[protocol])
-            return Port(Layer.DOWN, f"nft: chain {family} {table} {chain} (policy {policy}) does not let {peer} in", commands)
-    return Port(Layer.UP, f"nft does not block {peer}")
+            commands = tuple(
+                f"{command} ip saddr {peer} {protocol} {way} {port} accept comment orchestrate"
+                for way in PORT_MATCHES_BY_PROTOCOL[protocol]
+            )
+            return FirewallPortState(
+                Layer.DOWN, f"nft: chain {family} {table} {chain} (policy {policy}) does not let {peer} in", commands
+            )
+    return FirewallPortState(Layer.UP, f"nft does not block {peer}")
 
 
 def nft_input_chains(rules: str) -> list[tuple[str, str, str, str, str]]:
@@ -164,24 +184,29 @@ def nft_input_chains(rules: str) -> list[tuple[str, str, str, str, str]]:
     return found
 
 
-def _firewalld(kinds: list[str], peer: str, port: int, protocol: str) -> Port:
+def _firewalld_port_state(kinds: list[str], peer: str, port: int, protocol: str) -> FirewallPortState:
     """Let firewalld open the port itself, in the zone of the interface to the peer, and permanently."""
     own = next(part for part in kinds if part.startswith("firewalld"))
-    interface = interface_of(own, peer)
+    interface = interface_towards(own, peer)
     rules = "\n".join(part for part in kinds if part != own)
-    verdict = walk(rules, Packet(peer, interface, protocol, port))
+    verdict = firewalld_verdict(rules, Packet(peer, interface, protocol, port))
     if verdict is None:
-        return Port(Layer.UP, "firewalld runs, and neither nft nor iptables shows its rules")
+        return FirewallPortState(Layer.UP, "firewalld runs, and neither nft nor iptables shows its rules")
     where = f"zone {verdict.zone or '?'}, interface {interface or '?'}"
     if verdict.let_in:
-        return _nft(without_firewalld(rules), peer, port, protocol)
+        return _nftables_port_state(strip_firewalld_table(rules), peer, port, protocol)
     rule = f"rule family=ipv4 source address={peer} port port={port} protocol={protocol} accept"
     zone = f"--zone={verdict.zone} " if verdict.zone else ""
-    commands = (f"firewall-cmd {zone}--add-rich-rule='{rule}'", f"firewall-cmd --permanent {zone}--add-rich-rule='{rule}'")
-    return Port(Layer.DOWN, f"firewalld does not let {peer} in to {protocol} port {port} ({where}): {verdict.rule}", commands)
+    commands = (
+        f"firewall-cmd {zone}--add-rich-rule='{rule}'",
+        f"firewall-cmd --permanent {zone}--add-rich-rule='{rule}'",
+    )
+    return FirewallPortState(
+        Layer.DOWN, f"firewalld does not let {peer} in to {protocol} port {port} ({where}): {verdict.rule}", commands
+    )
 
 
-def without_firewalld(rules: str) -> str:
+def strip_firewalld_table(rules: str) -> str:
     """The rules without firewalld's own table. Another program must not write there, and a reload of firewalld
     would remove its rules."""
     return re.sub(r"^table \w+ firewalld \{.*?^\}\n?", "", rules, flags=re.MULTILINE | re.DOTALL)

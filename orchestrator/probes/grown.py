@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import re
 
-from states.in_force import Growth
+from states.model.running_config import DeviceGrowth
 
 CAPACITY = re.compile(r"drbd_bm_resize called with capacity == (\d+)")
 
 
-def read_growth(log: str, minor: int) -> Growth | None:
+def device_growth_from_log(log: str, minor: int) -> DeviceGrowth | None:
     """The growth that is the last thing to have marked blocks of this device; None if there is none."""
     sectors, found = 0, None
     for line in (line for line in log.splitlines() if f" drbd{minor}: " in line):
         if (capacity := CAPACITY.search(line)) is not None:
             before, sectors = sectors, int(capacity[1])
             if before and sectors > before:
-                found = Growth((sectors - before) // 2)
+                found = DeviceGrowth((sectors - before) // 2)
         elif "No resync, but" in line:
-            found = found and Growth(found.kib, uncopied=True)
+            found = found and DeviceGrowth(found.kib, uncopied=True)
         elif "attached to UUIDs" in line or "Resync done" in line or "Online verify" in line:
             found = None
     return found

@@ -1,8 +1,9 @@
 """Reads the kernel's log of its handshakes: the compared identifiers, the rule, and the result. Pure.
 
 Both dialects: 8.4 (`block drbd1: uuid_compare()=100 by rule 90`; Linux 6.12 begins it with `drbd r0/0 drbd1:`) and 9
-(`drbd r0/0 drbd1 PEER: uuid_compare()=no-sync by rule=reconnected`). Sources: captures of 8.4.11, 9.2.18, 9.3.3; the format strings of
-both `drbd_receiver.c`. The log is a ring buffer, so a missing line does not mean that nothing happened.
+(`drbd r0/0 drbd1 PEER: uuid_compare()=no-sync by rule=reconnected`). Sources: captures of 8.4.11, 9.2.18, 9.3.3; the
+format strings of both `drbd_receiver.c`. The log is a ring buffer, so a missing line does not mean that nothing
+happened.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from enum import Enum
 from attrs import evolve, frozen
 
 
-class Outcome(Enum):
+class LoggedHandshakeOutcome(Enum):
     """What the kernel did after the comparison, by the line that says so."""
 
     UNRELATED = "Unrelated data, aborting!"
@@ -29,7 +30,7 @@ class Outcome(Enum):
 
 
 @frozen
-class Numbers:
+class LoggedIdentifiers:
     """One side of the comparison, as logged: identifiers with their lowest bit, marked 4 KiB blocks, flags."""
 
     current: int
@@ -39,28 +40,28 @@ class Numbers:
     flags: int
 
     @property
-    def discard(self) -> bool:
+    def has_discard_my_data(self) -> bool:
         """--discard-my-data. 8.4 logs 0 for its own flags always: look at what the peer logged about us."""
         return bool(self.flags & 0x1)
 
     @property
-    def crashed(self) -> bool:
+    def was_crashed_primary(self) -> bool:
         """Was Primary when it crashed. 8.4: as for `discard`."""
         return bool(self.flags & 0x2)
 
     @property
-    def reconnecting(self) -> bool:
+    def is_reconnecting(self) -> bool:
         """DRBD 9: this connection was up before."""
         return bool(self.flags & 0x100)
 
     @property
-    def lost_quorum(self) -> bool:
+    def has_lost_quorum(self) -> bool:
         """DRBD 9: lost quorum while Primary."""
         return bool(self.flags & 0x400)
 
 
 @frozen
-class Handshake:
+class LoggedHandshake:
     """One comparison as one kernel logged it. `becomes` is "source", "target" or None (no resync seen).
 
     `primaries` is what a split-brain line counted. `by_disks`: the disk states overruled the answer.
@@ -68,11 +69,11 @@ class Handshake:
 
     generation: str
     device: str
-    mine: Numbers | None
-    theirs: Numbers | None
+    mine: LoggedIdentifiers | None
+    theirs: LoggedIdentifiers | None
     value: str
     rule: str
-    outcomes: tuple[Outcome, ...] = ()
+    outcomes: tuple[LoggedHandshakeOutcome, ...] = ()
     becomes: str | None = None
     by_disks: bool = False
     full: bool = False
@@ -89,12 +90,12 @@ _PRIMARIES = re.compile(r"Split-Brain detected, (\d) primaries")
 _INCOMPATIBLE = re.compile(_STAMP + r"drbd [^:]*: incompatible (\S+) settings", re.MULTILINE)
 
 
-def handshakes(log: bytes) -> tuple[Handshake, ...]:
+def parse_handshakes(log: bytes) -> tuple[LoggedHandshake, ...]:
     """All comparisons in a kernel log, oldest first; lines of other devices may lie between."""
-    done: list[Handshake] = []
-    dumps: dict[str, dict[str, Numbers]] = {}
+    done: list[LoggedHandshake] = []
+    dumps: dict[str, dict[str, LoggedIdentifiers]] = {}
     latest: dict[str, int] = {}
-    for device, text in _lines(log):
+    for device, text in _device_log_lines(log):
         if text.startswith("drbd_sync_handshake:"):
             dumps.pop(device, None)
             latest.pop(device, None)
@@ -103,40 +104,46 @@ def handshakes(log: bytes) -> tuple[Handshake, ...]:
                 dumps.pop(device, None)
                 latest.pop(device)
             # The first dump of each side is what was compared; a second one shows a repair the comparison made.
-            dumps.setdefault(device, {}).setdefault(dump[1], _numbers(dump))
+            dumps.setdefault(device, {}).setdefault(dump[1], _parse_logged_identifiers(dump))
         elif answer := _ANSWER.match(text):
             sides = dumps.pop(device, {})
             latest[device] = len(done)
-            done.append(Handshake(
-                "9" if len(device.split()) == 4 else "8.4", device, sides.get("self"), sides.get("peer"),
-                answer[1], answer[2],
-            ))
+            done.append(
+                LoggedHandshake(
+                    "9" if len(device.split()) == 4 else "8.4",
+                    device,
+                    sides.get("self"),
+                    sides.get("peer"),
+                    answer[1],
+                    answer[2],
+                )
+            )
         elif _CONNECTED.search(text):
             latest.pop(device, None)
         elif device in latest:
-            done[latest[device]] = _with(done[latest[device]], text)
+            done[latest[device]] = _apply_line_to_handshake(done[latest[device]], text)
     return tuple(done)
 
 
-def incompatible_settings(log: bytes) -> tuple[str, ...]:
+def incompatible_settings_in_log(log: bytes) -> tuple[str, ...]:
     """Settings over which the kernel refused a connection before comparing anything, oldest first."""
     return tuple(_INCOMPATIBLE.findall(log.decode("utf-8", "replace")))
 
 
-def _lines(log: bytes) -> Iterator[tuple[str, str]]:
+def _device_log_lines(log: bytes) -> Iterator[tuple[str, str]]:
     for line in log.decode("utf-8", "replace").splitlines():
         if found := _LINE.match(line):
             yield found["device"], found["text"]
 
 
-def _numbers(dump: re.Match[str]) -> Numbers:
+def _parse_logged_identifiers(dump: re.Match[str]) -> LoggedIdentifiers:
     current, bitmap, newer, older = (int(dump[index], 16) for index in range(2, 6))
-    return Numbers(current, bitmap, (newer, older), int(dump[6]), int(dump[7], 16))
+    return LoggedIdentifiers(current, bitmap, (newer, older), int(dump[6]), int(dump[7], 16))
 
 
-def _with(seen: Handshake, text: str) -> Handshake:
+def _apply_line_to_handshake(seen: LoggedHandshake, text: str) -> LoggedHandshake:
     """The handshake, and what one more line says about it."""
-    if outcome := next((each for each in Outcome if each.value in text), None):
+    if outcome := next((each for each in LoggedHandshakeOutcome if each.value in text), None):
         seen = evolve(seen, outcomes=(*seen.outcomes, outcome))
     if counted := _PRIMARIES.search(text):
         seen = evolve(seen, primaries=int(counted[1]))

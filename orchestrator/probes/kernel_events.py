@@ -14,11 +14,11 @@ from attrs import frozen
 
 from orchestrator.probes.kernel_log import STAMP
 
-LONGEST = 400
+MAX_LINE_CHARACTERS = 400
 """Characters of a line that are kept."""
 
 
-class Announced(Enum):
+class LogEventKind(Enum):
     """What a line is about."""
 
     __hash__ = object.__hash__
@@ -34,29 +34,38 @@ class Announced(Enum):
 
 
 @frozen
-class Trouble:
+class NodeLogEvent:
     """One line. `uptime`: the node's when it was written, seconds."""
 
-    kind: Announced
+    kind: LogEventKind
     uptime: float
     text: str
 
 
-KINDS: tuple[tuple[re.Pattern[str], Announced], ...] = tuple((re.compile(pattern), kind) for pattern, kind in (
-    (r"about to withdraw this file system|withdrawn|File system withdrawn",                    Announced.WITHDRAW),
-    (r"Split-Brain detected|helper command: /sbin/drbdadm (?:initial-)?split-brain",           Announced.SPLIT_BRAIN),
-    (r"task .* blocked for more than \d+ seconds",                                             Announced.HUNG_TASK),
-    (r"I/O error|IO ERROR|Local IO failed|IO error sector|lost async page write|Medium Error", Announced.IO_ERROR),
-    (r"dlm user daemon left|no userland control daemon|abandoned lockspace|fence (?:request|result|status) ", Announced.LOCKS),
-    (r"\[(?:QUORUM|TOTEM|KNET|CFG|MAIN) *\] ?(?!.*[Cc]onfigur(?:ing|ed) link)",                Announced.MEMBERSHIP),
-    (r"\.service: (?:Main process exited|Failed|Deactivated|Succeeded|Scheduled restart)",     Announced.UNIT),
-    (r"systemd\[1\]: (?:Started|Stopped|Stopping) ",                                           Announced.UNIT),
-    (r"Out of memory: Kill|oom-kill:|Killed process \d+",                                      Announced.MEMORY),
-))
+KINDS: tuple[tuple[re.Pattern[str], LogEventKind], ...] = tuple(
+    (re.compile(pattern), kind)
+    for pattern, kind in (
+        (r"about to withdraw this file system|withdrawn|File system withdrawn", LogEventKind.WITHDRAW),
+        (r"Split-Brain detected|helper command: /sbin/drbdadm (?:initial-)?split-brain", LogEventKind.SPLIT_BRAIN),
+        (r"task .* blocked for more than \d+ seconds", LogEventKind.HUNG_TASK),
+        (
+            r"I/O error|IO ERROR|Local IO failed|IO error sector|lost async page write|Medium Error",
+            LogEventKind.IO_ERROR,
+        ),
+        (
+            r"dlm user daemon left|no userland control daemon|abandoned lockspace|fence (?:request|result|status) ",
+            LogEventKind.LOCKS,
+        ),
+        (r"\[(?:QUORUM|TOTEM|KNET|CFG|MAIN) *\] ?(?!.*[Cc]onfigur(?:ing|ed) link)", LogEventKind.MEMBERSHIP),
+        (r"\.service: (?:Main process exited|Failed|Deactivated|Succeeded|Scheduled restart)", LogEventKind.UNIT),
+        (r"systemd\[1\]: (?:Started|Stopped|Stopping) ", LogEventKind.UNIT),
+        (r"Out of memory: Kill|oom-kill:|Killed process \d+", LogEventKind.MEMORY),
+    )
+)
 """Patterns, each with what it announces. The first match counts."""
 
 
-def read_log_line(line: str) -> Trouble | None:
+def classify_log_line(line: str) -> NodeLogEvent | None:
     """What a line announces; None if it is not relevant."""
     stamp = STAMP.match(line)
     if stamp is None:
@@ -64,5 +73,5 @@ def read_log_line(line: str) -> Trouble | None:
     words = stamp[2]
     for pattern, kind in KINDS:
         if pattern.search(words):
-            return Trouble(kind, float(stamp[1]), words[:LONGEST])
+            return NodeLogEvent(kind, float(stamp[1]), words[:MAX_LINE_CHARACTERS])
     return None

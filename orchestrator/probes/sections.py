@@ -10,7 +10,7 @@ END = re.compile(r"end \d+\.\d\d")
 
 
 @frozen
-class Sections:
+class OutputSections:
     """A look's output cut at its `==NAME ARGS` lines. `whole`: the last line was printed, so nothing is missing."""
 
     found: dict[str, str] = field(factory=dict)
@@ -18,7 +18,7 @@ class Sections:
     ended: float = 0.0  # the node's uptime when the look ended, seconds
 
     @classmethod
-    def cut(cls, text: str) -> Sections:
+    def parse(cls, text: str) -> OutputSections:
         """Split an output. If a section occurs twice (steps of a batch), the last text counts."""
         parts: dict[str, list[str]] = {}
         name = ""
@@ -30,18 +30,20 @@ class Sections:
             elif name:  # a line with nothing behind the signs begins no section
                 parts[name].append(f"==\n{body}".rstrip("\n"))
         found = {name: "\n".join(lines).strip("\n") for name, lines in parts.items()}
-        end = next((name.removeprefix("end ") for name in found if name.startswith("end ") and END.fullmatch(name)), None)
-        return cls(found, end is not None, seconds(end or ""))
+        end = next(
+            (name.removeprefix("end ") for name in found if name.startswith("end ") and END.fullmatch(name)), None
+        )
+        return cls(found, end is not None, parse_seconds(end or ""))
 
     def get(self, name: str) -> str | None:
         """A section's text, or None if it was not printed."""
         return self.found.get(name)
 
-    def file(self, path: str) -> str | None:
+    def file_text(self, path: str) -> str | None:
         """A file's text, in a section that `tail -v` heads; None if it was not printed."""
         return self.found.get(f"> {path} <==")
 
 
-def seconds(text: str) -> float:
+def parse_seconds(text: str) -> float:
     """A reading of a node's clock; 0 if it is no number."""
     return float(text) if re.fullmatch(r"\d+(\.\d+)?", text, re.ASCII) else 0.0

@@ -1,4 +1,5 @@
-"""Reads the layers of a [service.NAME] from a look. Pure. The script on the node is `look_service.sh` beside this file."""
+"""Reads the layers of a [service.NAME] from a look. Pure. The script on the node is `look_service.sh` beside this
+file."""
 
 from __future__ import annotations
 
@@ -8,21 +9,29 @@ from pathlib import Path
 
 from attrs import frozen
 
-from orchestrator.probes.sections import Sections
-from orchestrator.probes.volumes import Fact
-from states.distributions import made_by
-from states.facts import LayerFact
-from states.remedy import Advice, ByHand, Task
-from states.stacks import NEARLY_FULL_PERCENT
-from states.vocabulary import Layer
+from orchestrator.probes.sections import OutputSections
+from orchestrator.probes.volumes import StateAndDetail
+from states.model.distributions import program_providing_unit
+from states.model.facts import LayerFact
+from states.model.profiles import NEARLY_FULL_PERCENT
+from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.state_enums import Layer
 
 WATCH_SCRIPT = Path(__file__).with_name("look_mount.sh").read_text("utf-8")
 SCRIPT = f"{WATCH_SCRIPT}\n{Path(__file__).with_name('look_service.sh').read_text('utf-8')}"
-UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG, Layer.STARTING, Layer.UNKNOWN
-MOVING = {"activating": STARTING, "reloading": UP, "deactivating": Layer.STOPPING}
+UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = (
+    Layer.UP,
+    Layer.DOWN,
+    Layer.FAILED,
+    Layer.HUNG,
+    Layer.STARTING,
+    Layer.UNKNOWN,
+)
+UNIT_TRANSITION_STATES = {"activating": STARTING, "reloading": UP, "deactivating": Layer.STOPPING}
 """States of a unit between `active` and `inactive`."""
-GAVE_UP = frozenset({"ro", "emergency_ro", "shutdown"})
-"""Options by which /proc/mounts shows a file system that takes no more writes. The last two are ext4's, since Linux 6.15."""
+READ_ONLY_OPTIONS = frozenset({"ro", "emergency_ro", "shutdown"})
+"""Options by which /proc/mounts shows a file system that takes no more writes. The last two are ext4's, since Linux
+6.15."""
 HUNG_SECONDS = 60
 """An access to a mount that has waited so long hangs. A snapshot freezes a file system for less."""
 STARTING_SECONDS = 300
@@ -33,8 +42,9 @@ MOST_RESTARTS, STEADY_SECONDS = 3, 30
 
 @frozen
 class ExpectedService:
-    """A service as it is to be on one node. `address`: without its prefix. `units`: as systemd's files are called. `group`: the volume
-    group on DRBD's device; `volume`: the device of the volume that is mounted. `writes`: it is not to be mounted read-only."""
+    """A service as it is to be on one node. `address`: without its prefix. `units`: as systemd's files are called.
+    `group`: the volume group on DRBD's device; `volume`: the device of the volume that is mounted. `writes`: it is not
+    to be mounted read-only."""
 
     name: str
     minor: int
@@ -50,93 +60,121 @@ class ExpectedService:
     address_first: bool = False
 
     @property
-    def device(self) -> str:
+    def device_to_mount(self) -> str:
         """What is mounted."""
         return self.volume or f"/dev/drbd{self.minor}"
 
 
-def service_layer(kind: str, sections: Sections, one: ExpectedService) -> Fact:
+def service_layer_state(kind: str, sections: OutputSections, one: ExpectedService) -> StateAndDetail:
     """One layer of a service, as its section of a look says."""
     text = sections.get(f"service {one.name}")
     return (UNKNOWN, "not seen") if text is None else READERS[kind](text, one)
 
 
-def service_fact(name: str, sections: Sections, one: ExpectedService) -> LayerFact:
+def service_layer_fact(name: str, sections: OutputSections, one: ExpectedService) -> LayerFact:
     """The same, with how full a mount is, and what `check` has to say of the layer."""
     kind, text = name.partition(" ")[0], sections.get(f"service {one.name}") or ""
-    state, detail = service_layer(kind, sections, one)
-    used = _word(text, "used") if kind == "mount" and state is UP else ""
-    return LayerFact(name, state, detail, used=int(used) if used else None, notes=tuple(_notes(kind, text, one)))
+    state, detail = service_layer_state(kind, sections, one)
+    used = _value_after_keyword(text, "used") if kind == "mount" and state is UP else ""
+    return LayerFact(
+        name, state, detail, used=int(used) if used else None, notes=tuple(_service_layer_warnings(kind, text, one))
+    )
 
 
-def _word(text: str, first: str) -> str:
+def _value_after_keyword(text: str, first: str) -> str:
     """The rest of the line that begins with this word; "" without one."""
     found = re.search(rf"^{re.escape(first)} (.*)", text, re.MULTILINE)
     return "" if found is None else found[1].strip()
 
 
-def _notes(kind: str, text: str, one: ExpectedService) -> Iterator[tuple[str, Advice]]:
-    def repair(words: str) -> Advice:
-        return Advice(first=Task(ByHand.REPAIR_NODE, words, one.node))
+def _service_layer_warnings(kind: str, text: str, one: ExpectedService) -> Iterator[tuple[str, Advice]]:
+    def repair_node_advice(words: str) -> Advice:
+        return Advice(first=ManualTask(ManualTaskKind.REPAIR_NODE, words, one.node))
 
     lines = text.splitlines()
-    if kind == "sealed" and _word(text, "sealed").startswith("cannot"):
-        yield (f"{one.mount} can be written to while nothing is mounted there",
-               repair(f"make `chattr +i` work for it on {one.node}, and delete /var/lib/orchestrate/sealed there"))
+    if kind == "sealed" and _value_after_keyword(text, "sealed").startswith("cannot"):
+        yield (
+            f"{one.mount} can be written to while nothing is mounted there",
+            repair_node_advice(
+                f"make `chattr +i` work for it on {one.node}, and delete /var/lib/orchestrate/sealed there"
+            ),
+        )
     if kind != "address":
         return
     if "unannounced" in lines:
-        yield (f"with arp_announce = 2, clients take up to a minute to find {one.address} after a move",
-               repair(f"install arping on {one.node} (the package iputils-arping, or iputils)"))
-    if network := _word(text, "networkd"):
-        yield (f"systemd-networkd removes {one.address} whenever it is restarted or configured anew",
-               repair(f"on {one.node}, write KeepConfiguration=static below [Network] into /etc/systemd/network/{network}.d/keep.conf"))
+        yield (
+            f"with arp_announce = 2, clients take up to a minute to find {one.address} after a move",
+            repair_node_advice(f"install arping on {one.node} (the package iputils-arping, or iputils)"),
+        )
+    if network := _value_after_keyword(text, "networkd"):
+        yield (
+            f"systemd-networkd removes {one.address} whenever it is restarted or configured anew",
+            repair_node_advice(
+                f"on {one.node}, write KeepConfiguration=static below [Network] into "
+                f"/etc/systemd/network/{network}.d/keep.conf"
+            ),
+        )
     if "bound" in lines and one.units and not one.address_first:
-        yield (f"a program listens on {one.address} itself, and cannot start while that address is not there",
-               Advice(first=Task(ByHand.EDIT_CONFIG, f"if it is one of the units, write address_first = true into [service.{one.name}]")))
+        yield (
+            f"a program listens on {one.address} itself, and cannot start while that address is not there",
+            Advice(
+                first=ManualTask(
+                    ManualTaskKind.EDIT_CONFIG,
+                    f"if it is one of the units, write address_first = true into [service.{one.name}]",
+                )
+            ),
+        )
 
 
-def _mounted(text: str, one: ExpectedService) -> tuple[str, str]:
+def _mounted_type_and_device(text: str, one: ExpectedService) -> tuple[str, str]:
     """The file system that is mounted last at the service's place, and its device; empty without one."""
     found = re.findall(r"^mounted (\S+) (\S+)", text, re.MULTILINE)
     return found[-1] if found else ("", "")
 
 
-def _packages(text: str, one: ExpectedService) -> Fact:
+def _prerequisites_state(text: str, one: ExpectedService) -> StateAndDetail:
     """What the service is made of, and what is in its way, whether it runs here or not."""
-    missing = [f"there is no unit {unit}{_called(text, unit)}" for unit, shown in _units(text, one) if shown["LoadState"] == "not-found"]
-    missing += [f"{unit} is masked" for unit, shown in _units(text, one) if shown["LoadState"] == "masked"]
+    missing = [
+        f"there is no unit {unit}{_other_unit_name_hint(text, unit)}"
+        for unit, shown in _unit_properties(text, one)
+        if shown["LoadState"] == "not-found"
+    ]
+    missing += [f"{unit} is masked" for unit, shown in _unit_properties(text, one) if shown["LoadState"] == "masked"]
     if one.address and not re.search(r"^(address|interface) ", text, re.MULTILINE):
         what = f"there is no interface {one.interface}" if one.interface else "no interface is in its network"
         missing.append(f"{what}, so this node cannot have the address {one.address}")
-    if _word(text, "no-carrier") and not _word(text, "address"):  # where the address is, that layer says it, and the others go on
-        missing.append(f"{_word(text, 'no-carrier')} has no carrier, so no client would reach {one.address} here")
-    _, device = _mounted(text, one)
-    if device not in ("", one.device):
+    if _value_after_keyword(text, "no-carrier") and not _value_after_keyword(
+        text, "address"
+    ):  # where the address is, that layer says it, and the others go on
+        missing.append(
+            f"{_value_after_keyword(text, 'no-carrier')} has no carrier, so no client would reach {one.address} here"
+        )
+    _, device = _mounted_type_and_device(text, one)
+    if device not in ("", one.device_to_mount):
         missing.append(f"{device} is mounted on {one.mount}")
     if missing:
         return FAILED, "; ".join(missing)
     return UP, "its units and its network are there"
 
 
-def _called(text: str, unit: str) -> str:
+def _other_unit_name_hint(text: str, unit: str) -> str:
     """Where a unit has another name on this node: what to write."""
     found = re.search(rf"^called (\S+)\.service {re.escape(unit)}$", text, re.MULTILINE)
     return "" if found is None else f". It is called {found[1]} here: write that into `units`"
 
 
-def programs_of_units(sections: Sections, services: Iterable[ExpectedService]) -> Iterator[str]:
+def programs_for_missing_units(sections: OutputSections, services: Iterable[ExpectedService]) -> Iterator[str]:
     """The programs that bring a service's units, if neither a unit nor one of its other names is there."""
     for one in services:
         text = sections.get(f"service {one.name}") or ""
-        for unit, shown in _units(text, one):
-            if shown["LoadState"] == "not-found" and not _called(text, unit):
-                yield made_by(unit.removesuffix(".service"))
+        for unit, shown in _unit_properties(text, one):
+            if shown["LoadState"] == "not-found" and not _other_unit_name_hint(text, unit):
+                yield program_providing_unit(unit.removesuffix(".service"))
 
 
-def _formatted(text: str, one: ExpectedService) -> Fact:
-    kind, device = _mounted(text, one)
-    if device == one.device:
+def _file_system_state(text: str, one: ExpectedService) -> StateAndDetail:
+    kind, device = _mounted_type_and_device(text, one)
+    if device == one.device_to_mount:
         return UP, kind
     if "suspended" in text.splitlines():
         return HUNG, "the IO of its device is suspended"
@@ -144,7 +182,7 @@ def _formatted(text: str, one: ExpectedService) -> Fact:
     if "secondary" in lines:
         return UNKNOWN, "it can be read where DRBD is Primary"
     if "unread" in lines:
-        return UNKNOWN, f"{one.device} did not answer"
+        return UNKNOWN, f"{one.device_to_mount} did not answer"
     if "primary yes" not in lines:  # the disk, while DRBD is down
         return (DOWN, "blank") if "blank" in lines else (UP, "its disk is not blank")
     found = re.search(r"^TYPE=(\S+)", text, re.MULTILINE)
@@ -152,10 +190,13 @@ def _formatted(text: str, one: ExpectedService) -> Fact:
         return UP, found[1]
     if found is None and "blank" in lines:
         return DOWN, "blank"
-    return FAILED, f"{one.device} holds {f'no file system, but {found[1]}' if found else 'data without a file system'}"
+    return (
+        FAILED,
+        f"{one.device_to_mount} holds {f'no file system, but {found[1]}' if found else 'data without a file system'}",
+    )
 
 
-def _group(text: str, one: ExpectedService) -> Fact:
+def _volume_group_state(text: str, one: ExpectedService) -> StateAndDetail:
     active = re.findall(rf"^volume ({re.escape(one.group.replace('-', '--'))}-[^-\s]\S*)", text, re.MULTILINE)
     if not active:
         return DOWN, f"no volume of {one.group} is active"
@@ -164,8 +205,8 @@ def _group(text: str, one: ExpectedService) -> Fact:
     return UP, f"{one.group} is active"
 
 
-def _sealed(text: str, one: ExpectedService) -> Fact:
-    said = _word(text, "sealed")
+def _mount_point_seal_state(text: str, one: ExpectedService) -> StateAndDetail:
+    said = _value_after_keyword(text, "sealed")
     if said == "no":
         return DOWN, f"{one.mount} can be written to while nothing is mounted there"
     if said.startswith("cannot"):  # no reason not to serve
@@ -173,22 +214,29 @@ def _sealed(text: str, one: ExpectedService) -> Fact:
     return UP, f"{one.mount} takes no write while nothing is mounted there"
 
 
-def _mount(text: str, one: ExpectedService) -> Fact:
-    kind, device = _mounted(text, one)
-    if device != one.device:
+def _service_mount_state(text: str, one: ExpectedService) -> StateAndDetail:
+    kind, device = _mounted_type_and_device(text, one)
+    if device != one.device_to_mount:
         return DOWN, f"nothing is mounted on {one.mount}"
     options = re.findall(r"^mounted \S+ \S+ (\S+)", text, re.MULTILINE)
-    refuses, waits, used = _word(text, "refuses"), int(_word(text, "waits") or 0), int(_word(text, "used") or 0)
-    if one.writes and options and GAVE_UP & set(options[-1].split(",")):
+    refuses, waits, used = (
+        _value_after_keyword(text, "refuses"),
+        int(_value_after_keyword(text, "waits") or 0),
+        int(_value_after_keyword(text, "used") or 0),
+    )
+    if one.writes and options and READ_ONLY_OPTIONS & set(options[-1].split(",")):
         return FAILED, f"{one.mount} is read-only, as {kind} becomes after an error of its device"
     if refuses and (one.writes or "Read-only" not in refuses):
         return FAILED, f"{kind} on {one.mount} has given up, and takes no write: {refuses}"
     if waits >= HUNG_SECONDS:
-        return HUNG, f"a write to {one.mount} has waited for {waits} s: it is frozen (fsfreeze), or its device does not answer"
+        return (
+            HUNG,
+            f"a write to {one.mount} has waited for {waits} s: it is frozen (fsfreeze), or its device does not answer",
+        )
     return UP, f"{kind} on {one.mount}" + (f", {used}% full" if used >= NEARLY_FULL_PERCENT else "")
 
 
-def _units(text: str, one: ExpectedService) -> Iterator[tuple[str, dict[str, str]]]:
+def _unit_properties(text: str, one: ExpectedService) -> Iterator[tuple[str, dict[str, str]]]:
     """Each unit with the properties that systemd shows of it."""
     blocks = (dict(re.findall(r"^(\w+)=(.*)", block, re.MULTILINE)) for block in text.split("\n\n"))
     shown = [block for block in blocks if "LoadState" in block and "ActiveState" in block]
@@ -196,32 +244,38 @@ def _units(text: str, one: ExpectedService) -> Iterator[tuple[str, dict[str, str
         yield from zip(one.units, shown, strict=True)
 
 
-def _never_runs(text: str, unit: str, shown: dict[str, str]) -> str:
+def _why_unit_is_failing(text: str, unit: str, shown: dict[str, str]) -> str:
     """Why a unit does not serve although systemd has not given it up; "" if nothing says so."""
     if shown["ActiveState"] not in ("activating", "active"):
         return ""
     if shown.get("SubState", "").startswith("auto-restart"):
         return f"{unit} has ended, and waits to be restarted"
     began = int(shown.get("InactiveExitTimestampMonotonic") or 0) / 1e6
-    lasted = float(_word(text, "uptime") or 0) - began if began else 0.0
-    restarts = min(int(_word(text, f"restarts {unit}") or 0), int(shown.get("NRestarts") or 0))
+    lasted = float(_value_after_keyword(text, "uptime") or 0) - began if began else 0.0
+    restarts = min(int(_value_after_keyword(text, f"restarts {unit}") or 0), int(shown.get("NRestarts") or 0))
     if restarts >= MOST_RESTARTS and (lasted < STEADY_SECONDS or shown["ActiveState"] == "activating"):
         return f"{unit} keeps ending: systemd has restarted it {restarts} times within ten minutes"
-    if shown["ActiveState"] == "activating" and lasted > STARTING_SECONDS and shown.get("TimeoutStartUSec", "infinity") == "infinity":
+    if (
+        shown["ActiveState"] == "activating"
+        and lasted > STARTING_SECONDS
+        and shown.get("TimeoutStartUSec", "infinity") == "infinity"
+    ):
         return f"{unit} has been starting for {lasted:.0f} s"
     return ""
 
 
-def _units_layer(text: str, one: ExpectedService) -> Fact:
-    broken = [why for unit, shown in _units(text, one) if (why := _never_runs(text, unit, shown))]
+def _units_state(text: str, one: ExpectedService) -> StateAndDetail:
+    broken = [why for unit, shown in _unit_properties(text, one) if (why := _why_unit_is_failing(text, unit, shown))]
     if broken:
         return FAILED, "; ".join(broken)
-    states = {unit: shown["ActiveState"] for unit, shown in _units(text, one)}
+    states = {unit: shown["ActiveState"] for unit, shown in _unit_properties(text, one)}
     if not states:
         return UNKNOWN, f"systemctl did not answer ({(text.strip().splitlines() or ['nothing'])[-1]})"
-    moving = next((unit for unit, active in states.items() if active in MOVING and active != "reloading"), None)
+    moving = next(
+        (unit for unit, active in states.items() if active in UNIT_TRANSITION_STATES and active != "reloading"), None
+    )
     if moving is not None:
-        return MOVING[states[moving]], f"{moving} is {states[moving]}"
+        return UNIT_TRANSITION_STATES[states[moving]], f"{moving} is {states[moving]}"
     down = [unit for unit, active in states.items() if active not in ("active", "reloading")]
     words = f"{', '.join(f'{unit} is {states[unit]}' for unit in down)}"
     if not down:
@@ -229,18 +283,23 @@ def _units_layer(text: str, one: ExpectedService) -> Fact:
     return (DOWN if len(down) == len(states) else FAILED), words
 
 
-def _address(text: str, one: ExpectedService) -> Fact:
+def _service_address_state(text: str, one: ExpectedService) -> StateAndDetail:
     found = re.search(r"^address (\S+) (\S+)(.*)", text, re.MULTILINE)
     if found is None:
         return DOWN, f"this node does not have {one.address}"
-    if _word(text, "no-carrier"):
+    if _value_after_keyword(text, "no-carrier"):
         return FAILED, f"{found[2]} has no carrier, so no client reaches {one.address}"
     if "dadfailed" in found[3]:
         return FAILED, f"another machine has {one.address}, too"
     return (STARTING if "tentative" in found[3] else UP), f"{found[1]} on {found[2]}"
 
 
-READERS: dict[str, Callable[[str, ExpectedService], Fact]] = {
-    "packages": _packages, "sealed": _sealed, "formatted": _formatted, "group": _group, "mount": _mount, "units": _units_layer,
-    "address": _address,
+READERS: dict[str, Callable[[str, ExpectedService], StateAndDetail]] = {
+    "packages": _prerequisites_state,
+    "sealed": _mount_point_seal_state,
+    "formatted": _file_system_state,
+    "group": _volume_group_state,
+    "mount": _service_mount_state,
+    "units": _units_state,
+    "address": _service_address_state,
 }

@@ -1,20 +1,21 @@
-"""Functions for the nodes' shells that know what units are called there, made from the table in `states/distributions.py`."""
+"""Functions for the nodes' shells that know what units are called there, made from the table in
+`states/model/distributions.py`."""
 
 from __future__ import annotations
 
-from states.distributions import UNITS, names_of
+from states.model.distributions import UNITS, all_unit_names
 
 
-def _rows() -> str:
+def _unit_alias_shell_cases() -> str:
     """A case for each unit that has more than one name."""
-    every = (names_of(kind) for kind in UNITS)
+    every = (all_unit_names(kind) for kind in UNITS)
     return "\n".join(f"\t{' | '.join(names)}) names='{' '.join(names)}' ;;" for names in every if len(names) > 1)
 
 
-UNIT_NAMES = f"""\
+UNIT_NAMES_SCRIPT = f"""\
 names_of() {{ # UNIT, into $names: whatever distributions call it
 	case $1 in
-{_rows()}
+{_unit_alias_shell_cases()}
 	*) names=$1 ;;
 	esac
 }}

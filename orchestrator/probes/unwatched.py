@@ -5,15 +5,32 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from orchestrator.definitions.dump import read_definitions, same_host
-from orchestrator.probes.sections import Sections
+from orchestrator.definitions.parse_dump import is_same_host_name, parse_definitions
+from orchestrator.probes.sections import OutputSections
 
 
-def unwatched(node: str, sections: Sections, minors: Collection[int], resources: Collection[str]) -> tuple[str, ...]:
+def resources_not_in_config(
+    node: str, sections: OutputSections, minors: Collection[int], resources: Collection[str]
+) -> tuple[str, ...]:
     """The other resources that have a device in the kernel. A device that no file defines is named by its path."""
-    others = [minor for minor in re.findall(r"drbd([0-9]{1,9})$", sections.get("devices") or "", re.MULTILINE) if int(minor) not in minors]
-    if not others or re.match(r"version: 8\.[0-3]\.", sections.get("proc-drbd") or ""):  # up to 8.3, a device stays after `down`
+    others = [
+        minor
+        for minor in re.findall(r"drbd([0-9]{1,9})$", sections.get("devices") or "", re.MULTILINE)
+        if int(minor) not in minors
+    ]
+    if not others or re.match(
+        r"version: 8\.[0-3]\.", sections.get("proc-drbd") or ""
+    ):  # up to 8.3, a device stays after `down`
         return ()
-    names = {volume.minor: one.name for one in read_definitions(sections.get("definitions") or "") for host in one.hosts
-             for volume in host.volumes if one.stacked or same_host(host.name, node) or host.name == host.address}
-    return tuple(name for name in dict.fromkeys(names.get(minor, f"/dev/drbd{minor}") for minor in others) if name not in resources)
+    names = {
+        volume.minor: one.name
+        for one in parse_definitions(sections.get("definitions") or "")
+        for host in one.hosts
+        for volume in host.volumes
+        if one.stacked or is_same_host_name(host.name, node) or host.name == host.address
+    }
+    return tuple(
+        name
+        for name in dict.fromkeys(names.get(minor, f"/dev/drbd{minor}") for minor in others)
+        if name not in resources
+    )

@@ -1,7 +1,7 @@
 """Sets of blocks of a DRBD device. Pure.
 
-A block is 4 KiB, the unit of DRBD's bitmap; block 0 is the device's first. What a set means (changed here, changed there,
-to be saved) is its user's to say.
+A block is 4 KiB, the unit of DRBD's bitmap; block 0 is the device's first. What a set means (changed here, changed
+there, to be saved) is its user's to say.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ from heapq import merge
 
 from attrs import field, frozen
 
-BLOCK = 4096
+BLOCK_BYTES = 4096
 """Bytes of a block."""
-SECTOR = 512
+SECTOR_BYTES = 512
 """Bytes of what the kernel counts devices in."""
 
-Run = tuple[int, int]
+BlockRun = tuple[int, int]
 """First block, count."""
 
 
-def _checked(_: object, __: object, runs: tuple[Run, ...]) -> None:
+def _validate_runs(_: object, __: object, runs: tuple[BlockRun, ...]) -> None:
     end = -1
     for first, count in runs:
         if first <= end or count <= 0:
@@ -30,14 +30,16 @@ def _checked(_: object, __: object, runs: tuple[Run, ...]) -> None:
 
 @frozen
 class Extents:
-    """Blocks as runs (first, count): sorted, disjoint, none touching the next. ValueError for anything else; `of` takes any."""
+    """Blocks as runs (first, count): sorted, disjoint, none touching the next. ValueError for anything else; `of` takes
+    any."""
 
-    runs: tuple[Run, ...] = field(default=(), validator=_checked)
+    runs: tuple[BlockRun, ...] = field(default=(), validator=_validate_runs)
 
     @classmethod
-    def of(cls, runs: Iterable[Run]) -> Extents:
-        """From runs in any order that may overlap; those without a block are left out. ValueError for a negative number."""
-        found: list[Run] = []
+    def from_runs(cls, runs: Iterable[BlockRun]) -> Extents:
+        """From runs in any order that may overlap; those without a block are left out. ValueError for a negative
+        number."""
+        found: list[BlockRun] = []
         for first, count in sorted(runs):
             if first < 0 or count < 0:
                 raise ValueError(f"a run cannot be {first} {count}")
@@ -49,19 +51,19 @@ class Extents:
         return cls(tuple(found))
 
     @classmethod
-    def whole(cls, size: int) -> Extents:
+    def whole_device(cls, size: int) -> Extents:
         """Every block of a device of so many bytes; the last one may be cut short."""
-        return cls.of([(0, -(-size // BLOCK))])
+        return cls.from_runs([(0, -(-size // BLOCK_BYTES))])
 
     @property
-    def blocks(self) -> int:
+    def block_count(self) -> int:
         """How many blocks."""
         return sum(count for _, count in self.runs)
 
     @property
-    def kib(self) -> int:
+    def size_kib(self) -> int:
         """The same in KiB, as DRBD counts what is out of sync."""
-        return self.blocks * (BLOCK // 1024)
+        return self.block_count * (BLOCK_BYTES // 1024)
 
     def __bool__(self) -> bool:
         return bool(self.runs)
@@ -71,22 +73,22 @@ class Extents:
 
     def __or__(self, other: Extents) -> Extents:
         """Union."""
-        return Extents.of(merge(self.runs, other.runs))
+        return Extents.from_runs(merge(self.runs, other.runs))
 
     def __and__(self, other: Extents) -> Extents:
         """Intersection."""
-        return Extents(tuple(self._common(other)))
+        return Extents(tuple(self._overlapping_runs(other)))
 
     def __sub__(self, other: Extents) -> Extents:
         """Difference: what is here and not there."""
         end = self.runs[-1][0] + self.runs[-1][1] if self.runs else 0
-        return self & other.outside(end)
+        return self & other.complement(end)
 
     def __le__(self, other: Extents) -> bool:
         """Whether every block of this is in the other."""
         return not self - other
 
-    def outside(self, end: int) -> Extents:
+    def complement(self, end: int) -> Extents:
         """The blocks below `end` that are not here."""
         found, at = [], 0
         for first, count in self.runs:
@@ -99,7 +101,7 @@ class Extents:
             found.append((at, end - at))
         return Extents(tuple(found))
 
-    def _common(self, other: Extents) -> Iterator[Run]:
+    def _overlapping_runs(self, other: Extents) -> Iterator[BlockRun]:
         ours, theirs = iter(self.runs), iter(other.runs)
         one, two = next(ours, None), next(theirs, None)
         while one is not None and two is not None:
@@ -111,25 +113,29 @@ class Extents:
             else:
                 two = next(theirs, None)
 
-    def coalesced(self, most: int) -> Extents:
-        """With the narrowest gaps filled until there are at most `most` runs: a superset that a kernel's table can hold."""
+    def coalesced_to_limit(self, most: int) -> Extents:
+        """With the narrowest gaps filled until there are at most `most` runs: a superset that a kernel's table can
+        hold."""
         surplus = len(self.runs) - most
         if surplus <= 0:
             return self
         gaps = [(self.runs[n + 1][0] - sum(self.runs[n]), n) for n in range(len(self.runs) - 1)]
         filled = {n for _, n in sorted(gaps)[:surplus]}
-        return Extents.of([*self.runs, *((sum(self.runs[n]), self.runs[n + 1][0] - sum(self.runs[n])) for n in filled)])
+        return Extents.from_runs(
+            [*self.runs, *((sum(self.runs[n]), self.runs[n + 1][0] - sum(self.runs[n])) for n in filled)]
+        )
 
-    def spans(self, size: int) -> Iterator[tuple[int, int]]:
-        """Offset and length in bytes of each run, on a device of `size` bytes: the last block of one may be cut short there."""
+    def byte_ranges(self, size: int) -> Iterator[tuple[int, int]]:
+        """Offset and length in bytes of each run, on a device of `size` bytes: the last block of one may be cut short
+        there."""
         for first, count in self.runs:
-            length = min(count * BLOCK, size - first * BLOCK)
+            length = min(count * BLOCK_BYTES, size - first * BLOCK_BYTES)
             if length > 0:
-                yield first * BLOCK, length
+                yield first * BLOCK_BYTES, length
 
-    def bytes_of(self, size: int) -> int:
+    def size_bytes(self, size: int) -> int:
         """Bytes that `spans` covers."""
-        return sum(length for _, length in self.spans(size))
+        return sum(length for _, length in self.byte_ranges(size))
 
     def to_text(self) -> str:
         """A line "FIRST COUNT" for each run, as awk and the archive read it."""

@@ -1,7 +1,9 @@
-"""The victim's changed files as files: `files.tar.gz` and `files.json` in the folder of an archive, and taking them out again.
+"""The victim's changed files as files: `files.tar.gz` and `files.json` in the folder of an archive, and taking them out
+again.
 
-In the tar archive a file is below its volume, VG/LV/path, or below the resource's name where there is no LVM. It is a plain
-one: `tar --acls --xattrs -xzf files.tar.gz` works without this program. files.json has the report and each file's SHA-256.
+In the tar archive a file is below its volume, VG/LV/path, or below the resource's name where there is no LVM. It is a
+plain one: `tar --acls --xattrs -xzf files.tar.gz` works without this program. files.json has the report and each file's
+SHA-256.
 """
 
 from __future__ import annotations
@@ -23,19 +25,28 @@ from typing import IO, Any, cast
 import anyio
 from attrs import frozen
 
-from orchestrator.commands import Command, Effect
-from orchestrator.durable import write_whole
+from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError, StepFailedError
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.archive import Archive, writing
-from orchestrator.recovery.files import FileChange, FileReport
-from orchestrator.recovery.nodes import SLOWEST
-from orchestrator.recovery.site import LONGEST, MOST, STILL, Request, Site, Unseen, said_of, script_of
-from orchestrator.recovery.tree import TreeError, unpack
-from orchestrator.transport import Exited
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.archive import Archive, translate_disk_errors
+from orchestrator.recovery.file_changes import FileChange, FileReport
+from orchestrator.recovery.file_tree_parser import TreeError, gunzip
+from orchestrator.recovery.node_disk import (
+    MAX_TRANSFER_BYTES,
+    STALL_SECONDS,
+    WALK_TIMEOUT_SECONDS,
+    CannotInspectError,
+    InspectionRequest,
+    NodeDisk,
+    describe_outcome,
+    shell_function_argv,
+)
+from orchestrator.recovery.save_commands import MIN_BYTES_PER_SECOND
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.transport import CommandExited
 
-TAR, LIST = "files.tar.gz", "files.json"
-PACK_LIMIT = 3600.0
+TAR, FILE_LIST_NAME = "files.tar.gz", "files.json"
+PACK_TIMEOUT_SECONDS = 3600.0
 """Seconds that packing may take on the node, and for what is in the files as long as that needs to come over."""
 
 
@@ -47,8 +58,8 @@ class NoSuchFileError(OrchestrateError):
 
 @frozen
 class SavedFiles:
-    """What was saved. `sums`: name in the tar archive -> SHA-256, of the regular files. `names`: everything in it. `unmapped`: what could
-    not be looked into, and why: files may be missing."""
+    """What was saved. `sums`: name in the tar archive -> SHA-256, of the regular files. `names`: everything in it.
+    `unmapped`: what could not be looked into, and why: files may be missing."""
 
     tar: Path
     names: tuple[str, ...]
@@ -56,133 +67,168 @@ class SavedFiles:
     unmapped: tuple[str, ...] = ()
 
     @classmethod
-    def read(cls, folder: Path) -> SavedFiles:
+    def from_folder(cls, folder: Path) -> SavedFiles:
         """What an archive's folder has. NoSuchFileError if there are no saved files in it."""
         try:
-            data = json.loads((folder / LIST).read_text())
+            data = json.loads((folder / FILE_LIST_NAME).read_text())
             return cls(folder / TAR, tuple(data["names"]), dict(data["sha256"]), tuple(data["report"]["unmapped"]))
         except FileNotFoundError as error:
-            raise NoSuchFileError(f"{folder}: no saved files by name, only blocks\n"
-                                  f"  To see how the disk is restored from them: orchestrate splitbrain show {folder}") from error
+            raise NoSuchFileError(
+                f"{folder}: no saved files by name, only blocks\n"
+                f"  To see how the disk is restored from them: orchestrate splitbrain show {folder}"
+            ) from error
         except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
             raise NoSuchFileError(f"{folder}: no saved files: {error}") from error
 
-    def named(self, path: str) -> list[str]:
+    def matching_names(self, path: str) -> list[str]:
         """The names in the tar archive that PATH can mean."""
         wanted = path.strip("/")
         return [name for name in self.names if name == wanted] or [
-            name for name in self.names if wanted in (name.partition("/")[2], name.partition("/")[2].partition("/")[2])]
+            name for name in self.names if wanted in (name.partition("/")[2], name.partition("/")[2].partition("/")[2])
+        ]
 
-    def find(self, path: str) -> str:
+    def find_unique_name(self, path: str) -> str:
         """The name in the tar archive of PATH: that itself, or a path below a mount point if only one volume has it."""
-        found = self.named(path)
+        found = self.matching_names(path)
         if len(found) != 1:
             why = f"was saved more than once: {', '.join(found)}" if found else "is not among the saved files"
             raise NoSuchFileError(f"{path} {why}\n  To list them: tar -tzf {self.tar}")
         return found[0]
 
 
-async def save_files(remote: Remote, request: Request, found: FileReport, into: Path) -> SavedFiles:
-    """Every name of `found.to_save()` from the victim's view into the folder `into`. The SHA-256 of each file is computed on the
-    node and again from what arrived. The list is written last: without it nothing was saved.
+async def save_changed_files(
+    remote: NodeScriptRunner, request: InspectionRequest, found: FileReport, into: Path
+) -> SavedFiles:
+    """Every name of `found.to_save()` from the victim's view into the folder `into`. The SHA-256 of each file is
+    computed on the node and again from what arrived. The list is written last: without it nothing was saved.
 
-    The victim's DRBD has to be down, or Secondary with nothing mounted. StepFailedError if the view cannot be had, a file
-    cannot be read there, or the sums are not the same; SaveFailedError for what the disk here has against it.
+    The victim's DRBD has to be down, or Secondary with nothing mounted. StepFailedError if the view cannot be had, a
+    file cannot be read there, or the sums are not the same; SaveFailedError for what the disk here has against it.
     """
-    site = Site.of(remote, request, request.victim)
+    site = NodeDisk.from_request(remote, request, request.victim)
     try:
-        await site.open()
-        chosen = _chosen(site, found)
-        sums = await _sums(site, [name for name, one in chosen if one.kind == "f"])
-        await _pull(site, [name for name, _ in chosen], into / TAR, PACK_LIMIT + found.room() / SLOWEST)
-    except (Unseen, TreeError) as why:
+        await site.find_mounts_or_make_view()
+        chosen = _names_to_save(site, found)
+        sums = await _hash_files_on_node(site, [name for name, one in chosen if one.file_type == "f"])
+        await _download_tar(
+            site,
+            [name for name, _ in chosen],
+            into / TAR,
+            PACK_TIMEOUT_SECONDS + found.bytes_to_save() / MIN_BYTES_PER_SECOND,
+        )
+    except (CannotInspectError, TreeError) as why:
         raise StepFailedError(f"the changed files of {request.victim} could not be saved: {why}") from why
     finally:
-        await site.close()
-    arrived = await anyio.to_thread.run_sync(_sums_of, into / TAR)
+        await site.remove_views()
+    arrived = await anyio.to_thread.run_sync(_hash_tar_members, into / TAR)
     if wrong := sorted(name for name in sums.keys() | arrived.keys() if sums.get(name) != arrived.get(name)):
-        raise StepFailedError(f"{len(wrong)} saved files differ from those on {request.victim}, the first is {wrong[0]!r}. Save them "
-                              f"again.")
+        raise StepFailedError(
+            f"{len(wrong)} saved files differ from those on {request.victim}, the first is {wrong[0]!r}. Save them "
+            f"again."
+        )
     names = [name for name, _ in chosen]
-    document = {"names": names, "sha256": sums, "report": found.document()}
-    with writing(into):
-        await anyio.to_thread.run_sync(write_whole, into / LIST, (json.dumps(document, indent=1) + "\n").encode())
+    document = {"names": names, "sha256": sums, "report": found.as_json()}
+    with translate_disk_errors(into):
+        await anyio.to_thread.run_sync(
+            write_atomically, into / FILE_LIST_NAME, (json.dumps(document, indent=1) + "\n").encode()
+        )
     return SavedFiles(into / TAR, tuple(names), sums, found.unmapped)
 
 
-def add_files(archive: Archive, beside: Path) -> None:
-    """Move what `save_files` has put into the folder `beside`, if anything, into the archive, which then says that it is there. Broken
-    off, it is done again."""
-    for name in (TAR, LIST):
+def move_files_into_archive(archive: Archive, beside: Path) -> None:
+    """Move what `save_files` has put into the folder `beside`, if anything, into the archive, which then says that it
+    is there. Broken off, it is done again."""
+    for name in (TAR, FILE_LIST_NAME):
         if (beside / name).exists():
             (beside / name).rename(archive.folder / name)
-    if archive.manifest.files is None and (archive.folder / LIST).exists():
-        archive.with_files({"list": LIST, "tar": TAR, "count": len(SavedFiles.read(archive.folder).names)})
+    if archive.manifest.files is None and (archive.folder / FILE_LIST_NAME).exists():
+        archive.record_saved_files(
+            {"list": FILE_LIST_NAME, "tar": TAR, "count": len(SavedFiles.from_folder(archive.folder).names)}
+        )
     shutil.rmtree(beside, ignore_errors=True)
 
 
-def _chosen(site: Site, found: FileReport) -> list[tuple[str, FileChange]]:
+def _names_to_save(site: NodeDisk, found: FileReport) -> list[tuple[str, FileChange]]:
     """Names in the view, sorted. Unseen if a volume of the report is not in the view."""
     if not site.viewed:
-        raise Unseen("; ".join(site.unmapped) or f"{', '.join(one.where for one in site.mounted.values())} is mounted on {site.node}")
-    if missing := {one.volume for one in found.to_save()} - site.mounted.keys():
-        raise Unseen("; ".join(site.unmapped) or f"{', '.join(sorted(missing))} is not there any more")
-    named = ((f"{site.folder(one.volume)}/{one.path}".rstrip("/"), one) for one in found.to_save() if one.kind != "s")  # tar has no sockets
+        raise CannotInspectError(
+            "; ".join(site.unmapped)
+            or f"{', '.join(one.where for one in site.mounted.values())} is mounted on {site.node}"
+        )
+    if missing := {one.volume for one in found.changes_to_save()} - site.mounted.keys():
+        raise CannotInspectError("; ".join(site.unmapped) or f"{', '.join(sorted(missing))} is not there any more")
+    named = (
+        (f"{site.volume_folder_name(one.volume)}/{one.path}".rstrip("/"), one)
+        for one in found.changes_to_save()
+        if one.file_type != "s"
+    )  # tar has no sockets
     return sorted(named, key=lambda pair: pair[0])
 
 
-async def _keep(site: Site, names: list[str]) -> None:
-    await site.ask(("keep_names", site.key), stdin=b"".join(os.fsencode(f"./{name}") + b"\0" for name in names))
+async def _upload_name_list(site: NodeDisk, names: list[str]) -> None:
+    await site.run_shell_function(
+        ("keep_names", site.volume_key), stdin=b"".join(os.fsencode(f"./{name}") + b"\0" for name in names)
+    )
 
 
-async def _sums(site: Site, names: list[str]) -> dict[str, str]:
+async def _hash_files_on_node(site: NodeDisk, names: list[str]) -> dict[str, str]:
     if not names:
         return {}
-    await _keep(site, names)
-    sums = unpack(await site.take(("sums", site.key, str(STILL)), LONGEST)).decode().split()
+    await _upload_name_list(site, names)
+    sums = (
+        gunzip(await site.pull_large_output(("sums", site.volume_key, str(STALL_SECONDS)), WALK_TIMEOUT_SECONDS))
+        .decode()
+        .split()
+    )
     if len(sums) != len(names):
-        raise Unseen(f"{len(sums)} of {len(names)} files could be read")
+        raise CannotInspectError(f"{len(sums)} of {len(names)} files could be read")
     return dict(zip(names, sums, strict=True))
 
 
-async def _pull(site: Site, names: list[str], into: Path, limit: float) -> None:
-    await _keep(site, names)
-    command = Command(site.node, script_of(("pack", site.key)), Effect.READ, limit)
-    with writing(into.parent):
-        async with await anyio.open_file(into, "wb") as file, site.remote.transport.pull(command, MOST) as pulled:
+async def _download_tar(site: NodeDisk, names: list[str], into: Path, limit: float) -> None:
+    await _upload_name_list(site, names)
+    command = Command(site.node, shell_function_argv(("pack", site.volume_key)), CommandEffect.READ, limit)
+    with translate_disk_errors(into.parent):
+        async with (
+            await anyio.open_file(into, "wb") as file,
+            site.remote.transport.stream_bytes(command, MAX_TRANSFER_BYTES) as pulled,
+        ):
             async for piece in pulled:
                 await file.write(piece)
             outcome = pulled.outcome
             await file.flush()
             await anyio.to_thread.run_sync(os.fsync, file.wrapped.fileno())
-    if not isinstance(outcome, Exited) or outcome.code:
-        raise Unseen(f"tar did not end well: {said_of(outcome)}")
+    if not isinstance(outcome, CommandExited) or outcome.code:
+        raise CannotInspectError(f"tar did not end well: {describe_outcome(outcome)}")
 
 
-def _sums_of(tar: Path) -> dict[str, str]:
+def _hash_tar_members(tar: Path) -> dict[str, str]:
     """The SHA-256 of every file in a tar archive. A hard link has one under each of its names."""
     found: dict[str, str] = {}
-    with _opened(tar) as members:
+    with _open_tar(tar) as members:
         for member in members:
             name = member.name.removeprefix("./")
             if member.islnk():
                 if (other := member.linkname.removeprefix("./")) in found:  # else it is another name of a symbolic link
                     found[name] = found[other]
             elif member.isreg() and (source := members.extractfile(member)) is not None:
-                found[name] = hashlib.file_digest(cast("io.BufferedReader", source), "sha256").hexdigest()  # typed as IO, but is a reader
+                found[name] = hashlib.file_digest(
+                    cast("io.BufferedReader", source), "sha256"
+                ).hexdigest()  # typed as IO, but is a reader
     return found
 
 
 # -- taking out --------------------------------------------------------------------------------------------------------
 
-def take_one(saved: SavedFiles, path: str, to: Path | None) -> Path:
-    """One regular file out of an archive, checked against its sum, with its mode and times, for root also its owner; where it is now.
-    Nothing that exists is written over."""
-    name = saved.find(path)
+
+def extract_one_file(saved: SavedFiles, path: str, to: Path | None) -> Path:
+    """One regular file out of an archive, checked against its sum, with its mode and times, for root also its owner;
+    where it is now. Nothing that exists is written over."""
+    name = saved.find_unique_name(path)
     target = to if to is not None else Path(PurePosixPath(name).name)
     if name not in saved.sums:
         raise NoSuchFileError(f"{path} is no regular file. To copy everything: --all")
-    with _opened(saved.tar) as tar, _new(target) as file:
+    with _open_tar(saved.tar) as tar, _create_new_file(target) as file:
         member = next(member for member in tar if member.name.removeprefix("./") == name)
         source = tar.extractfile(member)
         assert source is not None  # noqa: S101 - it has a sum, so it is a file or a link to one
@@ -195,7 +241,7 @@ def take_one(saved: SavedFiles, path: str, to: Path | None) -> Path:
                 file.write(piece)
         file.truncate()
         if digest.hexdigest() != saved.sums[name]:
-            raise StepFailedError(f"{name} in {saved.tar} is damaged: its SHA-256 is not the one in {LIST}")
+            raise StepFailedError(f"{name} in {saved.tar} is damaged: its SHA-256 is not the one in {FILE_LIST_NAME}")
         file.flush()
         tar.chown(member, str(target), numeric_owner=False)  # for root only
         tar.chmod(member, str(target))  # after the owner: a new one takes the set-user-ID bit away
@@ -203,25 +249,25 @@ def take_one(saved: SavedFiles, path: str, to: Path | None) -> Path:
     return target
 
 
-def take_all(saved: SavedFiles, to: Path, *more: SavedFiles) -> int:
+def extract_all_files(saved: SavedFiles, to: Path, *more: SavedFiles) -> int:
     """Everything into a folder that is new or empty, checked; how many names. Owners are kept for root, ACLs are not.
     `more`: of further volumes."""
     if to.exists() and (not to.is_dir() or any(to.iterdir())):
         raise NoSuchFileError(f"{to} is not an empty folder")
     to.mkdir(mode=0o700, parents=True, exist_ok=True)  # what others may run or read in there was chosen on the victim
     for one in (saved, *more):
-        with _opened(one.tar) as tar:
-            tar.extractall(to, _inside(tar), **KEEP_INSIDE)  # noqa: S202 - every member was looked at
+        with _open_tar(one.tar) as tar:
+            tar.extractall(to, _safe_tar_members(tar), **TAR_FILTER_ARGUMENTS)  # noqa: S202 - every member was looked at
             files = {member.name.removeprefix("./") for member in tar.getmembers() if member.isreg() or member.islnk()}
         for name, wanted in one.sums.items():
             if name not in files or (to / name).is_symlink():
-                raise StepFailedError(f"{name} is in {LIST}, and {one.tar} has no such file")
-            if _sum_of(to / name) != wanted:
-                raise StepFailedError(f"{name} in {one.tar} is damaged: its SHA-256 is not the one in {LIST}")
+                raise StepFailedError(f"{name} is in {FILE_LIST_NAME}, and {one.tar} has no such file")
+            if _hash_local_file(to / name) != wanted:
+                raise StepFailedError(f"{name} in {one.tar} is damaged: its SHA-256 is not the one in {FILE_LIST_NAME}")
     return sum(len(one.names) for one in (saved, *more))
 
 
-def _sum_of(path: Path) -> str:
+def _hash_local_file(path: Path) -> str:
     """The SHA-256 of a file of ours, even if its mode lets nobody read it, as that of /etc/shadow."""
     mode = stat.S_IMODE(path.stat().st_mode)
     if not mode & stat.S_IRUSR:
@@ -234,17 +280,18 @@ def _sum_of(path: Path) -> str:
             path.chmod(mode)
 
 
-def _as_it_was(member: tarfile.TarInfo, folder: str) -> tarfile.TarInfo:
+def _tar_filter_keeping_mode(member: tarfile.TarInfo, folder: str) -> tarfile.TarInfo:
     """Python's own check of where a member leads, which also takes the group's right to write away: that is kept."""
     return tarfile.tar_filter(member, folder).replace(mode=member.mode, deep=False)
 
 
-KEEP_INSIDE: dict[str, Any] = {"filter": _as_it_was} if hasattr(tarfile, "tar_filter") else {}
+TAR_FILTER_ARGUMENTS: dict[str, Any] = {"filter": _tar_filter_keeping_mode} if hasattr(tarfile, "tar_filter") else {}
 """Python 3.11.4 and newer have such checks."""
 
 
-def _inside(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-    """Every member, as long as none leads out of the folder. StepFailedError for one that does: it is not one of ours."""
+def _safe_tar_members(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+    """Every member, as long as none leads out of the folder. StepFailedError for one that does: it is not one of
+    ours."""
     links: set[PurePosixPath] = set()
     for member in tar.getmembers():
         for name in (member.name, *((member.linkname,) if member.islnk() else ())):
@@ -257,7 +304,7 @@ def _inside(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[tarfile.TarFile]:
+def _open_tar(path: Path) -> Iterator[tarfile.TarFile]:
     """A tar archive; on the way out it was read to its very end, where gzip's own checksum is."""
     try:
         with gzip.open(path) as packed:
@@ -272,7 +319,7 @@ def _opened(path: Path) -> Iterator[tarfile.TarFile]:
 
 
 @contextmanager
-def _new(target: Path) -> Iterator[IO[Any]]:
+def _create_new_file(target: Path) -> Iterator[IO[Any]]:
     """A file that was not there; gone again if something goes wrong."""
     if os.path.lexists(target):
         raise NoSuchFileError(f"{target} exists already, and is not overwritten")

@@ -15,9 +15,9 @@ from typing import Any
 
 from attrs import asdict, frozen
 
-from orchestrator.durable import sync_folder, write_whole
-from orchestrator.recovery.archive import Archive, writing
-from orchestrator.recovery.manifest import SEVERAL, DamagedArchiveError
+from orchestrator.durable_files import fsync_folder, write_atomically
+from orchestrator.recovery.archive import Archive, translate_disk_errors
+from orchestrator.recovery.manifest import MULTI_VOLUME_FORMAT, DamagedArchiveError
 from orchestrator.recovery.saved_files import NoSuchFileError, SavedFiles
 
 
@@ -33,13 +33,13 @@ class VolumeArchives:
     unchanged: tuple[int, ...]
 
     @classmethod
-    def read(cls, folder: Path) -> VolumeArchives | None:
+    def from_folder(cls, folder: Path) -> VolumeArchives | None:
         """None if the folder is no archive of several volumes: then `Archive.open` says what it is."""
         try:
             data = json.loads((folder / "manifest.json").read_text())
         except (OSError, ValueError, RecursionError):
             return None
-        if not isinstance(data, dict) or data.get("format") != SEVERAL:
+        if not isinstance(data, dict) or data.get("format") != MULTI_VOLUME_FORMAT:
             return None
         try:
             saved, unchanged = tuple(data["saved"]), tuple(data["unchanged"])
@@ -49,45 +49,49 @@ class VolumeArchives:
             raise DamagedArchiveError(f"{folder / 'manifest.json'}: not a manifest of ours: {why}") from error
 
     @property
-    def archives(self) -> tuple[Archive, ...]:
+    def opened_archives(self) -> tuple[Archive, ...]:
         """The archive of each saved volume. Raises DamagedArchiveError if one is missing."""
         return tuple(Archive.open(self.folder / str(number)) for number in self.saved)
 
-    def document(self) -> dict[str, Any]:
+    def manifest_json(self) -> dict[str, Any]:
         """As `manifest.json` has it."""
-        return {"format": SEVERAL, **{key: value for key, value in asdict(self).items() if key != "folder"}}
+        return {"format": MULTI_VOLUME_FORMAT, **{key: value for key, value in asdict(self).items() if key != "folder"}}
 
     def finish(self, into: Path) -> None:
         """Write the manifest, once every volume is verified, and give the archive its final name."""
-        with writing(into):
+        with translate_disk_errors(into):
             self.folder.mkdir(parents=True, exist_ok=True)
-            write_whole(self.folder / "manifest.json", (json.dumps(self.document(), indent=1) + "\n").encode())
+            write_atomically(
+                self.folder / "manifest.json", (json.dumps(self.manifest_json(), indent=1) + "\n").encode()
+            )
             if self.folder != into:
                 self.folder.rename(into)
-                sync_folder(into.parent)
+                fsync_folder(into.parent)
 
 
-def being_made(into: Path) -> Path:
+def working_folder(into: Path) -> Path:
     """Where the volumes of the archive `into` are: in itself once it is complete, until then beside it."""
     return into if os.path.lexists(into) else into.with_name(f"{into.name}.partial")
 
 
 def saved_files_in(folder: Path) -> tuple[SavedFiles, ...]:
     """The saved files of an archive, of each volume that has some. NoSuchFileError if there are none."""
-    several = VolumeArchives.read(folder)
+    several = VolumeArchives.from_folder(folder)
     if several is None:
-        return (SavedFiles.read(folder),)
-    found = tuple(SavedFiles.read(one.folder) for one in several.archives if one.manifest.files is not None)
+        return (SavedFiles.from_folder(folder),)
+    found = tuple(
+        SavedFiles.from_folder(one.folder) for one in several.opened_archives if one.manifest.files is not None
+    )
     if not found:
         raise NoSuchFileError(f"{folder}: no saved files")
     return found
 
 
-def with_file(saved: tuple[SavedFiles, ...], path: str) -> SavedFiles:
+def saved_files_holding_path(saved: tuple[SavedFiles, ...], path: str) -> SavedFiles:
     """The saved files of the volume that has PATH. NoSuchFileError if none has it, or more than one."""
-    found = [one for one in saved if path.strip("/") in one.names] or [one for one in saved if one.named(path)]
+    found = [one for one in saved if path.strip("/") in one.names] or [one for one in saved if one.matching_names(path)]
     if len(found) != 1:
-        names = ", ".join(name for one in found for name in one.named(path))
+        names = ", ".join(name for one in found for name in one.matching_names(path))
         lists = "".join(f"\n  To list them: tar -tzf {one.tar}" for one in saved)
         why = f"was saved more than once: {names}" if found else "is not among the saved files"
         raise NoSuchFileError(f"{path} {why}{lists}")

@@ -1,4 +1,5 @@
-"""The loop for one goal: look, decide, send, look. No policy lives here; `states.planning.decide` is asked after everything new.
+"""The loop for one goal: look, decide, send, look. No policy lives here; `states.planning.decide` is asked after
+everything new.
 
 One task owns the facts and decides. Sends, event streams and polls run beside it and only put what they saw into its
 queue. Time comes from anyio's clock, so the same loop runs in virtual time on simulated nodes.
@@ -16,42 +17,64 @@ from anyio.abc import TaskGroup
 from anyio.streams.memory import MemoryObjectReceiveStream
 from attrs import define, field
 
-from orchestrator.errors import OrchestrateError, RefusedError, YieldedError
-from orchestrator.node.lease import TTL, is_dead
-from orchestrator.node.remote import Answer, Remote
-from orchestrator.run.executor import Executor, Saver, Sent
-from orchestrator.run.inbox import Answered, Broke, Ended, Inbox, Looked, Message, Saved
+from orchestrator.errors import LeaseYieldedError, OrchestrateError, RefusedError
+from orchestrator.node.lease import LEASE_TTL_SECONDS, is_holder_dead
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.run.engine_messages import (
+    Inbox,
+    LookReturned,
+    Message,
+    SendFailed,
+    StepResultsReturned,
+    StepsEnded,
+    VictimChangesSaved,
+)
+from orchestrator.run.event_streams import DrbdEventReceived, DrbdEventStreams
+from orchestrator.run.fact_store import FactStore
 from orchestrator.run.journal import Journal, Record
-from orchestrator.run.narrator import Narrator
-from orchestrator.run.polling import counted, interval
-from orchestrator.run.sight import Sight
-from orchestrator.run.streams import EventLine, Streams
-from orchestrator.run.tenure import LEAVE, Tenure
-from orchestrator.run.watch import Watch
-from orchestrator.stack.sender import Sender
-from states.diagnosis.stuck import layer_overdue, overdue
-from states.evolve import evolve
-from states.facts import ClusterFacts, NodeFacts
-from states.goal import Decision, Do, Goal, Kind, Ledger, Look, Reached, Refused, Run, Step, Steps, Waiting, Wanted
-from states.machines.pair import Pair
-from states.machines.resource import classify
+from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder
+from orchestrator.run.move_tracker import MoveTracker
+from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
+from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
+from orchestrator.stack.sender import StepContext
+from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.model.copy_age import ledger_preferring_last_primary
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import (
+    Action,
+    Decision,
+    FreshFactsNeeded,
+    Goal,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunLedger,
+    RunState,
+    Step,
+    Waiting,
+    WantedResource,
+)
+from states.model.state_enums import Layer
+from states.model.volume_views import has_unread_identifiers
 from states.planning.decide import decide
-from states.planning.records import records
-from states.planning.service import at_one_go
-from states.records import with_last_primaries
-from states.vocabulary import Layer
-from states.volumes import unread
+from states.planning.node_record_steps import pending_record_steps
+from states.planning.service_failover import batch_follow_up_steps
 
-NOTES = frozenset({"looked", "awaits", "came", "moved", "known"})
+UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""
 RECORD_AFTER_SECONDS = 5.0
 """Two sides that can connect do so sooner, and then need no record of which one is older."""
-MOST_SENDS = 4
+MAX_SENDS = 4
 """How often a run may send the same step if no look shows an effect."""
 
 
 @define
-class Wait:
+class CurrentWait:
     """An event that the run waits for. `since`: when it began to wait, by the monotonic clock."""
 
     waiting: Waiting
@@ -62,77 +85,82 @@ class Wait:
 class Engine:
     """One run towards one goal. Raises RefusedError, LeaseHeldError, JournalError; returns what was Reached.
 
-    A run that nobody asked for (`goal.unasked`) waits for nothing but its own steps, and yields to a command (YieldedError).
-    `leave_within`: seconds that giving the lease back may take. `unseen`: see Tenure.
+    A run that nobody asked for (`goal.unasked`) waits for nothing but its own steps, and yields to a command
+    (YieldedError). `leave_within`: seconds that giving the lease back may take. `unseen`: see Tenure.
     """
 
-    remote: Remote
+    remote: NodeScriptRunner
     journal: Journal
     goal: Goal
     holder: str
     run_id: str
-    watch: Watch
-    ledger: Ledger = field(factory=Ledger)
-    is_dead: Callable[[str], bool] = is_dead
+    watch: ProgressListener
+    ledger: RunLedger = field(factory=RunLedger)
+    is_dead: Callable[[str], bool] = is_holder_dead
     saver: Saver | None = None
-    leave_within: float = LEAVE
+    leave_within: float = RELEASE_TIMEOUT_SECONDS
     unseen: tuple[NodeFacts, ...] = ()
-    _sight: Sight = field(factory=Sight)
+    _sight: FactStore = field(factory=FactStore)
     _looking: set[str] = field(factory=set)
     _sends: dict[str, int] = field(factory=dict)
-    _wait: Wait | None = None
+    _wait: CurrentWait | None = None
     _doubt: str = ""
-    _tenure: Tenure = field(init=False)
-    _executor: Executor = field(init=False)
-    _narrator: Narrator = field(init=False)
+    _tenure: LeaseHolder = field(init=False)
+    _executor: StepExecutor = field(init=False)
+    _narrator: MoveTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._tenure = Tenure(self.remote, self.holder, self.watch, self.is_dead, self.unseen)
-        self._narrator = Narrator(self.goal, self._write, self.watch.moved)
-        self._executor = Executor(self.remote, self.journal, self.goal, self.holder, self.run_id)
+        self._tenure = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen)
+        self._narrator = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
+        self._executor = StepExecutor(self.remote, self.journal, self.goal, self.holder, self.run_id)
 
     @property
     def facts(self) -> ClusterFacts:
         """What is known now."""
         return self._sight.facts
 
-    async def run(self, *why: Record) -> Reached:
-        """Take the goal's resources there. The lease is given back on every way out. `why`: records that come before the run's own."""
+    async def run(self, *why: Record) -> GoalReached:
+        """Take the goal's resources there. The lease is given back on every way out. `why`: records that come before
+        the run's own."""
         begun = {"run": self.run_id, "kind": "run", "goal": self.goal.direction.value, "holder": self.holder}
-        self.journal.write(*why, begun, sync=not self.goal.unasked)  # a repair's first intent takes this to the disk with it
+        self.journal.write(
+            *why, begun, sync=not self.goal.unasked
+        )  # a repair's first intent takes this to the disk with it
         try:
-            await self._first_look()
-            reached = await self._loop()
+            await self._take_lease_and_look()
+            reached = await self._run_in_task_group()
         except OrchestrateError as error:
-            self._write(kind="end", said=str(error), code=error.code)
+            self._write_journal(kind="end", said=str(error), code=error.code)
             raise
         finally:
             with anyio.CancelScope(shield=True), anyio.move_on_after(self.leave_within):
-                await self._tenure.release()
-        self._write(kind="end", said="reached", code=0)
+                await self._tenure.release_all()
+        self._write_journal(kind="end", said="reached", code=0)
         return reached
 
-    def _write(self, **record: Any) -> None:
-        self.journal.write({"run": self.run_id, **record}, note=record["kind"] in NOTES)
+    def _write_journal(self, **record: Any) -> None:
+        self.journal.write({"run": self.run_id, **record}, note=record["kind"] in UNSYNCED_RECORD_KINDS)
 
-    async def _first_look(self) -> None:
-        answers = await self._tenure.take()
-        self._sight.start({name: answers[name] for name in self.remote.config.names})
-        await self._tenure.welcome(self.facts)
+    async def _take_lease_and_look(self) -> None:
+        answers = await self._tenure.acquire_all()
+        self._sight.record_first_looks({name: answers[name] for name in self.remote.config.node_names})
+        await self._tenure.clear_fenced_marks(self.facts)
         for node in self.facts.nodes:
-            self._write(kind="looked", node=node.name, began=node.uptime, ended=node.ended, state=node.state.value, why=node.why)
-        self._measure()
-        self.ledger = with_last_primaries(self.goal, self.facts, self.ledger)
+            self._write_journal(
+                kind="looked", node=node.name, began=node.uptime, ended=node.ended, state=node.state.value, why=node.why
+            )
+        self._update_resync_progress()
+        self.ledger = ledger_preferring_last_primary(self.goal, self.facts, self.ledger)
 
     # -- the loop ------------------------------------------------------------------------------------------------------
 
-    async def _loop(self) -> Reached:
+    async def _run_in_task_group(self) -> GoalReached:
         """Work until a look shows that the goal is reached. Raises an error itself, not as a group with one error."""
-        ended: Reached | OrchestrateError
+        ended: GoalReached | OrchestrateError
         send, receive = anyio.create_memory_object_stream[Message](math.inf)
         async with send, receive, anyio.create_task_group() as group:
             try:
-                ended = await self._turns(group, send, receive)
+                ended = await self._decide_and_act_loop(group, send, receive)
             except OrchestrateError as error:
                 ended = error
             group.cancel_scope.cancel()
@@ -140,267 +168,326 @@ class Engine:
             raise ended
         return ended
 
-    async def _turns(self, group: TaskGroup, send: Inbox, receive: MemoryObjectReceiveStream[Message]) -> Reached:
-        async def tell(line: EventLine) -> None:
+    async def _decide_and_act_loop(
+        self, group: TaskGroup, send: Inbox, receive: MemoryObjectReceiveStream[Message]
+    ) -> GoalReached:
+        async def enqueue_event(line: DrbdEventReceived) -> None:
             send.send_nowait(line)  # there is room for any number: a burst arrives whole
 
-        streams = Streams(self.remote, group, tell)
-        group.start_soon(self._tenure.keep, group)  # a poll waits for a node that hangs, and the other one's lease must not run out
+        streams = DrbdEventStreams(self.remote, group, enqueue_event)
+        group.start_soon(
+            self._tenure.renew_forever, group
+        )  # a poll waits for a node that hangs, and the other one's lease must not run out
         while True:
-            streams.follow(self._sight.loaded)
-            decision = self._decide()
-            self._narrator.observe(self.facts, self.ledger)
-            self.ledger = self._narrator.with_newest(self.ledger)  # who is lost later may have gone on alone before
-            if isinstance(decision, Steps | Reached):
-                decision = await self._mark(decision)
-            decision = self._records_first(decision)
-            if isinstance(decision, Reached) and not self.ledger.in_flight:  # else what came of the last step would never be known
+            streams.start_following(self._sight.nodes_with_event_stream)
+            decision = self._decide_with_deadline()
+            self._narrator.update_state_machines(self.facts, self.ledger)
+            self.ledger = self._narrator.ledger_with_identifiers(
+                self.ledger
+            )  # who is lost later may have gone on alone before
+            if isinstance(decision, ReadySteps | GoalReached):
+                decision = await self._mark_nodes_up_or_down(decision)
+            decision = self._prefer_recording_steps(decision)
+            if (
+                isinstance(decision, GoalReached) and not self.ledger.in_flight
+            ):  # else what came of the last step would never be known
                 return decision
             if self.goal.unasked and not self.ledger.in_flight and (ended := self._end_repair_early(decision)):
                 return ended
             if self.goal.unasked and self._tenure.wanted:  # a command waits for the step in flight
-                await self._next(receive, decision, group)
+                await self._wait_and_handle_messages(receive, decision, group)
                 continue
             if isinstance(decision, Refused) and not self.ledger.in_flight:
-                decision = self._seen_twice(decision)
-            self._pursue(decision, group, send)
-            await self._next(receive, decision, group)
+                decision = self._look_again_or_refuse(decision)
+            self._start_steps_or_looks(decision, group, send)
+            await self._wait_and_handle_messages(receive, decision, group)
 
-    def _records_first(self, decision: Decision) -> Decision:
+    def _prefer_recording_steps(self, decision: Decision) -> Decision:
         """Before a run ends or waits for long, the nodes write down what it has learnt about their copies."""
-        long = isinstance(decision, Waiting) and self._wait is not None and anyio.current_time() - self._wait.since >= RECORD_AFTER_SECONDS
-        if not long and not isinstance(decision, Reached | Refused):
+        long = (
+            isinstance(decision, Waiting)
+            and self._wait is not None
+            and anyio.current_time() - self._wait.since >= RECORD_AFTER_SECONDS
+        )
+        if not long and not isinstance(decision, GoalReached | Refused):
             return decision
-        return records(Run(self.goal, self.facts, self.ledger)) or decision
+        return pending_record_steps(RunState(self.goal, self.facts, self.ledger)) or decision
 
-    async def _mark(self, decision: Steps | Reached) -> Decision:
-        """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo what it did."""
-        told = await self._tenure.mark(self.goal, self.facts)
-        return decision if told or isinstance(decision, Steps) else Look(self.remote.config.names, "a node did not answer")
+    async def _mark_nodes_up_or_down(self, decision: ReadySteps | GoalReached) -> Decision:
+        """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo
+        what it did."""
+        told = await self._tenure.mark_nodes_up_or_down(self.goal, self.facts)
+        return (
+            decision
+            if told or isinstance(decision, ReadySteps)
+            else FreshFactsNeeded(self.remote.config.node_names, "a node did not answer")
+        )
 
-    def _end_repair_early(self, decision: Decision) -> Reached | None:
-        """End a repair that would only wait, because the supervisor sees what comes next. Raises YieldedError if a command wants the
-        lease."""
+    def _end_repair_early(self, decision: Decision) -> GoalReached | None:
+        """End a repair that would only wait, because the supervisor sees what comes next. Raises YieldedError if a
+        command wants the lease."""
         if self._tenure.wanted:
-            raise YieldedError(f"a command ({self._tenure.wanted}) asked for the lease")
-        return Reached((f"waits: {decision.why}",)) if isinstance(decision, Waiting) else None
+            raise LeaseYieldedError(f"a command ({self._tenure.wanted}) asked for the lease")
+        return GoalReached((f"waits: {decision.why}",)) if isinstance(decision, Waiting) else None
 
-    def _seen_twice(self, refused: Refused) -> Look:
-        """Look once more before a rule may refuse, because the nodes are not looked at in the same moment. Then raises RefusedError."""
-        final = refused.kind not in (Kind.RULE, Kind.FAILED) or refused.rule == "step-failed"
+    def _look_again_or_refuse(self, refused: Refused) -> FreshFactsNeeded:
+        """Look once more before a rule may refuse, because the nodes are not looked at in the same moment. Then raises
+        RefusedError."""
+        final = refused.kind not in (RefusalKind.RULE, RefusalKind.FAILED) or refused.rule == "step-failed"
         if final or (self._doubt == refused.rule and not self._looking):
             raise RefusedError(refused)
-        nodes = self.remote.config.names if self._doubt != refused.rule else ()
+        nodes = self.remote.config.node_names if self._doubt != refused.rule else ()
         self._doubt = refused.rule
-        return Look(nodes, f"rule {refused.rule} refuses: to see it twice")
+        return FreshFactsNeeded(nodes, f"rule {refused.rule} refuses: to see it twice")
 
-    def _decide(self) -> Decision:
+    def _decide_with_deadline(self) -> Decision:
         decision = decide(self.goal, self.facts, self.ledger)
-        if isinstance(decision, Look) and self._wait is not None:
+        if isinstance(decision, FreshFactsNeeded) and self._wait is not None:
             return decision  # a look in between does not begin the wait anew: a flapping link has a deadline too
         if not isinstance(decision, Waiting):
             self._end_wait()
             return decision
         now = anyio.current_time()
-        if self._wait is None or (self._wait.waiting.event, self._wait.waiting.layer) != (decision.event, decision.layer):
+        if self._wait is None or (self._wait.waiting.event, self._wait.waiting.layer) != (
+            decision.event,
+            decision.layer,
+        ):
             self._end_wait()
-            self._wait = Wait(decision, now)
-            self._write(kind="awaits", event=decision.event, resource=decision.resource)
+            self._wait = CurrentWait(decision, now)
+            self._write_journal(kind="awaits", event=decision.event, resource=decision.resource)
         if decision.deadline is not None and now - self._wait.since >= decision.deadline:
-            return self._overdue(decision, now - self._wait.since)
+            return self._timeout_refusal(decision, now - self._wait.since)
         return decision
 
-    def _overdue(self, waiting: Waiting, waited: float) -> Refused:
+    def _timeout_refusal(self, waiting: Waiting, waited: float) -> Refused:
         if waiting.layer:
-            return layer_overdue(waiting, waited)
-        pair = self._pair(waiting.resource)
-        return overdue(waiting, self.facts, pair, classify(pair), waited)
+            return refusal_for_layer_timeout(waiting, waited)
+        pair = self._pair_of_resource(waiting.resource)
+        return refusal_for_wait_timeout(waiting, self.facts, pair, classify_pair(pair), waited)
 
     def _end_wait(self) -> None:
         if self._wait is not None:
             waited = anyio.current_time() - self._wait.since
-            self._write(kind="came", event=self._wait.waiting.event, resource=self._wait.waiting.resource, waited=round(waited, 3))
+            self._write_journal(
+                kind="came",
+                event=self._wait.waiting.event,
+                resource=self._wait.waiting.resource,
+                waited=round(waited, 3),
+            )
             self._wait = None
 
-    def _pursue(self, decision: Decision, group: TaskGroup, send: Inbox) -> None:
+    def _start_steps_or_looks(self, decision: Decision, group: TaskGroup, send: Inbox) -> None:
         """Start what the decision asks for; nothing here waits for an answer."""
-        old = self._sight.old(self.remote.config.names) if isinstance(decision, Steps) else ()
+        old = (
+            self._sight.nodes_with_stale_facts(self.remote.config.node_names)
+            if isinstance(decision, ReadySteps)
+            else ()
+        )
         if old:
-            decision = Look(old, "what was seen is too old to act on")
-        if isinstance(decision, Steps):
-            decision = at_one_go(Run(self.goal, self.facts, self.ledger), decision)
-            for node in self.remote.config.names:
+            decision = FreshFactsNeeded(old, "what was seen is too old to act on")
+        if isinstance(decision, ReadySteps):
+            decision = batch_follow_up_steps(RunState(self.goal, self.facts, self.ledger), decision)
+            for node in self.remote.config.node_names:
                 batch = tuple(step for step in decision.steps if step.node == node)
-                for lane in dict.fromkeys(step.lane for step in batch):
-                    steps = tuple(step for step in batch if step.lane == lane)
-                    self._start(steps)
-                    group.start_soon(self._send, steps, send)
-                if not batch:  # the other node has nothing to do: let it be read meanwhile, if something of it is unknown
-                    self._refresh(node, group, send)
-        if isinstance(decision, Look):
+                for lane in dict.fromkeys(step.execution_lane for step in batch):
+                    steps = tuple(step for step in batch if step.execution_lane == lane)
+                    self._mark_steps_in_flight(steps)
+                    group.start_soon(self._send_batch, steps, send)
+                if (
+                    not batch
+                ):  # the other node has nothing to do: let it be read meanwhile, if something of it is unknown
+                    self._look_if_idle_and_unknown(node, group, send)
+        if isinstance(decision, FreshFactsNeeded):
             for node in decision.nodes:
                 self._start_look(node, group, send)
         if isinstance(decision, Waiting) and decision.event == "answers":
-            for node in self.remote.config.names:
-                self._refresh(node, group, send)
+            for node in self.remote.config.node_names:
+                self._look_if_idle_and_unknown(node, group, send)
 
-    def _refresh(self, node: str, group: TaskGroup, send: Inbox) -> None:
+    def _look_if_idle_and_unknown(self, node: str, group: TaskGroup, send: Inbox) -> None:
         """Look at a node that has nothing to do, if something of it is unknown or is just changing."""
         busy = any(key.endswith(f":{node}") for key in self.ledger.in_flight)
-        unknown = any(unread(side) for _, side in self.facts.node(node).sides)
+        unknown = any(has_unread_identifiers(side) for _, side in self.facts.node(node).sides)
         between = any(fact.state not in (Layer.UP, Layer.DOWN) for fact in self.facts.node(node).layers)
         if not busy and (unknown or between):
             self._start_look(node, group, send)
 
-    def _start(self, batch: tuple[Step, ...]) -> None:
+    def _mark_steps_in_flight(self, batch: tuple[Step, ...]) -> None:
         began = self.facts.node(batch[0].node).uptime
         sent = {**dict(self.ledger.sent), **{step.key: began for step in batch}}
-        chosen = {step.resource: step.node for step in batch if step.do in (Do.FORCE_PRIMARY, Do.CLEAR_BITMAP)}
+        chosen = {step.resource: step.node for step in batch if step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
         for step in batch:
             self._sends[step.key] = self._sends.get(step.key, 0) + 1
         self.ledger = evolve(
-            self.ledger, sent=tuple(sent.items()), in_flight=self.ledger.in_flight | {step.key for step in batch},
-            chosen=tuple({**dict(self.ledger.chosen), **chosen}.items()), archives=self.ledger.archived(batch),
+            self.ledger,
+            sent=tuple(sent.items()),
+            in_flight=self.ledger.in_flight | {step.key for step in batch},
+            chosen=tuple({**dict(self.ledger.chosen), **chosen}.items()),
+            archives=self.ledger.archives_valid_after(batch),
         )
 
-    async def _send(self, batch: tuple[Step, ...], send: Inbox) -> None:
+    async def _send_batch(self, batch: tuple[Step, ...], send: Inbox) -> None:
         node, asked = batch[0].node, anyio.current_time()
         try:
-            if batch[0].do is Do.SAVE:
-                send.send_nowait(await self._save(batch[0]))
+            if batch[0].do is Action.SAVE:
+                send.send_nowait(await self._save_victim_changes(batch[0]))
                 return
-            sender = Sender(self.remote.config, self.facts, self._sight.firewalls.get(node, ""), self._sight.authkey)
-            sent = await self._executor.send(batch, sender, self.ledger, self._tenure.epochs[node], self.watch.step,
-                                             lambda: send.send_nowait(Ended(batch)))
-            send.send_nowait(Answered(sent, asked))
+            sender = StepContext(
+                self.remote.config, self.facts, self._sight.firewalls.get(node, ""), self._sight.authkey
+            )
+            sent = await self._executor.send_steps(
+                batch,
+                sender,
+                self.ledger,
+                self._tenure.epochs[node],
+                self.watch.on_step_sent,
+                lambda: send.send_nowait(StepsEnded(batch)),
+            )
+            send.send_nowait(StepResultsReturned(sent, asked))
         except OrchestrateError as error:
-            send.send_nowait(Broke(error))
+            send.send_nowait(SendFailed(error))
 
-    async def _save(self, step: Step) -> Saved:
+    async def _save_victim_changes(self, step: Step) -> VictimChangesSaved:
         if self.saver is None:
             raise ValueError(f"{step.key}: this run has no `saver`")
-        return Saved(step, await self._executor.save(
-            step, self.facts, self.ledger, self.saver, self._tenure.epochs, self.watch.step))
+        return VictimChangesSaved(
+            step,
+            await self._executor.save_victim_changes(
+                step, self.facts, self.ledger, self.saver, self._tenure.epochs, self.watch.on_step_sent
+            ),
+        )
 
     def _start_look(self, node: str, group: TaskGroup, send: Inbox) -> None:
         if node not in self._looking:
             self._looking.add(node)
-            group.start_soon(self._look, node, send)
+            group.start_soon(self._look_at_node, node, send)
 
-    async def _look(self, node: str, send: Inbox) -> None:
+    async def _look_at_node(self, node: str, send: Inbox) -> None:
         asked = anyio.current_time()
-        answer = await self.remote.lease(node, self.holder, contents=self._sight.not_blank(node))
-        send.send_nowait(Looked(answer, asked))
+        answer = await self.remote.take_lease_and_look(
+            node, self.holder, contents=self._sight.needs_blank_disk_check(node)
+        )
+        send.send_nowait(LookReturned(answer, asked))
 
     # -- taking in what was seen ---------------------------------------------------------------------------------------
 
-    async def _next(self, receive: MemoryObjectReceiveStream[Message], decision: Decision, group: TaskGroup) -> None:
+    async def _wait_and_handle_messages(
+        self, receive: MemoryObjectReceiveStream[Message], decision: Decision, group: TaskGroup
+    ) -> None:
         """Wait for the next message (or the next due poll), then take in everything that is there."""
-        with anyio.move_on_after(self._pause(decision)) as scope:
-            self._take(await receive.receive())
+        with anyio.move_on_after(self._seconds_until_poll(decision)) as scope:
+            self._handle_message(await receive.receive())
         if scope.cancelled_caught and isinstance(decision, Waiting):
-            await self._poll(decision)
+            await self._poll_awaited_nodes(decision)
         await anyio.lowlevel.checkpoint()  # half a burst of events is not yet a state
-        while self._take_waiting(receive):
+        while self._handle_queued_messages(receive):
             await anyio.lowlevel.checkpoint()
-        self._tenure.renew_soon(group)
+        self._tenure.start_due_renewals(group)
 
-    def _take_waiting(self, receive: MemoryObjectReceiveStream[Message]) -> bool:
+    def _handle_queued_messages(self, receive: MemoryObjectReceiveStream[Message]) -> bool:
         """Take in what has come; False if it was nothing."""
         count = receive.statistics().current_buffer_used
         for _ in range(count):
-            self._take(receive.receive_nowait())
+            self._handle_message(receive.receive_nowait())
         return count > 0
 
-    def _pause(self, decision: Decision) -> float:
+    def _seconds_until_poll(self, decision: Decision) -> float:
         """Seconds until something is due without an event."""
         if not isinstance(decision, Waiting) or decision.event == "answers":
-            return TTL / 4
+            return LEASE_TTL_SECONDS / 4
         left = math.inf
         if decision.deadline is not None and self._wait is not None:
             left = max(0.05, self._wait.since + decision.deadline - anyio.current_time())
         progress = self._narrator.progress.get(decision.resource)
-        return min(interval(decision, progress.eta if progress else None, self.facts), left)
+        return min(seconds_until_next_poll(decision, progress.eta if progress else None, self.facts), left)
 
-    async def _poll(self, waiting: Waiting) -> None:
+    async def _poll_awaited_nodes(self, waiting: Waiting) -> None:
         """Look at the waiting resource's nodes, both at once; while blocks are copied, only at the counters."""
         if waiting.event.startswith(("synced", "moves_again")):
             async with anyio.create_task_group() as group:
-                for name in counted(waiting, self.facts):
-                    group.start_soon(self._sight.glance, self.remote, name)
-            self._measure()
+                for name in nodes_to_poll_for_counters(waiting, self.facts):
+                    group.start_soon(self._sight.refresh_counters, self.remote, name)
+            self._update_resync_progress()
             return
-        answers: list[Looked] = []
+        answers: list[LookReturned] = []
         async with anyio.create_task_group() as group:
             for node in waiting.nodes:
-                group.start_soon(self._poll_one, node, answers)
+                group.start_soon(self._poll_one_node, node, answers)
         for looked in answers:
-            self._take(looked)
+            self._handle_message(looked)
 
-    async def _poll_one(self, node: str, answers: list[Looked]) -> None:
+    async def _poll_one_node(self, node: str, answers: list[LookReturned]) -> None:
         asked = anyio.current_time()
-        answers.append(Looked(await self.remote.lease(node, self.holder), asked))
+        answers.append(LookReturned(await self.remote.take_lease_and_look(node, self.holder), asked))
 
-    def _take(self, message: Message) -> None:
-        if isinstance(message, EventLine):
-            self._sight.event(message)
-        elif isinstance(message, Looked):
+    def _handle_message(self, message: Message) -> None:
+        if isinstance(message, DrbdEventReceived):
+            self._sight.record_event(message)
+        elif isinstance(message, LookReturned):
             self._looking.discard(message.answer.facts.name)
-            self._accept(message.answer, message.asked_at)
-        elif isinstance(message, Ended):
+            self._check_lease_and_store_look(message.answer, message.asked_at)
+        elif isinstance(message, StepsEnded):
             self.ledger = evolve(self.ledger, ended=self.ledger.ended | {step.key for step in message.steps})
-        elif isinstance(message, Answered):
-            self._answered(message.sent, message.asked_at)
-        elif isinstance(message, Saved):
+        elif isinstance(message, StepResultsReturned):
+            self._handle_step_results(message.sent, message.asked_at)
+        elif isinstance(message, VictimChangesSaved):
             archives = {**dict(self.ledger.archives), message.step.resource: message.place}
-            self.ledger = evolve(self.ledger, archives=tuple(archives.items()), in_flight=self.ledger.in_flight - {message.step.key})
-            self.watch.done(message.step.key, 0, 0.0)
+            self.ledger = evolve(
+                self.ledger, archives=tuple(archives.items()), in_flight=self.ledger.in_flight - {message.step.key}
+            )
+            self.watch.on_step_finished(message.step.key, 0, 0.0)
         else:
             raise message.error
 
-    def _accept(self, answer: Answer, asked_at: float) -> None:
-        self._tenure.check(answer, asked_at)
-        self._sight.look(answer, asked_at)
-        self._measure()
+    def _check_lease_and_store_look(self, answer: NodeReply, asked_at: float) -> None:
+        self._tenure.check_still_held(answer, asked_at)
+        self._sight.record_look(answer, asked_at)
+        self._update_resync_progress()
 
-    def _answered(self, sent: Sent, asked_at: float) -> None:
+    def _handle_step_results(self, sent: BatchResult, asked_at: float) -> None:
         keys = {step.key for step in sent.steps}
         destructive = {step.key for step in sent.steps if step.destructive}
         self.ledger = evolve(self.ledger, in_flight=self.ledger.in_flight - keys, ended=self.ledger.ended - keys)
-        self._accept(sent.answer, asked_at)
+        self._check_lease_and_store_look(sent.answer, asked_at)
         for result in sent.answer.results:
-            self.watch.done(result.key, result.code, result.ended - result.began)
-            late = GAVE_UP in result.text and result.key not in destructive
-            if result.code not in (0, 75, 76) and not late and not _transient(result.text):
-                self._fail(result.key, f"exit {result.code}: {result.text or 'it said nothing'}")
+            self.watch.on_step_finished(result.key, result.code, result.ended - result.began)
+            late = DRBDADM_TIMEOUT_TEXT in result.text and result.key not in destructive
+            if result.code not in (0, 75, 76) and not late and not _is_transient_error(result.text):
+                self._mark_step_failed(result.key, f"exit {result.code}: {result.text or 'it said nothing'}")
         for step in sent.steps:
-            if self._sends[step.key] >= MOST_SENDS:
-                last = next((result.text for result in sent.answer.results if result.key == step.key), sent.answer.facts.why)
-                self._fail(step.key, f"sent {MOST_SENDS} times, and no look shows that anything came of it; last said: {last or 'nothing'}")
+            if self._sends[step.key] >= MAX_SENDS:
+                last = next(
+                    (result.text for result in sent.answer.results if result.key == step.key), sent.answer.facts.why
+                )
+                self._mark_step_failed(
+                    step.key,
+                    f"sent {MAX_SENDS} times, and no look shows that anything came of it; last said: "
+                    f"{last or 'nothing'}",
+                )
 
-    def _fail(self, key: str, seen: str) -> None:
+    def _mark_step_failed(self, key: str, seen: str) -> None:
         self.ledger = evolve(self.ledger, failed=(*self.ledger.failed, (key, seen)))
 
     # -- what is told --------------------------------------------------------------------------------------------------
 
-    def _pair(self, resource: str) -> Pair:
-        wanted: Wanted = next(one for one in self.goal.resources if one.name == resource)
-        return Pair.of(self.facts, wanted, self.ledger)
+    def _pair_of_resource(self, resource: str) -> Pair:
+        wanted: WantedResource = next(one for one in self.goal.resources if one.name == resource)
+        return Pair.from_facts(self.facts, wanted, self.ledger)
 
-    def _measure(self) -> None:
+    def _update_resync_progress(self) -> None:
         """Progress of every resync, and which have stalled."""
-        stalled = self._narrator.measure(self.facts, self.ledger)
+        stalled = self._narrator.measure_resyncs(self.facts, self.ledger)
         for resource, progress in self._narrator.progress.items():
-            self.watch.progress(resource, progress)
+            self.watch.on_progress(resource, progress)
         if stalled != self.ledger.stalled:
             self.ledger = evolve(self.ledger, stalled=stalled)
 
 
-GAVE_UP = "did not terminate within"
+DRBDADM_TIMEOUT_TEXT = "did not terminate within"
 """What drbdadm says of a command of its own that took longer than 5 s. On a busy node a look tells what came of it."""
-TRANSIENT = ("(-10)", "(-18)", "(-19)", "(-23)")
+TRANSIENT_ERROR_CODES = ("(-10)", "(-18)", "(-19)", "(-23)")
 """State change errors of the kernel that a second try may get past: refused by peer, transient, concurrent, timeout."""
 
 
-def _transient(text: str) -> bool:
-    return any(code in text for code in TRANSIENT)
+def _is_transient_error(text: str) -> bool:
+    return any(code in text for code in TRANSIENT_ERROR_CODES)

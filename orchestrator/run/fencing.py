@@ -1,4 +1,5 @@
-"""Switches a node off, records that it is off, or asks its agents. All use the fencing script on the other nodes (`fence.sh`)."""
+"""Switches a node off, records that it is off, or asks its agents. All use the fencing script on the other nodes
+(`fence.sh`)."""
 
 from __future__ import annotations
 
@@ -6,25 +7,26 @@ import re
 
 from attrs import frozen
 
-from orchestrator.commands import Command, Effect
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.heard import heard
-from orchestrator.node.remote import Remote
-from orchestrator.transport import Exited
-from orchestrator.written import FENCE_PATH
-from states.facts import ClusterFacts
-from states.goal import Kind, Refused
-from states.remedy import Advice, ByHand, Task, ours
-from states.rules.reach import connected_to
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited
+from states.model.facts import ClusterFacts
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.rules.node_reachability import describe_drbd_connection_to
 
-NO_ANSWER = 255
-ALL_OFF = 3
+NO_ANSWER_EXIT_CODE = 255
+ALL_OFF_EXIT_CODE = 3
 """The exit code of `--status` if all devices of one level say that the node is off."""
 
 
 @frozen
-class Power:
-    """What a node's agents say. `code`: of the script. `off`, `on`: the agents that say so. `trouble`: the words of those that failed."""
+class PowerStatus:
+    """What a node's agents say. `code`: of the script. `off`, `on`: the agents that say so. `trouble`: the words of
+    those that failed."""
 
     code: int
     off: tuple[str, ...] = ()
@@ -32,104 +34,181 @@ class Power:
     trouble: str = ""
 
 
-async def ask_agents(remote: Remote, shooter: str, victim: str) -> Power:
+async def query_power_status(remote: NodeScriptRunner, shooter: str, victim: str) -> PowerStatus:
     """Ask each agent of the victim for its status, on another node. Nothing is switched."""
-    outcome = await remote.transport.run(Command(shooter, (FENCE_PATH, "--status", victim), Effect.READ,
-                                                 remote.config.fence_seconds(victim)))
-    if not isinstance(outcome, Exited):
-        return Power(NO_ANSWER, trouble=str(outcome))
-    said = re.findall(r"^(.+) says (ON|OFF)$", heard(outcome.stdout), re.MULTILINE)
+    outcome = await remote.transport.run(
+        Command(
+            shooter, (FENCE_PATH, "--status", victim), CommandEffect.READ, remote.config.fence_timeout_seconds(victim)
+        )
+    )
+    if not isinstance(outcome, CommandExited):
+        return PowerStatus(NO_ANSWER_EXIT_CODE, trouble=str(outcome))
+    said = re.findall(r"^(.+) says (ON|OFF)$", decode_and_sanitize(outcome.stdout), re.MULTILINE)
     off, on = (tuple(agent for agent, state in said if state == wanted) for wanted in ("OFF", "ON"))
-    return Power(outcome.code, off, on, "; ".join((heard(outcome.stderr or (b"" if said else outcome.stdout))).strip().splitlines()))
+    return PowerStatus(
+        outcome.code,
+        off,
+        on,
+        "; ".join((decode_and_sanitize(outcome.stderr or (b"" if said else outcome.stdout))).strip().splitlines()),
+    )
 
 
-def correct_agent(victim: str) -> Advice:
+def wrong_agent_advice(victim: str) -> Advice:
     """For an agent that switches something else than the node."""
-    task = Task(ByHand.EDIT_CONFIG, f"correct the address or the plug in [node.{victim}.fence]", victim)
-    return Advice(command=ours("up", "--apply-config"), first=task)
+    task = ManualTask(ManualTaskKind.EDIT_CONFIG, f"correct the address or the plug in [node.{victim}.fence]", victim)
+    return Advice(command=orchestrate_command("up", "--apply-config"), first=task)
 
 
-def by_hand(victim: str) -> Advice:
+def manual_power_off_advice(victim: str) -> Advice:
     """For a node that no agent switches off."""
-    task = Task(ByHand.SWITCH_OFF, f"cut the power of {victim} by hand", victim)
-    return Advice("then", ours("fence-ack", victim), cost=f"If {victim} still runs, both nodes will write", first=task)
+    task = ManualTask(ManualTaskKind.SWITCH_OFF, f"cut the power of {victim} by hand", victim)
+    return Advice(
+        "then",
+        orchestrate_command("fence-ack", victim),
+        cost=f"If {victim} still runs, both nodes will write",
+        first=task,
+    )
 
 
-async def switch_off(remote: Remote, facts: ClusterFacts, victim: str) -> str:
-    """Switch a node off with its fence agents, from the first node that can, and return that node. Raises RefusedError if no other node
-    can be reached or the agents are those of another machine, StepFailedError if they fail on each node, or the victim still answers."""
-    shooters = [node.name for node in facts.nodes if node.reachable and node.name != victim and node.name in remote.config.storage]
+async def fence_node(remote: NodeScriptRunner, facts: ClusterFacts, victim: str) -> str:
+    """Switch a node off with its fence agents, from the first node that can, and return that node. Raises RefusedError
+    if no other node can be reached or the agents are those of another machine, StepFailedError if they fail on each
+    node, or the victim still answers."""
+    shooters = [
+        node.name
+        for node in facts.nodes
+        if node.reachable and node.name != victim and node.name in remote.config.storage_nodes
+    ]
     if not shooters:
-        raise RefusedError(Refused("unknown-is-not-down", f"fence {victim}", "no other node can be reached, and its fence agent runs there",
-                                   Advice(first=Task(ByHand.SWITCH_OFF, f"switch {victim} off by hand", victim)), Kind.UNREACHABLE))
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"fence {victim}",
+                "no other node can be reached, and its fence agent runs there",
+                Advice(first=ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {victim} off by hand", victim)),
+                RefusalKind.UNREACHABLE,
+            )
+        )
     said = ""
     for shooter in shooters:
         await _refuse_wrong_plug(remote, facts, shooter, victim)
-        code, said = await _far(remote, shooter, "--node", victim, remote.config.fence_seconds(victim))
+        code, said = await _run_fence_script(
+            remote, shooter, "--node", victim, remote.config.fence_timeout_seconds(victim)
+        )
         if code == 0:
-            await _refuse_survivor(remote, facts, shooter, victim)
+            await _fail_if_victim_still_runs(remote, facts, shooter, victim)
             return shooter
-    raise StepFailedError(f"{victim} could not be switched off.\n  seen: {said}\n  next: {by_hand(victim)}")
+    raise StepFailedError(
+        f"{victim} could not be switched off.\n  seen: {said}\n  next: {manual_power_off_advice(victim)}"
+    )
 
 
-async def _refuse_wrong_plug(remote: Remote, facts: ClusterFacts, shooter: str, victim: str) -> None:
+async def _refuse_wrong_plug(remote: NodeScriptRunner, facts: ClusterFacts, shooter: str, victim: str) -> None:
     """An agent that finds its plug off does nothing, and succeeds."""
-    if not _answers(facts, victim):
+    if not _does_victim_answer(facts, victim):
         return
-    power = await ask_agents(remote, shooter, victim)
-    if power.code == ALL_OFF:
-        raise RefusedError(Refused("unknown-is-not-down", f"fence {victim}",
-                                   f"{victim} answers, but {' and '.join(power.off)} says that it is off", correct_agent(victim)))
+    power = await query_power_status(remote, shooter, victim)
+    if power.code == ALL_OFF_EXIT_CODE:
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"fence {victim}",
+                f"{victim} answers, but {' and '.join(power.off)} says that it is off",
+                wrong_agent_advice(victim),
+            )
+        )
 
 
-async def _refuse_survivor(remote: Remote, before: ClusterFacts, shooter: str, victim: str) -> None:
-    """Take back the record of a node that still answers SSH in the same boot. The script sees only what answers its pings."""
-    if not _answers(before, victim):
+async def _fail_if_victim_still_runs(remote: NodeScriptRunner, before: ClusterFacts, shooter: str, victim: str) -> None:
+    """Take back the record of a node that still answers SSH in the same boot. The script sees only what answers its
+    pings."""
+    if not _does_victim_answer(before, victim):
         return
-    now = (await remote.look(victim)).facts
+    now = (await remote.look_at_node(victim)).facts
     fence = remote.config.node[victim].fence
-    rebooted = fence is not None and fence.action == "reboot" and not (now.boot_id and now.boot_id == before.node(victim).boot_id)
+    rebooted = (
+        fence is not None
+        and fence.action == "reboot"
+        and not (now.boot_id and now.boot_id == before.node(victim).boot_id)
+    )
     if rebooted or not (now.reachable or now.answers):
         return
-    outcome = await remote.transport.run(Command(shooter, ("rm", "-f", f"/run/orchestrate/off.{victim}"), Effect.IDEMPOTENT, 20.0))
-    kept = "" if isinstance(outcome, Exited) and outcome.code == 0 else f". {shooter} did not answer, and still treats it as off"
-    raise StepFailedError(f"{victim} is not off.\n  seen: its fence agent succeeded, but {victim} still answers{kept}\n"
-                          f"  next: {correct_agent(victim)}")
+    outcome = await remote.transport.run(
+        Command(shooter, ("rm", "-f", f"/run/orchestrate/off.{victim}"), CommandEffect.IDEMPOTENT, 20.0)
+    )
+    kept = (
+        ""
+        if isinstance(outcome, CommandExited) and outcome.code == 0
+        else f". {shooter} did not answer, and still treats it as off"
+    )
+    raise StepFailedError(
+        f"{victim} is not off.\n  seen: its fence agent succeeded, but {victim} still answers{kept}\n"
+        f"  next: {wrong_agent_advice(victim)}"
+    )
 
 
-async def acknowledge(remote: Remote, facts: ClusterFacts, victim: str) -> list[str]:
-    """Tell every node that can be reached that the victim is off. Returns the nodes that were told. Raises RefusedError if the victim still
-    answers, StepFailedError if a node refuses."""
-    shown = alive(facts, victim)
+async def acknowledge_node_off(remote: NodeScriptRunner, facts: ClusterFacts, victim: str) -> list[str]:
+    """Tell every node that can be reached that the victim is off. Returns the nodes that were told. Raises RefusedError
+    if the victim still answers, StepFailedError if a node refuses."""
+    shown = evidence_victim_runs(facts, victim)
     if shown:
-        advice = Advice(f"to switch {victim} off", ours("fence", victim), cost=f"Programs on {victim} lose what they have not written")
-        raise RefusedError(Refused("unknown-is-not-down", f"fence-ack {victim}", f"{victim} is running: {shown}",
-                                   advice if victim in remote.config.agents else by_hand(victim)))
+        advice = Advice(
+            f"to switch {victim} off",
+            orchestrate_command("fence", victim),
+            cost=f"Programs on {victim} lose what they have not written",
+        )
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"fence-ack {victim}",
+                f"{victim} is running: {shown}",
+                advice if victim in remote.config.nodes_with_fence_agent else manual_power_off_advice(victim),
+            )
+        )
     told = []
     for node in facts.nodes:
-        if node.reachable and node.name in remote.config.storage:  # nothing waits for fencing on a node without storage
-            code, said = await _far(remote, node.name, "--ack", victim, remote.config.lost_after + 45)
+        if (
+            node.reachable and node.name in remote.config.storage_nodes
+        ):  # nothing waits for fencing on a node without storage
+            code, said = await _run_fence_script(
+                remote, node.name, "--ack", victim, remote.config.node_loss_seconds + 45
+            )
             if code != 0:
-                raise StepFailedError(f"{victim} was not recorded as off.\n  seen: {said}\n  next: {by_hand(victim)}")
+                raise StepFailedError(
+                    f"{victim} was not recorded as off.\n  seen: {said}\n  next: {manual_power_off_advice(victim)}"
+                )
             told.append(node.name)
     if not told:
-        raise RefusedError(Refused("unknown-is-not-down", f"fence-ack {victim}", "no other node can be reached",
-                                   Advice(first=Task(ByHand.MAKE_REACHABLE, "make another node reachable")), Kind.UNREACHABLE))
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"fence-ack {victim}",
+                "no other node can be reached",
+                Advice(first=ManualTask(ManualTaskKind.MAKE_REACHABLE, "make another node reachable")),
+                RefusalKind.UNREACHABLE,
+            )
+        )
     return told
 
 
-def alive(facts: ClusterFacts, victim: str) -> str:
-    """What shows that the victim is running: it answers, or its DRBD is connected to another node. "" if nothing shows it."""
-    return "it answers" if _answers(facts, victim) else connected_to(facts, victim)
+def evidence_victim_runs(facts: ClusterFacts, victim: str) -> str:
+    """What shows that the victim is running: it answers, or its DRBD is connected to another node. "" if nothing shows
+    it."""
+    return "it answers" if _does_victim_answer(facts, victim) else describe_drbd_connection_to(facts, victim)
 
 
-def _answers(facts: ClusterFacts, victim: str) -> bool:
+def _does_victim_answer(facts: ClusterFacts, victim: str) -> bool:
     node = facts.node(victim)
     return node.reachable or node.answers or "hangs" in node.why
 
 
-async def _far(remote: Remote, node: str, word: str, victim: str, limit: float) -> tuple[int, str]:
-    outcome = await remote.transport.run(Command(node, (FENCE_PATH, word, victim), Effect.IDEMPOTENT, limit))
-    if not isinstance(outcome, Exited):
-        return NO_ANSWER, f"no answer from {node}: {outcome}"
-    return outcome.code, f"{node}: {heard(outcome.stderr or outcome.stdout).strip() or f'exit {outcome.code}'}"
+async def _run_fence_script(
+    remote: NodeScriptRunner, node: str, word: str, victim: str, limit: float
+) -> tuple[int, str]:
+    outcome = await remote.transport.run(Command(node, (FENCE_PATH, word, victim), CommandEffect.IDEMPOTENT, limit))
+    if not isinstance(outcome, CommandExited):
+        return NO_ANSWER_EXIT_CODE, f"no answer from {node}: {outcome}"
+    return (
+        outcome.code,
+        f"{node}: {decode_and_sanitize(outcome.stderr or outcome.stdout).strip() or f'exit {outcome.code}'}",
+    )

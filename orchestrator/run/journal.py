@@ -2,11 +2,11 @@
 
 Notes (what was seen and waited for) decide nothing: they are written at once and reach the disk with the next record.
 
-A torn last line (power lost while writing) is tolerated and cut off; anything else unreadable is an error. Times are passed in,
-seconds since the epoch.
+A torn last line (power lost while writing) is tolerated and cut off; anything else unreadable is an error. Times are
+passed in, seconds since the epoch.
 
-A journal that has grown to FULL bytes is put aside as a part, PATH.1, PATH.2 and so on, and a new one is begun with copies of those
-records that later runs need. So a run reads only the newest part, however old the cluster is.
+A journal that has grown to FULL bytes is put aside as a part, PATH.1, PATH.2 and so on, and a new one is begun with
+copies of those records that later runs need. So a run reads only the newest part, however old the cluster is.
 """
 
 from __future__ import annotations
@@ -26,30 +26,37 @@ from typing import Any, Self
 
 from attrs import frozen
 
-from orchestrator.durable import write_whole
+from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError
-from orchestrator.hidden import hide_all
-from orchestrator.node.lease import is_at_work
-from states.goal import Do
-from states.identifiers import Identifiers
+from orchestrator.node.lease import is_other_live_local_holder
+from orchestrator.text.redact import redact_secrets_in_json
+from states.model.generation_identifiers import Identifiers
+from states.model.goal import Action
 
 Record = dict[str, Any]
-NEWER = re.compile(rb"v(\d+) ")
+NEWER_FORMAT_PREFIX = re.compile(rb"v(\d+) ")
 """How a line of a later format begins. A line without it has format 1, the only one that is known here."""
 _ENCODER = json.JSONEncoder(separators=(",", ":"), sort_keys=True)
 FULL = 1 << 20
 """Bytes of a journal that is put aside: some 5,000 records."""
-LATELY = 86400.0
+KEEP_STEPS_SECONDS = 86400.0
 """Seconds for which steps are needed: a supervisor counts its repairs."""
-NEAR = 10_000
+TAIL_RECORDS = 10_000
 """Records at the end of the newest part among which unfinished steps are looked for."""
-BLOCK = 1 << 16
+TAIL_READ_BYTES = 1 << 16
 """Bytes that are read at once from the end."""
-COPIED = "copied"
+COPIED_KEY = "copied"
 """Marks a record that is in an older part, too."""
-LAST_COUNTS = {"known": ("resource", "node"), "marked": ("node",), "alarm": ("name", "about"), "assessed": ("resource",),
-               "consent": ("resource",), "reported": ("resource",), "verified": ("resource", "finished"),
-               "repairing": ("resource",)}
+KEEP_LATEST_BY_KIND = {
+    "known": ("resource", "node"),
+    "marked": ("node",),
+    "alarm": ("name", "about"),
+    "assessed": ("resource",),
+    "consent": ("resource",),
+    "reported": ("resource",),
+    "verified": ("resource", "finished"),
+    "repairing": ("resource",),
+}
 """Kinds of which later runs need the last record about each of these."""
 
 
@@ -60,7 +67,7 @@ class JournalError(OrchestrateError):
 
 
 @frozen
-class Intent:
+class UnfinishedStep:
     """A step whose outcome the journal does not know."""
 
     op: str
@@ -68,17 +75,19 @@ class Intent:
     node: str
 
 
-def _unusable(path: Path, error: OSError) -> JournalError:
-    return JournalError(f"The journal cannot be written: {path}: {error.strerror}\n  next: write another path into cluster.toml: "
-                        f"[cluster] journal = \"...\"")
+def _unwritable_error(path: Path, error: OSError) -> JournalError:
+    return JournalError(
+        f"The journal cannot be written: {path}: {error.strerror}\n  next: write another path into cluster.toml: "
+        f'[cluster] journal = "..."'
+    )
 
 
-def _line(record: Record) -> bytes:
+def _encode_line(record: Record) -> bytes:
     body = _ENCODER.encode(record)
     return f"{zlib.crc32(body.encode()):08x} {body}\n".encode()
 
 
-def whole(line: bytes) -> Record | None:
+def parse_line_if_intact(line: bytes) -> Record | None:
     """The record of one line, newline included; None where it is torn or damaged."""
     checksum, _, body = line.rstrip(b"\n").partition(b" ")
     good = line.endswith(b"\n") and checksum == f"{zlib.crc32(body):08x}".encode()
@@ -86,72 +95,77 @@ def whole(line: bytes) -> Record | None:
     return record
 
 
-def _record(line: bytes) -> Record | None:
+def _parse_and_redact_line(line: bytes) -> Record | None:
     """As `whole`, without the secrets that an older version kept in what drbdadm said."""
-    record = whole(line)
-    return hide_all(record) if record is not None and (b"secret" in line or b"passw" in line) else record
+    record = parse_line_if_intact(line)
+    return redact_secrets_in_json(record) if record is not None and (b"secret" in line or b"passw" in line) else record
 
 
-def read(path: Path) -> Iterator[Record]:
-    """Every whole record of one part; none where there is no file. Raises JournalError for one that cannot be read, and for damage
-    anywhere but in the last line."""
+def read_records(path: Path) -> Iterator[Record]:
+    """Every whole record of one part; none where there is no file. Raises JournalError for one that cannot be read, and
+    for damage anywhere but in the last line."""
     try:
         with path.open("rb") as file:
             for number, line in enumerate(file, 1):
-                record = _record(line)
+                record = _parse_and_redact_line(line)
                 if record is not None:
                     yield record
-                elif newer := NEWER.match(line):
-                    raise JournalError(f"A newer orchestrate wrote to the journal: {path}, line {number} has format {newer[1].decode()}, "
-                                       f"and this version knows 1\n  next: use the newer version")
+                elif newer := NEWER_FORMAT_PREFIX.match(line):
+                    raise JournalError(
+                        f"A newer orchestrate wrote to the journal: {path}, line {number} has format "
+                        f"{newer[1].decode()}, and this version knows 1\n"
+                        "  next: use the newer version"
+                    )
                 elif file.read(1):
-                    raise JournalError(f"The journal is damaged: {path}, line {number}\n  next: move the file away. The next command "
-                                       f"starts a new one")
+                    raise JournalError(
+                        f"The journal is damaged: {path}, line {number}\n  next: move the file away. The next command "
+                        f"starts a new one"
+                    )
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _unusable(path, error) from error
+        raise _unwritable_error(path, error) from error
 
 
-def parts(path: Path) -> tuple[Path, ...]:
+def journal_files(path: Path) -> tuple[Path, ...]:
     """The files of a journal, oldest first. The last one is `path` itself, which may not be there."""
     older = [(int(part.suffix[1:]), part) for part in path.parent.glob(f"{path.name}.*") if part.suffix[1:].isdecimal()]
-    return (*(part for _, part in sorted(older) if not _same(path, part)), path)
+    return (*(part for _, part in sorted(older) if not _is_same_file(path, part)), path)
 
 
-def _same(path: Path, part: Path) -> bool:
+def _is_same_file(path: Path, part: Path) -> bool:
     """Both names lead to one file: a journal has two if its run was killed when it was about to put it aside."""
     return path.exists() and path.samefile(part)
 
 
-def history(path: Path) -> Iterator[Record]:
+def all_records(path: Path) -> Iterator[Record]:
     """Every record of all parts, oldest first, each once."""
-    for older, part in enumerate(parts(path)):
-        yield from _own(read(part), first=not older)
+    for older, part in enumerate(journal_files(path)):
+        yield from _skip_copied_records(read_records(part), first=not older)
 
 
-def _own(records: Iterable[Record], *, first: bool) -> Iterator[Record]:
+def _skip_copied_records(records: Iterable[Record], *, first: bool) -> Iterator[Record]:
     """Those that are in no older part. `first`: there is no older part, whether somebody has moved it away or not."""
     for record in records:
-        if not record.pop(COPIED, False) or first:
+        if not record.pop(COPIED_KEY, False) or first:
             yield record
 
 
-def backwards(path: Path) -> Iterator[Record]:
+def records_newest_first(path: Path) -> Iterator[Record]:
     """Every record of all parts, newest first, each once. Reads no more than it is asked for."""
-    found = parts(path)
+    found = journal_files(path)
     for part in reversed(found):
-        yield from _own(_from_end(part), first=part is found[0])
+        yield from _skip_copied_records(_file_records_reversed(part), first=part is found[0])
 
 
-def _from_end(part: Path) -> Iterator[Record]:
+def _file_records_reversed(part: Path) -> Iterator[Record]:
     """The records of one part, newest first."""
     for number, line in enumerate(_lines_from_end(part)):
-        record = _record(line)
+        record = _parse_and_redact_line(line)
         if record is not None:
             yield record
-        elif number or NEWER.match(line):  # the last line may be torn
-            deque(read(part), 0)  # says which line it is
+        elif number or NEWER_FORMAT_PREFIX.match(line):  # the last line may be torn
+            deque(read_records(part), 0)  # says which line it is
 
 
 def _lines_from_end(part: Path) -> Iterator[bytes]:
@@ -159,7 +173,7 @@ def _lines_from_end(part: Path) -> Iterator[bytes]:
         with part.open("rb") as file:
             at, rest = file.seek(0, os.SEEK_END), b""
             while at:
-                size = min(at, BLOCK)
+                size = min(at, TAIL_READ_BYTES)
                 at = file.seek(at - size)
                 first, *lines = (file.read(size) + rest).splitlines(keepends=True)
                 yield from reversed(lines)
@@ -169,52 +183,60 @@ def _lines_from_end(part: Path) -> Iterator[bytes]:
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _unusable(part, error) from error
+        raise _unwritable_error(part, error) from error
 
 
-def unfinished(path: Path) -> tuple[Intent, ...]:
+def unfinished_steps(path: Path) -> tuple[UnfinishedStep, ...]:
     """Steps whose outcome no run knows. Each run closes those that it finds, so they are near the end."""
-    return open_intents(reversed(tuple(islice(_from_end(path), NEAR))))
+    return intents_without_outcome(reversed(tuple(islice(_file_records_reversed(path), TAIL_RECORDS))))
 
 
-def open_intents(records: Iterable[Record]) -> tuple[Intent, ...]:
+def intents_without_outcome(records: Iterable[Record]) -> tuple[UnfinishedStep, ...]:
     """Intents without an outcome, oldest first."""
-    found: dict[str, Intent] = {}
+    found: dict[str, UnfinishedStep] = {}
     for record in records:
         if record["kind"] == "intent":
-            found[record["op"]] = Intent(record["op"], record["key"], record["node"])
+            found[record["op"]] = UnfinishedStep(record["op"], record["key"], record["node"])
         elif record["kind"] == "outcome":
             found.pop(record["op"], None)
     return tuple(found.values())
 
 
-def close_open(journal: Journal) -> tuple[Intent, ...]:
-    """Write an outcome "unknown" for each step that an interrupted run left open, so that it is reported only once. Returns these steps.
-    Steps of a run that is still at work are left to it.
+def close_unfinished_steps(journal: Journal) -> tuple[UnfinishedStep, ...]:
+    """Write an outcome "unknown" for each step that an interrupted run left open, so that it is reported only once.
+    Returns these steps. Steps of a run that is still at work are left to it.
 
     If the disk is full, they stay open: a supervisor has to watch all the same, and a run ends at its next record."""
-    left = open_intents(journal.past)
+    left = intents_without_outcome(journal.past)
     if left:
-        at_work = {one["run"] for one in journal.past if one["kind"] == "run" and is_at_work(one.get("holder", ""))}
-        left = open_intents(one for one in journal.past if one.get("run") not in at_work)
+        at_work = {
+            one["run"]
+            for one in journal.past
+            if one["kind"] == "run" and is_other_live_local_holder(one.get("holder", ""))
+        }
+        left = intents_without_outcome(one for one in journal.past if one.get("run") not in at_work)
     if left:
         why = "the run was interrupted before it had the answer; the next one looked at the nodes"
-        records = ({"kind": "outcome", "op": one.op, "key": one.key, "node": one.node, "said": "unknown", "why": why} for one in left)
+        records = (
+            {"kind": "outcome", "op": one.op, "key": one.key, "node": one.node, "said": "unknown", "why": why}
+            for one in left
+        )
         journal.write(*records, note=True)
     return left
 
 
-def needed(records: Iterable[Record], since: float) -> Iterator[Record]:
-    """Those that later runs read, in their order: what LAST_COUNTS says, steps without an outcome, those that discarded something, and
-    `since` then all steps. Of a consent that was written again, the first counts: with it the recovery began."""
+def records_to_carry_over(records: Iterable[Record], since: float) -> Iterator[Record]:
+    """Those that later runs read, in their order: what LAST_COUNTS says, steps without an outcome, those that discarded
+    something, and `since` then all steps. Of a consent that was written again, the first counts: with it the recovery
+    began."""
     kept: dict[tuple[Any, ...], Record] = {}
     for record in records:
         kind = record["kind"]
-        if kind in LAST_COUNTS:
-            about = kind, *(record.get(name) for name in LAST_COUNTS[kind])
+        if kind in KEEP_LATEST_BY_KIND:
+            about = kind, *(record.get(name) for name in KEEP_LATEST_BY_KIND[kind])
         elif kind in ("intent", "outcome", "run"):
             about = kind, record["run" if kind == "run" else "op"]
-            if kind != "intent" and record["at"] < since and not record.get("key", "").startswith(Do.DISCARD.value):
+            if kind != "intent" and record["at"] < since and not record.get("key", "").startswith(Action.DISCARD.value):
                 kept.pop(("intent", record.get("op")), None)
                 continue
         else:
@@ -226,16 +248,18 @@ def needed(records: Iterable[Record], since: float) -> Iterator[Record]:
     yield from kept.values()
 
 
-def newest(records: Iterable[Record]) -> tuple[tuple[str, str, Identifiers], ...]:
+def last_known_identifiers(records: Iterable[Record]) -> tuple[tuple[str, str, Identifiers], ...]:
     """The last identifiers of each side that any run saw: resource, node, identifiers."""
     known = [record for record in records if record["kind"] == "known"]
-    found = {(record["resource"], record["node"]): Identifiers.bare(record["identifiers"]) for record in known}
+    found = {
+        (record["resource"], record["node"]): Identifiers.parse_without_flags(record["identifiers"]) for record in known
+    }
     return tuple((resource, node, identifiers) for (resource, node), identifiers in found.items())
 
 
 class Journal:
-    """An open journal, to be used as a context manager. When `write` returns, the record is on disk, except for notes. `trouble`: why the
-    last record could not be written."""
+    """An open journal, to be used as a context manager. When `write` returns, the record is on disk, except for notes.
+    `trouble`: why the last record could not be written."""
 
     def __init__(self, path: Path, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -244,34 +268,34 @@ class Journal:
         self._full = FULL
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            self._file = self._open()
-            self._begin_anew_if_full()
-            self._lock(fcntl.LOCK_EX)  # else a record that another run is just writing would look torn
+            self._file = self._open_file()
+            self._rotate_if_full()
+            self._lock_current_file(fcntl.LOCK_EX)  # else a record that another run is just writing would look torn
             try:
-                self.past: tuple[Record, ...] = tuple(read(path))
-                self._cut_torn_tail()
+                self.past: tuple[Record, ...] = tuple(read_records(path))
+                self._truncate_torn_line()
             finally:
                 self._unlock()
         except OSError as error:
-            raise _unusable(path, error) from error
+            raise _unwritable_error(path, error) from error
 
-    def _open(self) -> int:
+    def _open_file(self) -> int:
         return os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
 
-    def forget(self) -> None:
+    def drop_loaded_records(self) -> None:
         """Free the records that were read at the start. A supervisor keeps its journal open for months."""
         self.past = ()
 
-    def _cut_torn_tail(self) -> None:
+    def _truncate_torn_line(self) -> None:
         size = os.fstat(self._file).st_size
         tail = os.pread(self._file, min(size, 1 << 20), max(0, size - (1 << 20)))
         if tail and not tail.endswith(b"\n"):
             os.ftruncate(self._file, size - (len(tail) - tail.rfind(b"\n") - 1))
 
     def write(self, *records: Record, sync: bool = True, note: bool = False) -> None:
-        """Append records and fsync once. Raises JournalError (disk full, file gone). Without `sync` they wait for the next fsync: they mean
-        nothing without what follows. A `note` does, too, and is lost where it cannot be written: what it tells of has happened, and
-        nothing is decided by it."""
+        """Append records and fsync once. Raises JournalError (disk full, file gone). Without `sync` they wait for the
+        next fsync: they mean nothing without what follows. A `note` does, too, and is lost where it cannot be written:
+        what it tells of has happened, and nothing is decided by it."""
         try:
             self._append(records, sync=sync and not note)
         except JournalError as error:
@@ -282,9 +306,9 @@ class Journal:
             self.trouble = ""
 
     def _append(self, records: tuple[Record, ...], *, sync: bool) -> None:
-        stamped = b"".join(_line({"at": round(self._clock(), 3), **record}) for record in records)
+        stamped = b"".join(_encode_line({"at": round(self._clock(), 3), **record}) for record in records)
         try:
-            self._lock(fcntl.LOCK_SH)
+            self._lock_current_file(fcntl.LOCK_SH)
             written = os.write(self._file, stamped)
             if written != len(stamped):  # a torn line must not end up in the middle
                 os.ftruncate(self._file, os.fstat(self._file).st_size - written)
@@ -292,16 +316,18 @@ class Journal:
             if sync:
                 os.fsync(self._file)
         except OSError as error:
-            raise JournalError(f"The journal cannot be written: {self.path}: {error.strerror}. No step was sent.") from error
+            raise JournalError(
+                f"The journal cannot be written: {self.path}: {error.strerror}. No step was sent."
+            ) from error
         finally:
             self._unlock()
-        self._begin_anew_if_full()
+        self._rotate_if_full()
 
     # -- parts ---------------------------------------------------------------------------------------------------------
 
-    def _lock(self, how: int) -> bool:
-        """Keep other runs from putting the newest part aside, and open it if one has. False if this file system has no locks: then no run
-        does it."""
+    def _lock_current_file(self, how: int) -> bool:
+        """Keep other runs from putting the newest part aside, and open it if one has. False if this file system has no
+        locks: then no run does it."""
         while True:
             try:
                 fcntl.flock(self._file, how)
@@ -313,40 +339,47 @@ class Journal:
             self._reopen()
 
     def _reopen(self) -> None:
-        old, self._file = self._file, self._open()
+        old, self._file = self._file, self._open_file()
         os.close(old)
 
     def _unlock(self) -> None:
         with suppress(OSError):  # it has no locks, see above
             fcntl.flock(self._file, fcntl.LOCK_UN)
 
-    def _begin_anew_if_full(self) -> None:
-        """Put the journal aside once it is full. If that fails, it goes on growing, which harms nothing: what is wrong with it is said by
-        the next write, or when it is opened."""
-        if self._size() < self._full:
+    def _rotate_if_full(self) -> None:
+        """Put the journal aside once it is full. If that fails, it goes on growing, which harms nothing: what is wrong
+        with it is said by the next write, or when it is opened."""
+        if self._file_size() < self._full:
             return
         with suppress(OSError, JournalError):
-            if self._lock(fcntl.LOCK_EX) and self._size() >= self._full:  # no other run has done it meanwhile
-                copies = b"".join(_line({**one, COPIED: True}) for one in needed(read(self.path), self._clock() - LATELY))
-                if len(copies) < self._size() / 2:
-                    self._put_aside(copies)
+            if (
+                self._lock_current_file(fcntl.LOCK_EX) and self._file_size() >= self._full
+            ):  # no other run has done it meanwhile
+                copies = b"".join(
+                    _encode_line({**one, COPIED_KEY: True})
+                    for one in records_to_carry_over(read_records(self.path), self._clock() - KEEP_STEPS_SECONDS)
+                )
+                if len(copies) < self._file_size() / 2:
+                    self._rotate(copies)
         self._unlock()
-        self._full = max(FULL, 2 * self._size())
+        self._full = max(FULL, 2 * self._file_size())
 
-    def _size(self) -> int:
+    def _file_size(self) -> int:
         return os.fstat(self._file).st_size
 
-    def _put_aside(self, copies: bytes) -> None:
+    def _rotate(self, copies: bytes) -> None:
         """Give the journal its name among the older parts, and let a new one take its place, which is never empty."""
-        older = parts(self.path)[:-1]
+        older = journal_files(self.path)[:-1]
         part = self.path.with_name(f"{self.path.name}.{int(older[-1].suffix[1:]) + 1 if older else 1}")
-        part.unlink(missing_ok=True)  # a second name of this file, see `_same`
+        part.unlink(missing_ok=True)  # a second name of this file, see `_is_same_file`
         part.hardlink_to(self.path)
-        write_whole(self.path, copies, 0o600)
+        write_atomically(self.path, copies, 0o600)
         self._reopen()
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         os.close(self._file)

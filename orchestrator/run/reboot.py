@@ -4,40 +4,55 @@ from __future__ import annotations
 
 import anyio
 
-from orchestrator.commands import Command, Effect
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.heard import heard
-from orchestrator.node.remote import Remote
-from orchestrator.transport import Exited
-from states.goal import Kind, Refused
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited
+from states.model.goal import RefusalKind, Refused
 
-LIMIT = 300.0
+BOOT_TIMEOUT_SECONDS = 300.0
 """Seconds a node may take to come back."""
-AGAIN = 1.0
+POLL_SECONDS = 1.0
 """Seconds between two looks at a node that boots: nothing there can tell us yet."""
-WORDS = {"modern": ("systemctl", "reboot"), "rhcs": ("/sbin/shutdown", "-r", "now")}
+REBOOT_COMMANDS = {"modern": ("systemctl", "reboot"), "rhcs": ("/sbin/shutdown", "-r", "now")}
 """The command that reboots a node, for each profile."""
 
 
-async def reboot(remote: Remote, node: str) -> None:
+async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
     """Reboot one node and wait until it answers with a new boot id.
 
-    Raises RefusedError if that takes longer than LIMIT, or if the node has no boot id to compare. Raises StepFailedError if it refuses."""
-    facts = (await remote.look(node)).facts
+    Raises RefusedError if that takes longer than LIMIT, or if the node has no boot id to compare. Raises
+    StepFailedError if it refuses."""
+    facts = (await remote.look_at_node(node)).facts
     before = facts.boot_id
     if not facts.reachable or not before:
-        raise RefusedError(Refused("unknown-is-not-down", f"reboot {node}", f"{node} cannot be reached: {facts.why}", f"make {node} "
-                                                                                                                      f"reachable",
-                                   Kind.UNREACHABLE))
-    outcome = await remote.transport.run(Command(node, WORDS[remote.config.cluster.profile], Effect.IDEMPOTENT, 30.0))
-    if isinstance(outcome, Exited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
-        raise StepFailedError(f"reboot {node}: {heard(outcome.stderr).strip() or f'exit {outcome.code}'}")
-    with anyio.move_on_after(LIMIT):
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"reboot {node}",
+                f"{node} cannot be reached: {facts.why}",
+                f"make {node} reachable",
+                RefusalKind.UNREACHABLE,
+            )
+        )
+    outcome = await remote.transport.run(
+        Command(node, REBOOT_COMMANDS[remote.config.cluster.profile], CommandEffect.IDEMPOTENT, 30.0)
+    )
+    if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
+        raise StepFailedError(f"reboot {node}: {decode_and_sanitize(outcome.stderr).strip() or f'exit {outcome.code}'}")
+    with anyio.move_on_after(BOOT_TIMEOUT_SECONDS):
         while True:
-            facts = (await remote.look(node)).facts
+            facts = (await remote.look_at_node(node)).facts
             if facts.reachable and facts.boot_id != before:
                 return
-            await anyio.sleep(AGAIN)
-    raise RefusedError(Refused("deadline", f"reboot {node}", f"{node} did not come back within {LIMIT:.0f} s", f"look at the console of "
-                                                                                                               f"{node}",
-                               Kind.DEADLINE))
+            await anyio.sleep(POLL_SECONDS)
+    raise RefusedError(
+        Refused(
+            "deadline",
+            f"reboot {node}",
+            f"{node} did not come back within {BOOT_TIMEOUT_SECONDS:.0f} s",
+            f"look at the console of {node}",
+            RefusalKind.DEADLINE,
+        )
+    )

@@ -22,7 +22,7 @@ Importing this package is cheap; asyncssh itself (some 0.2 s of CPU) is imported
 Rules S1 to S17 named in the comments are measured facts about asyncssh 2.24 and OpenSSH 9.2 (research, anchors B.4).
 """
 
+from orchestrator.ssh.connection_settings import ASKED, Identity, SudoPassword, Target, Timing
 from orchestrator.ssh.transport import SshTransport
-from orchestrator.ssh.values import ASKED, Identity, SudoPassword, Target, Timing
 
 __all__ = ["ASKED", "Identity", "SshTransport", "SudoPassword", "Target", "Timing"]

@@ -10,14 +10,14 @@ from contextlib import suppress
 import anyio
 import asyncssh
 
-from orchestrator.ssh.lines import Splitter
-from orchestrator.ssh.values import MEBIBYTE, Timing
-from orchestrator.transport import Exited, Outcome, Signalled, Unknown, Why
+from orchestrator.ssh.connection_settings import MEBIBYTE, Timing
+from orchestrator.ssh.line_splitter import LineSplitter
+from orchestrator.transport import CommandExited, KilledBySignal, Outcome, OutcomeUnknown, TransportFailure
 
 Channel = asyncssh.SSHClientChannel[bytes]
 
 
-class Session(asyncssh.SSHClientSession[bytes]):
+class CommandSession(asyncssh.SSHClientSession[bytes]):
     """The callbacks asyncssh makes for one channel. `connection_made` comes when sshd has confirmed the channel and
     immediately before the exec request is sent (asyncssh channel.py, `SSHClientChannel.create`): before it, the command
     certainly never started; after it, it may have.
@@ -54,27 +54,27 @@ class Session(asyncssh.SSHClientSession[bytes]):
     def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
         self.received += len(data)
         if not self.discarding:
-            self.take(data, error=datatype is not None)
+            self.store_output(data, error=datatype is not None)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.lost = exc
         self.closed.set()
         self.settled.set()
 
-    def take(self, data: bytes, *, error: bool) -> None:
+    def store_output(self, data: bytes, *, error: bool) -> None:
         """Keep `data`, which came on stdout, or with `error` on stderr."""
         raise NotImplementedError
 
     def eof_received(self) -> bool:
         return True  # asyncssh would end the command's stdin in answer, and a tied command with it
 
-    def write(self, data: bytes) -> None:
+    def write_stdin(self, data: bytes) -> None:
         """Some of the command's stdin, before `send`."""
         if data and self.channel is not None and not self.channel.is_closing():
             with suppress(OSError):  # the command ended first; its outcome says so
                 self.channel.write(data)
 
-    def send(self, stdin: bytes | None = None) -> None:
+    def send_stdin_and_eof(self, stdin: bytes | None = None) -> None:
         """All of the command's stdin, and its end: a command never waits for a terminal (S17). Of a tied command, the
         end comes later: see `stop`."""
         if self.channel is None or self.channel.is_closing():
@@ -96,12 +96,12 @@ class Session(asyncssh.SSHClientSession[bytes]):
         self.discarding = True
         if self.code is None and self.signal is None:
             if self.tied:
-                self.send()
+                self.send_stdin_and_eof()
             else:
                 self.channel.send_signal("TERM")
             self.channel.resume_reading()  # the close comes after the data
             with anyio.move_on_after(grace):
-                await self.settled_or_closed()
+                await self.wait_for_exit_or_close()
         ended = self.code is not None or self.signal is not None
         self.channel.close()
         if ended:  # sshd answers the close at once; while the command runs it does not
@@ -109,14 +109,15 @@ class Session(asyncssh.SSHClientSession[bytes]):
                 await self.closed.wait()
         return self.closed.is_set()
 
-    async def settled_or_closed(self) -> None:
-        """Wait until the channel closes, or the end of the command is known. Orphans of a command may hold its channel open."""
+    async def wait_for_exit_or_close(self) -> None:
+        """Wait until the channel closes, or the end of the command is known. Orphans of a command may hold its channel
+        open."""
         while not self.closed.is_set() and self.code is None and self.signal is None:
             self.settled = anyio.Event()
             await self.settled.wait()
 
 
-class Collector(Session):
+class OutputCollector(CommandSession):
     """Collects a command's output, up to `timing.most_output` bytes, then stops reading (S13)."""
 
     def __init__(self, timing: Timing, on_open: Callable[[], None], *, tied: bool) -> None:
@@ -126,14 +127,14 @@ class Collector(Session):
         self._stdout: list[bytes] = []
         self._stderr: list[bytes] = []
 
-    def take(self, data: bytes, *, error: bool) -> None:
+    def store_output(self, data: bytes, *, error: bool) -> None:
         if self.received > self._timing.most_output:
             self.too_long = self.discarding = True
             self.settled.set()
         else:
             (self._stderr if error else self._stdout).append(data)
 
-    async def finished(self) -> None:
+    async def wait_until_finished(self) -> None:
         """Until the outcome is known: the channel closed, or too much was said, or the command exited and then nothing
         came for `linger` (a daemon it started holds its stdout; sshd keeps the channel open for it)."""
         await self.settled.wait()
@@ -149,19 +150,23 @@ class Collector(Session):
         stdout, stderr = b"".join(self._stdout), b"".join(self._stderr)
         if self.too_long:
             most = self._timing.most_output
-            return Unknown(Why.TOO_LONG, f"more than {most} bytes of output; the command was ended", stdout)
+            return OutcomeUnknown(
+                TransportFailure.TOO_LONG, f"more than {most} bytes of output; the command was ended", stdout
+            )
         if self.lost is not None:  # also after an exit code: what it said may be cut short
-            return Unknown(Why.LOST, str(self.lost) or type(self.lost).__name__, stdout)
+            return OutcomeUnknown(TransportFailure.LOST, str(self.lost) or type(self.lost).__name__, stdout)
         if self.signal is not None:
-            return Signalled(self.signal, stdout, stderr)
+            return KilledBySignal(self.signal, stdout, stderr)
         if self.code is not None:
-            return Exited(self.code, stdout, stderr)
+            return CommandExited(self.code, stdout, stderr)
         if self.closed.is_set():  # S1: neither a code nor a signal is not success
-            return Unknown(Why.LOST, "the session ended without saying how the command ended", stdout)
-        return Unknown(Why.TIMEOUT, "no news of the command within its limit and ours", stdout)
+            return OutcomeUnknown(
+                TransportFailure.LOST, "the session ended without saying how the command ended", stdout
+            )
+        return OutcomeUnknown(TransportFailure.TIMEOUT, "no news of the command within its limit and ours", stdout)
 
 
-class Follower(Session):
+class Follower(CommandSession):
     """A command's lines as they come; stops reading when `MOST_WAITING` of them wait, and goes on at half of that."""
 
     MOST_WAITING = 1000
@@ -170,10 +175,10 @@ class Follower(Session):
         super().__init__(lambda: None, tied=True)
         self.waiting: deque[str] = deque()
         self.complaint = b""
-        self._splitter = Splitter()
+        self._splitter = LineSplitter()
         self._news = anyio.Event()
 
-    def take(self, data: bytes, *, error: bool) -> None:
+    def store_output(self, data: bytes, *, error: bool) -> None:
         if error:
             self.complaint = (self.complaint + data)[-1000:]
             return
@@ -184,7 +189,7 @@ class Follower(Session):
 
     def connection_lost(self, exc: Exception | None) -> None:
         super().connection_lost(exc)
-        self.waiting.extend(self._splitter.end())
+        self.waiting.extend(self._splitter.flush_partial_line())
         self._news.set()
 
     async def next_line(self) -> str | None:
@@ -200,14 +205,14 @@ class Follower(Session):
         return line
 
 
-class Puller(Session):
-    """A command's stdout as bytes; stops reading while `MOST_WAITING` bytes of it wait. `most`: no more than so many in all;
-    `limit`: nor later than so many seconds after it was sent."""
+class ByteStreamSession(CommandSession):
+    """A command's stdout as bytes; stops reading while `MOST_WAITING` bytes of it wait. `most`: no more than so many in
+    all; `limit`: nor later than so many seconds after it was sent."""
 
     MOST_WAITING = 4 * MEBIBYTE
 
     def __init__(self, most: int, limit: float) -> None:
-        super().__init__(self._sent, tied=True)
+        super().__init__(self._start_deadline, tied=True)
         self.complaint = b""
         self._limit = limit
         self._deadline = math.inf
@@ -218,10 +223,10 @@ class Puller(Session):
         self._size = 0
         self._news = anyio.Event()
 
-    def _sent(self) -> None:
+    def _start_deadline(self) -> None:
         self._deadline = anyio.current_time() + self._limit
 
-    def take(self, data: bytes, *, error: bool) -> None:
+    def store_output(self, data: bytes, *, error: bool) -> None:
         if error:
             self.complaint = (self.complaint + data)[-4000:]
             return
@@ -253,13 +258,15 @@ class Puller(Session):
     def outcome(self) -> Outcome:
         """What the channel tells, after the last bytes or when time is up."""
         if self.too_long:
-            return Unknown(Why.TOO_LONG, f"more than the {self._most} bytes that were expected; the command was ended")
+            return OutcomeUnknown(
+                TransportFailure.TOO_LONG, f"more than the {self._most} bytes that were expected; the command was ended"
+            )
         if self.lost is not None:
-            return Unknown(Why.LOST, str(self.lost) or type(self.lost).__name__)
+            return OutcomeUnknown(TransportFailure.LOST, str(self.lost) or type(self.lost).__name__)
         if self.signal is not None:
-            return Signalled(self.signal, b"", self.complaint)
+            return KilledBySignal(self.signal, b"", self.complaint)
         if not self.closed.is_set():
-            return Unknown(Why.TIMEOUT, "no end of the stream within its limit and ours")
+            return OutcomeUnknown(TransportFailure.TIMEOUT, "no end of the stream within its limit and ours")
         if self.code is None:
-            return Unknown(Why.LOST, "the session ended without saying how the command ended")
-        return Exited(self.code, b"", self.complaint)
+            return OutcomeUnknown(TransportFailure.LOST, "the session ended without saying how the command ended")
+        return CommandExited(self.code, b"", self.complaint)

@@ -18,10 +18,10 @@ import anyio
 import asyncssh
 from attrs import field, frozen
 
-from orchestrator.heard import heard
-from orchestrator.ssh.translate import FAILURES
-from orchestrator.ssh.values import SudoPassword, Target
-from orchestrator.transport import NotSent, Why
+from orchestrator.ssh.connection_settings import SudoPassword, Target
+from orchestrator.ssh.translate_errors import FAILURES
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandNotSent, TransportFailure
 
 START = "orchestrate: the command starts here"
 SKIP = f"while IFS= read -r skipped; do [ \"$skipped\" != '{START}' ] || break; done; unset skipped; "
@@ -29,104 +29,116 @@ TRIES = 3
 BLANKS = b"\n" * (TRIES - 1)
 """If the password has changed, sudo asks again, and must not wait for more input."""
 IS_ROOT = '[ "$(id -u)" != 0 ] || { echo root; exit; }; '
-QUESTION = "LC_ALL=C; export LC_ALL; exec sudo {forget} -n -- sh -c :"
-ANSWER = "LC_ALL=C; export LC_ALL; exec sudo {forget} -S -p '' -- sh -c :"
-"""`sh`, because a sudoers file may allow only that. `forget` is -k: otherwise a password counts that was typed before."""
+SUDO_PROBE_NO_PROMPT = "LC_ALL=C; export LC_ALL; exec sudo {forget} -n -- sh -c :"
+SUDO_PROBE_WITH_PROMPT = "LC_ALL=C; export LC_ALL; exec sudo {forget} -S -p '' -- sh -c :"
+"""`sh`, because a sudoers file may allow only that. `forget` is -k: otherwise a password counts that was typed
+before."""
 SUDO_ASKS = "password|interactive authentication"
 SUDO_ASKS_AGAIN = "(?i)incorrect password|try again|authentication failed|incorrect authentication"
 """In the words of sudo, and of sudo-rs."""
 
 
 @frozen
-class Root:
+class SudoWrapper:
     """Makes a command root's."""
 
     password: bytes | None = field(default=None, repr=False)
 
-    def line(self, line: str) -> str:
+    def wrap_command(self, line: str) -> str:
         """What to run instead of `line`."""
         if self.password is None:
             return f"exec sudo -n -- sh -c {shlex.quote(line)}"
         return f"exec sudo -S -p '' -- sh -c {shlex.quote(SKIP + line)}"
 
     @property
-    def first(self) -> bytes:
+    def password_stdin_prefix(self) -> bytes:
         """What goes to its standard input before anything else."""
         return b"" if self.password is None else self.password + b"\n" + BLANKS + START.encode() + b"\n"
 
 
-async def become_root(
+async def negotiate_sudo(
     target: Target, connection: asyncssh.SSHClientConnection, known: SudoPassword, seconds: float
-) -> Root | NotSent | None:
+) -> SudoWrapper | CommandNotSent | None:
     """How the user becomes root. None for root, and for a user who cannot and need not (`target.sudo` is None)."""
     if target.sudo is False or (target.sudo is None and target.user == "root"):
         return None
-    question = QUESTION.format(forget=_forget(target))
-    code, said = await _run(connection, question if target.sudo else IS_ROOT + question, b"", seconds)
+    question = SUDO_PROBE_NO_PROMPT.format(forget=_sudo_ignore_cache_flag(target))
+    code, said = await _run_short_command(connection, question if target.sudo else IS_ROOT + question, b"", seconds)
     if code == 0:
-        return None if said == "root" else Root()
+        return None if said == "root" else SudoWrapper()
     if re.search(SUDO_ASKS, said):
-        root = await _with_password(target, connection, known, seconds)
-        if isinstance(root, Root):
+        root = await _try_sudo_with_password(target, connection, known, seconds)
+        if isinstance(root, SudoWrapper):
             return root
         said = root
     if target.sudo is None:
         return None
     why = said or f"exit {code}"
-    remedy = _without_tty(target) if "must have a tty" in said else advice(target)
+    remedy = _requiretty_advice(target) if "must have a tty" in said else passwordless_sudo_advice(target)
     told = f"{target.name}: {target.user} cannot become root with sudo: {why}. {remedy}"
-    return NotSent(Why.AUTHENTICATION, told)
+    return CommandNotSent(TransportFailure.AUTHENTICATION, told)
 
 
-def _forget(target: Target) -> str:
+def _sudo_ignore_cache_flag(target: Target) -> str:
     return "" if target.legacy else "-k"  # sudo 1.7.2 of RHEL 5 takes no command with -k
 
 
-def advice(target: Target) -> str:
+def passwordless_sudo_advice(target: Target) -> str:
     """What to do without a terminal."""
-    return (f'Write user = "root" in [ssh], or let {target.user} use sudo without a password: on {target.name}, type '
-            f"`visudo -f /etc/sudoers.d/orchestrate` and write: {target.user} ALL=(root) NOPASSWD: ALL")
+    return (
+        f'Write user = "root" in [ssh], or let {target.user} use sudo without a password: on {target.name}, type '
+        f"`visudo -f /etc/sudoers.d/orchestrate` and write: {target.user} ALL=(root) NOPASSWD: ALL"
+    )
 
 
-def _without_tty(target: Target) -> str:
+def _requiretty_advice(target: Target) -> str:
     """What to do about `requiretty` in sudoers: our commands have no terminal."""
-    return f"On {target.name}, type `visudo -f /etc/sudoers.d/orchestrate` and write: Defaults:{target.user} !requiretty"
+    return (
+        f"On {target.name}, type `visudo -f /etc/sudoers.d/orchestrate` and write: Defaults:{target.user} !requiretty"
+    )
 
 
-async def _with_password(
+async def _try_sudo_with_password(
     target: Target, connection: asyncssh.SSHClientConnection, known: SudoPassword, seconds: float
-) -> Root | str:
+) -> SudoWrapper | str:
     """Ask for the password, once for all nodes; again if this node refuses it. Returns why there is none."""
     said = "it needs a password"
     async with known.lock:
         for _ in range(TRIES):
             password = known.value
             if password is None:
-                password = await ask(f"[sudo] password of {target.user} on {target.name}: ")
+                password = await prompt_for_password(f"[sudo] password of {target.user} on {target.name}: ")
             if not password:
                 return said if password is not None else f"{said}, and there is no terminal to ask for it"
-            code, said = await _run(connection, ANSWER.format(forget=_forget(target)), password + b"\n", seconds)
+            code, said = await _run_short_command(
+                connection,
+                SUDO_PROBE_WITH_PROMPT.format(forget=_sudo_ignore_cache_flag(target)),
+                password + b"\n",
+                seconds,
+            )
             if code == 0:
                 known.value = password
-                return Root(password)
+                return SudoWrapper(password)
             known.value = None
             if not re.search(SUDO_ASKS_AGAIN, said):
                 break
     return said
 
 
-async def _run(connection: asyncssh.SSHClientConnection, line: str, stdin: bytes, seconds: float) -> tuple[int, str]:
+async def _run_short_command(
+    connection: asyncssh.SSHClientConnection, line: str, stdin: bytes, seconds: float
+) -> tuple[int, str]:
     """Exit code and last words of a short command. If there is no answer, the next command here finds out why."""
     try:
         with anyio.fail_after(seconds):
             done = await connection.run(f"sh -c {shlex.quote(line)}", input=stdin, encoding=None)
     except FAILURES as error:
         return -1, str(error) or "no answer in time"
-    said = heard(b" ".join(one for one in (done.stdout, done.stderr) if isinstance(one, bytes)))
+    said = decode_and_sanitize(b" ".join(one for one in (done.stdout, done.stderr) if isinstance(one, bytes)))
     return done.exit_status if done.exit_status is not None else -1, " ".join(" ".join(said.split("\n")[-3:]).split())
 
 
-async def ask(question: str) -> bytes | None:
+async def prompt_for_password(question: str) -> bytes | None:
     """Ask on the terminal, without echo; None if there is none. Unlike getpass, lets other logins go on meanwhile."""
     try:
         terminal = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
@@ -141,7 +153,7 @@ async def ask(question: str) -> bytes | None:
         termios.tcsetattr(terminal, termios.TCSAFLUSH, silent)
         try:
             os.write(terminal, question.encode())
-            await _readable(terminal)
+            await _wait_until_readable(terminal)
             return os.read(terminal, 4096).rstrip(b"\n")
         finally:
             termios.tcsetattr(terminal, termios.TCSAFLUSH, before)
@@ -151,7 +163,7 @@ async def ask(question: str) -> bytes | None:
         os.close(terminal)
 
 
-async def _readable(descriptor: int) -> None:
+async def _wait_until_readable(descriptor: int) -> None:
     ready = anyio.Event()
     loop = asyncio.get_running_loop()
     loop.add_reader(descriptor, ready.set)

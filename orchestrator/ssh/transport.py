@@ -9,17 +9,19 @@ from typing import TYPE_CHECKING, Self
 import anyio
 from attrs import evolve
 
-from orchestrator.commands import Command
-from orchestrator.ssh import library
-from orchestrator.ssh.values import Identity, SudoPassword, Target, Timing
-from orchestrator.transport import NotSent, Outcome, Unknown, Why
+from orchestrator.remote_command import Command
+from orchestrator.ssh import import_asyncssh
+from orchestrator.ssh.connection_settings import Identity, SudoPassword, Target, Timing
+from orchestrator.transport import CommandNotSent, Outcome, OutcomeUnknown, TransportFailure
 
 if TYPE_CHECKING:
     from orchestrator.ssh.connect import Connector
-    from orchestrator.ssh.link import Link
-    from orchestrator.ssh.session import Follower, Puller
+    from orchestrator.ssh.connection import SshConnection
+    from orchestrator.ssh.session import ByteStreamSession, Follower
 
-HANDSHAKES = 8  # at once, over all nodes: they may share a jump host, whose sshd drops at random above 10 (S9)
+MAX_PARALLEL_HANDSHAKES = (
+    8  # at once, over all nodes: they may share a jump host, whose sshd drops at random above 10 (S9)
+)
 
 
 def no_jitter() -> float:
@@ -27,43 +29,43 @@ def no_jitter() -> float:
     return 0.0
 
 
-class _Node:
+class _NodeConnections:
     """One node with its current connection, its full ones, and those that are being closed."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
         self.lock = anyio.Lock()
-        self.current: Link | None = None
-        self.full: list[Link] = []
-        self.left: list[Link] = []
+        self.current: SshConnection | None = None
+        self.full: list[SshConnection] = []
+        self.left: list[SshConnection] = []
         self.attempts = 0
-        self.failure: NotSent | None = None
+        self.failure: CommandNotSent | None = None
 
     @property
-    def link(self) -> Link | None:
+    def usable_connection(self) -> SshConnection | None:
         """A connection that can take a command now."""
         for link in (self.current, *self.full):
-            if link is not None and link.usable and not link.full:
+            if link is not None and link.is_usable and not link.is_at_session_limit:
                 return link
         return None
 
-    async def leave_current(self) -> None:
+    async def retire_current_connection(self) -> None:
         """Set a link aside that is unusable or full, and forget those that are through."""
         links = [*self.full, *([self.current] if self.current is not None else [])]
-        self.current, self.full = None, [link for link in links if link.usable]
+        self.current, self.full = None, [link for link in links if link.is_usable]
         for link in links:
-            if not link.usable:
-                link.spoil()
+            if not link.is_usable:
+                link.refuse_new_commands()
                 self.left.append(link)
-        for link in [link for link in self.left if link.idle]:
+        for link in [link for link in self.left if link.is_idle]:
             self.left.remove(link)
             await link.aclose()
 
 
-class Lines(AsyncIterator[str]):
+class SshLineStream(AsyncIterator[str]):
     """The lines of a followed command; implements `orchestrator.transport.Followed`."""
 
-    def __init__(self, session: Follower | None, why: NotSent | Unknown | None) -> None:
+    def __init__(self, session: Follower | None, why: CommandNotSent | OutcomeUnknown | None) -> None:
         self._session = session
         self.why_ended = why
 
@@ -73,15 +75,15 @@ class Lines(AsyncIterator[str]):
         line = await self._session.next_line()
         if line is None:
             if self._session.lost is not None:
-                self.why_ended = Unknown(Why.LOST, str(self._session.lost))
+                self.why_ended = OutcomeUnknown(TransportFailure.LOST, str(self._session.lost))
             raise StopAsyncIteration
         return line
 
 
-class Bytes:
+class SshByteStream:
     """The stdout of a pulled command; implements `orchestrator.transport.Pulled`."""
 
-    def __init__(self, session: Puller | None, failed: Outcome | None) -> None:
+    def __init__(self, session: ByteStreamSession | None, failed: Outcome | None) -> None:
         self._session = session
         self.outcome = failed
 
@@ -98,7 +100,7 @@ class Bytes:
         return data
 
 
-def _as_known_there(command: Command, target: Target) -> Command:
+def _adapt_to_legacy_node(command: Command, target: Target) -> Command:
     """A node with an sshd of 5.3 has coreutils of that time."""
     return evolve(command, old_node=True) if target.legacy else command
 
@@ -120,12 +122,12 @@ class SshTransport:
         jitter: Callable[[], float] = no_jitter,
         password: SudoPassword | None = None,
     ) -> None:
-        self._nodes = {target.name: _Node(target) for target in targets}
+        self._nodes = {target.name: _NodeConnections(target) for target in targets}
         self._identity = identity
         self._timing = timing or Timing()
         self._jitter = jitter
         self._password = password or SudoPassword()
-        self._handshakes = anyio.Semaphore(HANDSHAKES)
+        self._handshakes = anyio.Semaphore(MAX_PARALLEL_HANDSHAKES)
         self._connector: Connector | None = None  # made by the first connection, because asyncssh takes 0.2 s to import
 
     async def __aenter__(self) -> Self:
@@ -137,74 +139,74 @@ class SshTransport:
     async def run(self, command: Command) -> Outcome:
         """Run to its end. Never raises for anything a network or a node can do; KeyError for a host never declared."""
         node = self._nodes[command.host]
-        command = _as_known_there(command, node.target)
+        command = _adapt_to_legacy_node(command, node.target)
         tries = 2  # the second time only when nothing was sent the first time
         while tries:
-            link = await self._link(node)
-            if isinstance(link, NotSent):
+            link = await self._get_or_open_connection(node)
+            if isinstance(link, CommandNotSent):
                 return link
-            outcome = await link.run(command)
-            if link.elsewhere(outcome):
+            outcome = await link.run_command(command)
+            if link.needs_another_connection(outcome):
                 continue
             if outcome is not None:
                 return outcome
             tries -= 1
-        return self._gave_no_session(node)
+        return self._no_session_failure(node)
 
     @asynccontextmanager
-    async def follow(self, command: Command) -> AsyncIterator[Lines]:
+    async def stream_lines(self, command: Command) -> AsyncIterator[SshLineStream]:
         """Iterate over a long-lived READ command's lines; `command.limit` is not used. Leaving ends the command on the
         node (TERM, KILL 2 s later), and so does the end of the connection."""
         node = self._nodes[command.host]
         tries = 2
         while tries:
-            link = await self._link(node)
-            if isinstance(link, NotSent):
-                yield Lines(None, link)
+            link = await self._get_or_open_connection(node)
+            if isinstance(link, CommandNotSent):
+                yield SshLineStream(None, link)
                 return
-            async with link.slot(command.effect):
-                session = link.follower()
+            async with link.hold_session_slot(command.effect):
+                session = link.new_line_session()
                 try:
-                    failed = await link.start_lines(command, session)
-                    again = link.elsewhere(failed)
+                    failed = await link.start_line_stream(command, session)
+                    again = link.needs_another_connection(failed)
                     if not again and (failed is not None or session.may_have_started):
-                        yield Lines(None if failed else session, failed)
+                        yield SshLineStream(None if failed else session, failed)
                         return
                 finally:
-                    await link.stop_lines(session)
+                    await link.stop_stream(session)
             tries -= not again
-        yield Lines(None, self._gave_no_session(node))
+        yield SshLineStream(None, self._no_session_failure(node))
 
     @asynccontextmanager
-    async def pull(self, command: Command, most: int) -> AsyncIterator[Bytes]:
+    async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[SshByteStream]:
         """Take a READ command's stdout as bytes, at our own pace. Leaving ends the command on the node (TERM, KILL 5 s
         later), and so does the end of the connection."""
         node = self._nodes[command.host]
-        command = _as_known_there(command, node.target)
+        command = _adapt_to_legacy_node(command, node.target)
         tries = 2
         while tries:
-            link = await self._link(node)
-            if isinstance(link, NotSent):
-                yield Bytes(None, link)
+            link = await self._get_or_open_connection(node)
+            if isinstance(link, CommandNotSent):
+                yield SshByteStream(None, link)
                 return
-            async with link.slot(command.effect):
-                session = link.puller(command, most)
+            async with link.hold_session_slot(command.effect):
+                session = link.new_byte_session(command, most)
                 try:
-                    failed = await link.start_bytes(command, session)
-                    again = link.elsewhere(failed)
+                    failed = await link.start_byte_stream(command, session)
+                    again = link.needs_another_connection(failed)
                     if not again and (failed is not None or session.may_have_started):
-                        yield Bytes(session, failed)
+                        yield SshByteStream(session, failed)
                         return
                 finally:
-                    await link.stop_lines(session)
+                    await link.stop_stream(session)
             tries -= not again
-        yield Bytes(None, self._gave_no_session(node))
+        yield SshByteStream(None, self._no_session_failure(node))
 
-    async def connect(self, host: str) -> NotSent | None:
+    async def connect(self, host: str) -> CommandNotSent | None:
         """Make the connection now, for a command that will come: None when it is there. For start-up, which can so
         overlap the nodes' handshakes with its other work, and for preflight checks."""
-        link = await self._link(self._nodes[host])
-        return link if isinstance(link, NotSent) else None
+        link = await self._get_or_open_connection(self._nodes[host])
+        return link if isinstance(link, CommandNotSent) else None
 
     async def aclose(self) -> None:
         """Close every connection, a bounded time even when cancelled. Commands under way become Unknown."""
@@ -213,33 +215,35 @@ class SshTransport:
                 links = [*node.left, *node.full, *([node.current] if node.current else [])]
                 node.left, node.full, node.current = [], [], None
                 for link in links:
-                    link.spoil()
+                    link.refuse_new_commands()
                     closing.start_soon(link.aclose)
 
     @staticmethod
-    def _gave_no_session(node: _Node) -> NotSent:
-        return NotSent(Why.NO_SESSION, f"{node.target.name}: connected twice, but sshd opened no session in time")
+    def _no_session_failure(node: _NodeConnections) -> CommandNotSent:
+        return CommandNotSent(
+            TransportFailure.NO_SESSION, f"{node.target.name}: connected twice, but sshd opened no session in time"
+        )
 
-    async def _link(self, node: _Node) -> Link | NotSent:
+    async def _get_or_open_connection(self, node: _NodeConnections) -> SshConnection | CommandNotSent:
         """The node's connection. Commands that come while one is being opened share the result, a failure included."""
-        if node.link is not None:
-            return node.link
+        if node.usable_connection is not None:
+            return node.usable_connection
         seen = node.attempts
         async with node.lock:
-            if node.link is not None:
+            if node.usable_connection is not None:
                 return node.link
             if node.attempts != seen and node.failure is not None:
                 return node.failure
-            await node.leave_current()
-            made = await self._connect(node)
+            await node.retire_current_connection()
+            made = await self._connect_with_retries(node)
             node.attempts += 1
-            if isinstance(made, NotSent):
+            if isinstance(made, CommandNotSent):
                 node.failure = made
             else:
                 node.current, node.failure = made, None
             return made
 
-    async def _connect(self, node: _Node) -> Link | NotSent:
+    async def _connect_with_retries(self, node: _NodeConnections) -> SshConnection | CommandNotSent:
         """Attempts, while sshd hangs up on us before authentication; one attempt for every other failure."""
         if node.attempts:
             await anyio.sleep(self._jitter())
@@ -248,17 +252,19 @@ class SshTransport:
             if attempt:
                 await anyio.sleep(self._timing.retry_wait * 2 ** (attempt - 1) + self._jitter())
             async with self._handshakes:
-                made = await self._attempt(node.target)
+                made = await self._connect_once(node.target)
             if not isinstance(made, Exception):
                 return made
             failure = str(made)
-        return NotSent(
-            Why.UNREACHABLE,
+        return CommandNotSent(
+            TransportFailure.UNREACHABLE,
             f"{node.target.name}: sshd closed the connection before login, {self._timing.retries + 1} times: {failure} "
             "(if there are too many logins at once, raise MaxStartups in its sshd_config)",
         )
 
-    async def _attempt(self, target: Target) -> Link | NotSent | Exception:
+    async def _connect_once(self, target: Target) -> SshConnection | CommandNotSent | Exception:
         if self._connector is None:
-            self._connector = library.load().Connector(self._identity, self._timing, self._password)
-        return await self._connector.link(target)
+            self._connector = import_asyncssh.import_connect_module().Connector(
+                self._identity, self._timing, self._password
+            )
+        return await self._connector.open_connection(target)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from states.facts import ClusterFacts
+from states.model.facts import ClusterFacts
 
 
 @frozen
-class Sender:
+class StepContext:
     """What a step needs to know to be written down for a node."""
 
     config: Config

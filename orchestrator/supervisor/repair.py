@@ -9,96 +9,120 @@ import anyio
 from attrs import define, frozen
 
 from orchestrator.errors import LeaseHeldError, OrchestrateError
-from orchestrator.node.lease import is_dead
-from orchestrator.node.remote import Remote
+from orchestrator.node.lease import is_holder_dead
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
-from states.facts import NodeFacts
-from states.goal import Do, Ledger, Step
-from states.vocabulary import Role
-from states.watch.flap import steps_of
-from states.watch.picture import Picture
-from states.watch.supervise import Repair
+from orchestrator.run.progress_listener import SilentProgressListener
+from states.model.facts import NodeFacts
+from states.model.goal import Action, RunLedger, Step
+from states.model.state_enums import Role
+from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.repair_limits import repair_step_keys_and_targets
+from states.watch.supervisor_decision import PlannedRepair
 
-LEAVE = 0.7
+RELEASE_TIMEOUT_SECONDS = 0.7
 """Seconds that giving the lease back may take, so that the supervisor can end within one second."""
 
-UNFIT = 76
+STATE_CHANGED_EXIT_CODE = 76
 """The exit code of a step that found its node other than it was seen."""
 
 
-class End(Enum):
+class RepairEnding(Enum):
     """How a repair ended."""
 
-    DONE = "done"          # all was sent that could be; what came of it is seen, not said
-    YIELDED = "yielded"    # a command is at work, or asked for the lease
+    DONE = "done"  # all was sent that could be; what came of it is seen, not said
+    YIELDED = "yielded"  # a command is at work, or asked for the lease
     FAILED = "failed"
 
 
 @frozen
-class Came:
+class RepairResult:
     """The result of a repair. `sent`: key and machine of every step that was sent."""
 
-    end: End
+    end: RepairEnding
     said: str
     sent: tuple[tuple[str, str], ...] = ()
 
 
-def came_to_nothing(key: str, code: int) -> bool:
+def had_no_effect(key: str, code: int) -> bool:
     """The step was not begun, or a fence agent has switched nobody off: it is asked again until it can."""
-    return code == UNFIT or (code != 0 and key.startswith(Do.FENCE_PEER.value))
+    return code == STATE_CHANGED_EXIT_CODE or (code != 0 and key.startswith(Action.FENCE_PEER.value))
 
 
-def primary_lost(before: Picture, now: Picture) -> bool:
+def is_only_primary_just_lost(before: ClusterSnapshot, now: ClusterSnapshot) -> bool:
     """The only Primary of a resource has just become unreachable."""
     lost = [node for node in before.facts.nodes if node.reachable and not now.facts.node(node.name).reachable]
-    return any(one.primaries == 1 and node.side(one.name).role is Role.PRIMARY for node in lost for one in now.goal.resources)
+    return any(
+        one.primaries == 1 and node.side(one.name).role is Role.PRIMARY for node in lost for one in now.goal.resources
+    )
 
 
 @define
-class Telling(Silent):
+class RepairStepReporter(SilentProgressListener):
     """Reports the current step to `tell`, and keeps a list of all steps."""
 
     tell: Callable[[str], None]
     steps: list[Step]
 
-    def step(self, step: Step) -> None:
+    def on_step_sent(self, step: Step) -> None:
         """See Watch."""
         self.steps.append(step)
         if not step.follows:  # one that stands on others is told when it is known to have begun
-            self.tell(f"repairing: {step.words}")
+            self.tell(f"repairing: {step.description}")
 
-    def done(self, key: str, code: int, seconds: float) -> None:
+    def on_step_finished(self, key: str, code: int, seconds: float) -> None:
         """See Watch."""
-        if came_to_nothing(key, code):
-            self.steps[:] = [step for step in self.steps if step.key != key or not (step.follows or step.do is Do.FENCE_PEER)]
+        if had_no_effect(key, code):
+            self.steps[:] = [
+                step for step in self.steps if step.key != key or not (step.follows or step.do is Action.FENCE_PEER)
+            ]
             return
         step = next((step for step in reversed(self.steps) if step.key == key), None)
         if step is not None and step.follows:
-            self.tell(f"repairing: {step.words}")
+            self.tell(f"repairing: {step.description}")
 
-    def note(self, text: str) -> None:
+    def show_message(self, text: str) -> None:
         """See Watch."""
         self.tell(text)
 
 
-async def carry_out(
-    repair: Repair, remote: Remote, journal: Journal, ledger: Ledger, holder: str, run_id: str, tell: Callable[[str], None],
-    dead: Callable[[str], bool] = is_dead, unseen: tuple[NodeFacts, ...] = (), scope: anyio.CancelScope | None = None,
-) -> Came:
+async def run_repair(
+    repair: PlannedRepair,
+    remote: NodeScriptRunner,
+    journal: Journal,
+    ledger: RunLedger,
+    holder: str,
+    run_id: str,
+    tell: Callable[[str], None],
+    dead: Callable[[str], bool] = is_holder_dead,
+    unseen: tuple[NodeFacts, ...] = (),
+    scope: anyio.CancelScope | None = None,
+) -> RepairResult:
     """Take the lease, send the steps, and give the lease back. Never raises for what a node, a rule or a command
     does. `unseen`: nodes that do not answer. `scope`: cancelled if a node is lost meanwhile."""
-    watch = Telling(tell, [])
-    engine = Engine(remote, journal, repair.goal, holder, run_id, watch, Ledger(newest=ledger.newest), dead,
-                    leave_within=LEAVE, unseen=unseen)
+    watch = RepairStepReporter(tell, [])
+    engine = Engine(
+        remote,
+        journal,
+        repair.goal,
+        holder,
+        run_id,
+        watch,
+        RunLedger(newest=ledger.newest),
+        dead,
+        leave_within=RELEASE_TIMEOUT_SECONDS,
+        unseen=unseen,
+    )
     said = "broken off, because a node was lost"
     try:
         with scope or anyio.CancelScope():
-            reached = await engine.run({"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)})
+            reached = await engine.run(
+                {"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)}
+            )
             said = "; ".join(reached.warnings)
     except LeaseHeldError as error:
-        return Came(End.YIELDED, str(error), steps_of(tuple(watch.steps)))
+        return RepairResult(RepairEnding.YIELDED, str(error), repair_step_keys_and_targets(tuple(watch.steps)))
     except OrchestrateError as error:
-        return Came(End.FAILED, str(error), steps_of(tuple(watch.steps)))
-    return Came(End.DONE, said, steps_of(tuple(watch.steps)))
+        return RepairResult(RepairEnding.FAILED, str(error), repair_step_keys_and_targets(tuple(watch.steps)))
+    return RepairResult(RepairEnding.DONE, said, repair_step_keys_and_targets(tuple(watch.steps)))

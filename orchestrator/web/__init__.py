@@ -1,6 +1,6 @@
 """The page that shows clusters as they move, served beside the metrics. It only reads."""
 
-from orchestrator.web.doorman import Doorman
-from orchestrator.web.site import WebSite
+from orchestrator.web.auth import PageAccessGuard
+from orchestrator.web.site import StatusWebSite
 
-__all__ = ["Doorman", "WebSite"]
+__all__ = ["PageAccessGuard", "StatusWebSite"]

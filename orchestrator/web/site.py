@@ -10,61 +10,75 @@ from urllib.parse import parse_qs
 
 import anyio
 
-from orchestrator.supervisor.tell.http import Page, Request, Stream
-from orchestrator.supervisor.tell.metrics import Board
-from orchestrator.web.doorman import Doorman
+from orchestrator.supervisor.listeners.http_server import EventStreamResponse, HttpRequest, HttpResponse
+from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.web.auth import PageAccessGuard
 
 if TYPE_CHECKING:
-    from orchestrator.web.feed import Rows
+    from orchestrator.web.event_stream import ClusterRowCache
 
 FILES = Path(__file__).parent / "files"
-KINDS = {".html": b"text/html; charset=utf-8", ".css": b"text/css; charset=utf-8", ".js": b"text/javascript; charset=utf-8"}
-POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; "
-          "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'")
+KINDS = {
+    ".html": b"text/html; charset=utf-8",
+    ".css": b"text/css; charset=utf-8",
+    ".js": b"text/javascript; charset=utf-8",
+}
+POLICY = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; "
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+)
 """No file, script or style from elsewhere, and no text that becomes markup."""
 HEADERS = (
-    (b"Content-Security-Policy", POLICY.encode()), (b"X-Content-Type-Options", b"nosniff"), (b"Referrer-Policy", b"no-referrer"),
+    (b"Content-Security-Policy", POLICY.encode()),
+    (b"X-Content-Type-Options", b"nosniff"),
+    (b"Referrer-Policy", b"no-referrer"),
     (b"Cross-Origin-Resource-Policy", b"same-origin"),
 )
 
 
-class WebSite:
-    """The Site of one board. `clock`: seconds since the epoch. `own`: the clock in which the board's facts are dated. What it needs is
-    loaded when somebody first opens the page."""
+class StatusWebSite:
+    """The Site of one board. `clock`: seconds since the epoch. `own`: the clock in which the board's facts are dated.
+    What it needs is loaded when somebody first opens the page."""
 
-    def __init__(self, board: Board, clock: Callable[[], float], doorman: Doorman, own: Callable[[], float] = anyio.current_time) -> None:
+    def __init__(
+        self,
+        board: PictureBoard,
+        clock: Callable[[], float],
+        doorman: PageAccessGuard,
+        own: Callable[[], float] = anyio.current_time,
+    ) -> None:
         self._board = board
         self._clock = clock
         self._own = own
         self._doorman = doorman
-        self._rows: Rows | None = None
+        self._rows: ClusterRowCache | None = None
 
-    async def answer(self, request: Request) -> Page | Stream | None:
+    async def answer(self, request: HttpRequest) -> HttpResponse | EventStreamResponse | None:
         """See Site."""
         name = request.path.removeprefix("/") or "page.html"
-        if name not in ("events", "machines.json", *files()):
+        if name not in ("events", "machines.json", *static_file_names()):
             return None
-        refused = self._doorman.refuses(request)
+        refused = self._doorman.denial_for_request(request)
         if refused is not None:
             return refused
         if name == "events":
-            from orchestrator.web.feed import Rows, events
-            from orchestrator.web.split import Clock
+            from orchestrator.web.event_stream import ClusterRowCache, stream_page_events
+            from orchestrator.web.split_brain_json import WallAndMonotonicTime
 
-            def now() -> Clock:
-                return Clock(self._clock(), self._own())
+            def read_both_clocks() -> WallAndMonotonicTime:
+                return WallAndMonotonicTime(self._clock(), self._own())
 
-            self._rows = self._rows or Rows(self._board)
+            self._rows = self._rows or ClusterRowCache(self._board)
             cluster = parse_qs(request.query).get("cluster", [""])[0]
-            return Stream(partial(events, self._rows, now, cluster), HEADERS)
+            return EventStreamResponse(partial(stream_page_events, self._rows, read_both_clocks, cluster), HEADERS)
         if name == "machines.json":
-            from orchestrator.web.machines import machines_json
+            from orchestrator.web.state_diagram_layout import state_diagrams_json
 
-            return Page(200, machines_json(), b"application/json", HEADERS)
-        return Page(200, (FILES / name).read_bytes(), KINDS[Path(name).suffix], HEADERS)
+            return HttpResponse(200, state_diagrams_json(), b"application/json", HEADERS)
+        return HttpResponse(200, (FILES / name).read_bytes(), KINDS[Path(name).suffix], HEADERS)
 
 
 @cache
-def files() -> frozenset[str]:
+def static_file_names() -> frozenset[str]:
     """Names of the page's own files."""
     return frozenset(path.name for path in FILES.iterdir() if path.suffix in KINDS)

@@ -6,14 +6,14 @@ from enum import Enum
 
 from attrs import field, frozen
 
-from states.remedy import Advice, as_advice
+from states.model.remedy import Advice, as_advice
 
 
-class Weight(Enum):
+class FindingSeverity(Enum):
     """How bad a finding is; the exit code follows from the worst."""
 
-    DANGER = "danger"     # data can be lost or served wrongly
-    PROBLEM = "problem"   # `up` will not reach the goal
+    DANGER = "danger"  # data can be lost or served wrongly
+    PROBLEM = "problem"  # `up` will not reach the goal
     NOTE = "note"
 
 
@@ -21,7 +21,7 @@ class Weight(Enum):
 class Finding:
     """One thing that was found."""
 
-    weight: Weight
+    weight: FindingSeverity
     where: str
     what: str
     evidence: str

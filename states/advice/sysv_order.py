@@ -1,7 +1,9 @@
-"""The order in which System V starts and stops DRBD and the services that need it: the numbers found, and the right ones. Pure.
+"""The order in which System V starts and stops DRBD and the services that need it: the numbers found, and the right
+ones. Pure.
 
-RHEL 6's scripts have these numbers (in their `# chkconfig:` lines): cman 21 79, clvmd 24 76, gfs2 26 74, drbd 70 08, smb 91 35,
-rgmanager 99 01. Only drbd's are wrong, both of them: it starts after the services that need it, and stops before them.
+RHEL 6's scripts have these numbers (in their `# chkconfig:` lines): cman 21 79, clvmd 24 76, gfs2 26 74, drbd 70 08,
+smb 91 35, rgmanager 99 01. Only drbd's are wrong, both of them: it starts after the services that need it, and stops
+before them.
 """
 
 from __future__ import annotations
@@ -10,11 +12,11 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from states.advice.boot import BootFacts, Link
+from states.advice.boot_facts import BootFacts, SysvRcLink
 
 
 @frozen
-class Place:
+class StartStopNumbers:
     """A service's place: the numbers its links have in any run level, and those that would be right. Lowest first."""
 
     service: str
@@ -24,50 +26,54 @@ class Place:
     stops: tuple[int, ...] = ()
 
     @property
-    def right(self) -> bool:
+    def are_correct(self) -> bool:
         """No link has another number."""
         return set(self.starts) <= {self.right_start} and set(self.stops) <= {self.right_stop}
 
     def __str__(self) -> str:
         found = " ".join((*(f"S{number:02}" for number in self.starts), *(f"K{number:02}" for number in self.stops)))
-        return f"{self.service} {found}" + ("" if self.right else f" (right: S{self.right_start:02} K{self.right_stop:02})")
+        return f"{self.service} {found}" + (
+            "" if self.are_correct else f" (right: S{self.right_start:02} K{self.right_stop:02})"
+        )
 
 
-RIGHT = (
+CORRECT_NUMBERS = (
     #     service     start stop
-    Place("drbd",        20, 80),
-    Place("cman",        21, 79),
-    Place("clvmd",       24, 76),
-    Place("gfs2",        26, 74),
-    Place("smb",         91, 35),
-    Place("rgmanager",   99, 1),
+    StartStopNumbers("drbd", 20, 80),
+    StartStopNumbers("cman", 21, 79),
+    StartStopNumbers("clvmd", 24, 76),
+    StartStopNumbers("gfs2", 26, 74),
+    StartStopNumbers("smb", 91, 35),
+    StartStopNumbers("rgmanager", 99, 1),
 )
 """Each service needs those before it. drbd: after the network (10, 90), before cman."""
 
 
-def places(boot: BootFacts) -> tuple[Place, ...]:
+def found_and_correct_numbers(boot: BootFacts) -> tuple[StartStopNumbers, ...]:
     """A table of what is found and what is right, of the services that have links."""
     found = []
-    for place in RIGHT:
+    for place in CORRECT_NUMBERS:
         mine = [link for link in boot.links if link.service == place.service]
         starts, stops = (tuple(sorted({link.number for link in mine if link.starts is way})) for way in (True, False))
         if mine:
-            found.append(Place(place.service, place.right_start, place.right_stop, starts, stops))
+            found.append(StartStopNumbers(place.service, place.right_start, place.right_stop, starts, stops))
     return tuple(found)
 
 
-def crossed(boot: BootFacts) -> Iterator[tuple[str, str, str]]:
-    """Pairs of services other than drbd in the wrong order: the service, the one that it needs, and the links in words."""
-    order = [place.service for place in RIGHT if place.service != "drbd"]
+def misordered_service_pairs(boot: BootFacts) -> Iterator[tuple[str, str, str]]:
+    """Pairs of services other than drbd in the wrong order: the service, the one that it needs, and the links in
+    words."""
+    order = [place.service for place in CORRECT_NUMBERS if place.service != "drbd"]
     for at, upper in enumerate(order):
         for lower in order[:at]:
-            words = [f"{first} before {then}" for first, then in _crossings(boot, lower, upper)]
+            words = [f"{first} before {then}" for first, then in _misordered_rc_links(boot, lower, upper)]
             if words:
                 yield upper, lower, ", ".join(words)
 
 
-def _crossings(boot: BootFacts, lower: str, upper: str) -> Iterator[tuple[Link, Link]]:
-    """rc runs the links of a level in the order of their names. A service has to start after the one that it needs, and stop before it."""
+def _misordered_rc_links(boot: BootFacts, lower: str, upper: str) -> Iterator[tuple[SysvRcLink, SysvRcLink]]:
+    """rc runs the links of a level in the order of their names. A service has to start after the one that it needs, and
+    stop before it."""
     for one in boot.links:
         for other in boot.links:
             if (one.level, one.starts) != (other.level, other.starts) or (one.service, other.service) != (lower, upper):

@@ -6,8 +6,8 @@
     evidence    what it rests on
     words       numbers, times and identifiers in words
 
-What the two sides' data are to each other is asked of `states.handshake`, which knows DRBD's own comparison. What could not
-be read makes the cause UNKNOWN (or leaves it to the kernel's own word), never HEALTHY.
+What the two sides' data are to each other is asked of `states.handshake`, which knows DRBD's own comparison. What could
+not be read makes the cause UNKNOWN (or leaves it to the kernel's own word), never HEALTHY.
 """
 
 from __future__ import annotations
@@ -16,15 +16,17 @@ import re
 
 from attrs import frozen
 
-from states.diagnosis.causes import Case, Cause, cause_of
-from states.diagnosis.evidence import evidence
-from states.diagnosis.sayings import SAYINGS
-from states.facts import ClusterFacts
-from states.machines.pair import Pair
-from states.remedy import Advice, ByHand, Task
-from states.rules.managers import manager_of
+from states.diagnosis.causes import Cause, PairUnderDiagnosis, first_matching_cause
+from states.diagnosis.evidence import evidence_lines
+from states.diagnosis.messages import EXPLAINER_BY_CAUSE
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts
+from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.rules.other_cluster_managers import find_resource_manager
 
-BY_HAND = "repair it with drbdadm: `orchestrate` only looks at a resource of more than two copies that it did not define"
+REPAIR_BY_HAND_TEXT = (
+    "repair it with drbdadm: `orchestrate` only looks at a resource of more than two copies that it did not define"
+)
 
 
 @frozen
@@ -37,33 +39,37 @@ class Diagnosis:
     advice: Advice
 
     @property
-    def type_next(self) -> str:
+    def advice_text(self) -> str:
         """The advice in words."""
         return str(self.advice)
 
 
 def diagnose(pair: Pair, facts: ClusterFacts) -> Diagnosis:
     """The diagnosis of one pair. Never raises for what was seen, or could not be."""
-    case = Case(pair, facts)
-    kind, summary, advice = _said(case)
-    return Diagnosis(kind, summary, evidence(case), advice)
+    case = PairUnderDiagnosis(pair, facts)
+    kind, summary, advice = _cause_summary_and_advice(case)
+    return Diagnosis(kind, summary, evidence_lines(case), advice)
 
 
-def in_short(pair: Pair, facts: ClusterFacts) -> tuple[Cause, str, Advice]:
+def diagnose_without_evidence(pair: Pair, facts: ClusterFacts) -> tuple[Cause, str, Advice]:
     """Kind, sentence and command, without the evidence."""
-    return _said(Case(pair, facts))
+    return _cause_summary_and_advice(PairUnderDiagnosis(pair, facts))
 
 
-def _said(case: Case) -> tuple[Cause, str, Advice]:
-    cause = cause_of(case)
-    summary, advice = SAYINGS[cause](case)
+def _cause_summary_and_advice(case: PairUnderDiagnosis) -> tuple[Cause, str, Advice]:
+    cause = first_matching_cause(case)
+    summary, advice = EXPLAINER_BY_CAUSE[cause](case)
     if case.pair.wanted.is_link and cause is not Cause.HEALTHY and case.pair.wanted.as_found:
-        return cause, summary, Advice(first=Task(ByHand.DECIDE, BY_HAND))
-    found = manager_of(case.facts, case.pair.wanted.name)
+        return cause, summary, Advice(first=ManualTask(ManualTaskKind.DECIDE, REPAIR_BY_HAND_TEXT))
+    found = find_resource_manager(case.facts, case.pair.wanted.name)
     if found is None or "orchestrate up" not in str(advice):
         return cause, summary, advice
-    words = re.sub(r"orchestrate up( --[\w-]+)*", found.typed(found.ways.up), str(advice))
-    return cause, summary, Advice(first=Task(ByHand.DECIDE, words))  # the other program is its owner's to tell
+    words = re.sub(r"orchestrate up( --[\w-]+)*", found.format_command(found.manager_commands.up), str(advice))
+    return (
+        cause,
+        summary,
+        Advice(first=ManualTask(ManualTaskKind.DECIDE, words)),
+    )  # the other program is its owner's to tell
 
 
-__all__ = ["Cause", "Diagnosis", "diagnose", "in_short"]
+__all__ = ["Cause", "Diagnosis", "diagnose", "diagnose_without_evidence"]

@@ -1,4 +1,5 @@
-"""What a diagnosis rests on, line by line: both sides, their identifiers compared, what the policies would do, what the kernels said."""
+"""What a diagnosis rests on, line by line: both sides, their identifiers compared, what the policies would do, what the
+kernels said."""
 
 from __future__ import annotations
 
@@ -8,36 +9,59 @@ from itertools import chain
 from attrs import evolve
 
 from states import handshake
-from states.amounts import size_words
-from states.diagnosis.causes import Case
-from states.diagnosis.signatures import oddities
-from states.diagnosis.words import ago, both, compared, flags, in_force, unlike
-from states.facts import Generation, NodeFacts, Side
-from states.handshake import Prediction, Verdict
-from states.machines.pair import TOO_HIGH, contender, crashed, terms_of
-from states.settings import POLICIES, discarding_policies
-from states.vocabulary import ConnectionState, Ending, Layer, Role
+from states.diagnosis.causes import PairUnderDiagnosis
+from states.diagnosis.formatting import (
+    describe_differing_settings,
+    describe_identifier_relation,
+    describe_unusual_flags,
+    effective_settings_and_source,
+    format_time_ago,
+    join_with_and,
+)
+from states.diagnosis.stall_symptoms import describe_resync_anomalies
+from states.handshake import HandshakePrediction, HandshakeVerdict
+from states.machines.resource_pair import (
+    CRASH_OVERCOUNT_NOTE,
+    crashed_as_primary,
+    parse_handshake_settings,
+    to_handshake_side,
+)
+from states.model.connection_settings import AFTER_SPLIT_POLICIES, discarding_policies
+from states.model.facts import DrbdGeneration, NodeFacts, Side
+from states.model.size_format import format_size
+from states.model.state_enums import ConnectionEnding, ConnectionState, Layer, Role
 
-ABOVE = ("mount", "active", "ctdb", "samba", "nfs")
+LAYERS_USING_DATA = ("mount", "active", "ctdb", "samba", "nfs")
 """Kinds of layers whose being there means that somebody uses the data."""
 
 
-def evidence(case: Case) -> tuple[str, ...]:
+def evidence_lines(case: PairUnderDiagnosis) -> tuple[str, ...]:
     """All lines, the sides' own first."""
-    parts = (_sides, _identifiers, _dirty, _users, _policies, _settings, _parted, _handshakes, _resync, _ports)
+    parts = (
+        _side_state_lines,
+        _generation_identifier_lines,
+        _out_of_sync_lines,
+        _device_in_use_lines,
+        _split_brain_policy_lines,
+        _differing_setting_lines,
+        _disconnect_time_lines,
+        _logged_handshake_lines,
+        _resync_anomaly_lines,
+        _firewall_port_lines,
+    )
     return tuple(chain.from_iterable(part(case) for part in parts))
 
 
-def _seen(case: Case) -> Iterator[tuple[NodeFacts, Side]]:
+def _reachable_nodes_and_sides(case: PairUnderDiagnosis) -> Iterator[tuple[NodeFacts, Side]]:
     for node, side in zip(case.nodes, case.sides, strict=True):
         if node.reachable:
             yield node, side
 
 
-def _sides(case: Case) -> Iterator[str]:
+def _side_state_lines(case: PairUnderDiagnosis) -> Iterator[str]:
     for node, side in zip(case.nodes, case.sides, strict=True):
         if not node.reachable:
-            off = "; it is known to be off" if node.name in case.facts.off else ""
+            off = "; it is known to be off" if node.name in case.facts.nodes_known_off else ""
             yield f"{node.name}: cannot be reached: {node.why}{off}"
         elif side.configured is None:
             yield f"{node.name}: the state of DRBD could not be read"
@@ -49,37 +73,42 @@ def _sides(case: Case) -> Iterator[str]:
             yield f"{node.name}: {side.role.value}, {side.disk.value}, {link}, DRBD {node.version or '?'}{frozen}"
 
 
-def _identifiers(case: Case) -> Iterator[str]:
+def _generation_identifier_lines(case: PairUnderDiagnosis) -> Iterator[str]:
     known = [(side.node, side.identifiers) for side in case.sides if side.identifiers is not None]
     for name, identifiers in known:
         yield f"{name}: generation identifiers {identifiers}"
     if len(known) == 2:
-        yield f"identifiers: {compared(known[0], known[1])}"
+        yield f"identifiers: {describe_identifier_relation(known[0], known[1])}"
     for side in case.sides:
         if side.identifiers is None:
             yield f"{side.node}: generation identifiers not read"
-        elif said := flags(side):
+        elif said := describe_unusual_flags(side):
             yield f"{side.node}: {said}"
-    if case.relation.verdict is not Verdict.SPLIT_BRAIN:  # what becomes of that is the policies' business, below
-        yield f"if they connected: {case.relation.why}"
+    if (
+        case.handshake_without_policies.verdict is not HandshakeVerdict.SPLIT_BRAIN
+    ):  # what becomes of that is the policies' business, below
+        yield f"if they connected: {case.handshake_without_policies.why}"
 
 
-def _dirty(case: Case) -> Iterator[str]:
-    for _, side in _seen(case):
+def _out_of_sync_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for _, side in _reachable_nodes_and_sides(case):
         if side.out_of_sync is None:
             if side.attached:
                 yield f"{side.node}: how much is out of sync is not known"
             continue
         note = ""
-        if side.out_of_sync and crashed(side):
-            note = f"{TOO_HIGH}: whole 4 MiB extents of the activity log count, `apply-al`"
-        yield f"{side.node}: {size_words(side.out_of_sync)} out of sync{note}"
+        if side.out_of_sync and crashed_as_primary(side):
+            note = f"{CRASH_OVERCOUNT_NOTE}: whole 4 MiB extents of the activity log count, `apply-al`"
+        yield f"{side.node}: {format_size(side.out_of_sync)} out of sync{note}"
 
 
-def _users(case: Case) -> Iterator[str]:
-    for node, side in _seen(case):
-        layers = [f"{fact.name} is {fact.state.value}" for fact in node.layers
-                  if fact.name.partition(" ")[0] in ABOVE and fact.state not in (Layer.DOWN, Layer.UNKNOWN)]
+def _device_in_use_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for node, side in _reachable_nodes_and_sides(case):
+        layers = [
+            f"{fact.name} is {fact.state.value}"
+            for fact in node.layers
+            if fact.name.partition(" ")[0] in LAYERS_USING_DATA and fact.state not in (Layer.DOWN, Layer.UNKNOWN)
+        ]
         used = [*side.users, *layers]
         if used:
             yield f"{side.node}: in use: {', '.join(used)}"
@@ -89,92 +118,114 @@ def _users(case: Case) -> Iterator[str]:
             yield f"{side.node}: its backing disk is in use behind DRBD: {', '.join(side.holders)}"
 
 
-# -- policies -----------------------------------------------------------------------------------------------------------
+# -- policies ----------------------------------------------------------------------------------------------------------
 
-def _policies(case: Case) -> Iterator[str]:
-    for _, side in _seen(case):
-        settings, where = in_force(side)
+
+def _split_brain_policy_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for _, side in _reachable_nodes_and_sides(case):
+        settings, where = effective_settings_and_source(side)
         if where:
-            words = ", ".join(f"{name.removeprefix('after-sb-')} {settings.get(name, 'disconnect')}" for name in POLICIES)
+            words = ", ".join(
+                f"{name.removeprefix('after-sb-')} {settings.get(name, 'disconnect')}" for name in AFTER_SPLIT_POLICIES
+            )
             unseen = "" if side.running else "; a `common` section is not seen"
             yield f"{side.node}: after-split-brain policies ({where}{unseen}): {words}"
         else:
             yield f"{side.node}: after-split-brain policies not read (no live connection, no resource file)"
-    yield from _left_alone(case)
+    yield from _policy_outcome_lines(case)
 
 
-def _left_alone(case: Case) -> Iterator[str]:
-    """What the policies would do if nobody did anything, and after a demotion or a reboot, which changes who is asked."""
+def _policy_outcome_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    """What the policies would do if nobody did anything, and after a demotion or a reboot, which changes who is
+    asked."""
     one, other = case.sides
-    if case.met or case.relation.verdict is not Verdict.SPLIT_BRAIN or case.generation is Generation.UNKNOWN:
+    if (
+        case.both_connected
+        or case.handshake_without_policies.verdict is not HandshakeVerdict.SPLIT_BRAIN
+        or case.common_drbd_generation is DrbdGeneration.UNKNOWN
+    ):
         return
-    if not all(in_force(side)[1] for side in case.sides):
+    if not all(effective_settings_and_source(side)[1] for side in case.sides):
         yield "left alone: the outcome is not known, because the policies of a side were not read"
         return
-    if not any(discarding_policies(tuple(in_force(side)[0].items())) for side in case.sides):
+    if not any(discarding_policies(tuple(effective_settings_and_source(side)[0].items())) for side in case.sides):
         yield "left alone: no policy discards anything; both sides drop the connection when they meet"
         return
-    yield f"left alone: {_met(case, one, other)}"
+    yield f"left alone: {_predicted_handshake(case, one, other)}"
     for index, side in enumerate(case.sides):
         if side.role is Role.PRIMARY:
             quiet = evolve(side, role=Role.SECONDARY)
             sides = (quiet, other) if index == 0 else (one, quiet)
-            yield f"if {side.node} is demoted, or rebooted and `drbdadm up` is typed: {_met(case, *sides)}"
+            yield (
+                f"if {side.node} is demoted, or rebooted and `drbdadm up` is typed: "
+                f"{_predicted_handshake(case, *sides)}"
+            )
 
 
-def _met(case: Case, one: Side, other: Side) -> str:
-    first, second = contender(one), contender(other)
+def _predicted_handshake(case: PairUnderDiagnosis, one: Side, other: Side) -> str:
+    first, second = to_handshake_side(one), to_handshake_side(other)
     if first is None or second is None:
         return "not known, because identifiers were not read"
-    ours, theirs = (terms_of(tuple(in_force(side)[0].items()), case.generation) for side in (one, other))
-    return _outcome(handshake.predict(first, second, ours, theirs), (one, other))
+    ours, theirs = (
+        parse_handshake_settings(tuple(effective_settings_and_source(side)[0].items()), case.common_drbd_generation)
+        for side in (one, other)
+    )
+    return _describe_prediction(handshake.predict(first, second, ours, theirs), (one, other))
 
 
-def _outcome(found: Prediction, sides: tuple[Side, Side]) -> str:
+def _describe_prediction(found: HandshakePrediction, sides: tuple[Side, Side]) -> str:
     if not found.losers:
         return f"{found.verdict.value}: {found.why}"
-    names = both(sides[index].node for index in sorted(found.losers))
+    names = join_with_and(sides[index].node for index in sorted(found.losers))
     chance = "one of " if len(found.losers) == 2 else ""
-    return f"{found.verdict.value}: {chance}{names} LOSES its changes ({size_words(found.discards)}) without a question"
+    return (
+        f"{found.verdict.value}: {chance}{names} LOSES its changes ({format_size(found.discards)}) without a question"
+    )
 
 
-def _settings(case: Case) -> Iterator[str]:
-    for words in unlike(*case.sides):
+def _differing_setting_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for words in describe_differing_settings(*case.sides):
         yield f"settings differ: {words}"
 
 
-# -- what the kernels said ----------------------------------------------------------------------------------------------
+# -- what the kernels said ---------------------------------------------------------------------------------------------
 
-def _parted(case: Case) -> Iterator[str]:
-    for node, side in _seen(case):
+
+def _disconnect_time_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for node, side in _reachable_nodes_and_sides(case):
         if side.link is None:
             continue
         if side.link.parted_at is not None:
-            yield f"{node.name}: they parted {ago(node, side.link.parted_at)}, by its kernel log"
-        if side.link.ended is not Ending.UNKNOWN:
-            yield f"{node.name}: the last connection or attempt ended {ago(node, side.link.ended_at)}: {side.link.ended.value}"
+            yield f"{node.name}: they parted {format_time_ago(node, side.link.parted_at)}, by its kernel log"
+        if side.link.ended is not ConnectionEnding.UNKNOWN:
+            yield (
+                f"{node.name}: the last connection or attempt ended {format_time_ago(node, side.link.ended_at)}: "
+                f"{side.link.ended.value}"
+            )
 
 
-def _handshakes(case: Case) -> Iterator[str]:
-    for node, side in _seen(case):
+def _logged_handshake_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    for node, side in _reachable_nodes_and_sides(case):
         if side.link is not None and side.link.handshake_at is not None:
             came = f": {side.link.outcome}" if side.link.outcome else ""
-            yield (f"{node.name}: last handshake {ago(node, side.link.handshake_at)} (uptime {side.link.handshake_at:.0f} s): "
-                   f"uuid_compare()={side.link.answer} by rule {side.link.rule}{came}")
+            yield (
+                f"{node.name}: last handshake {format_time_ago(node, side.link.handshake_at)} (uptime "
+                f"{side.link.handshake_at:.0f} s): uuid_compare()={side.link.answer} by rule {side.link.rule}{came}"
+            )
         if side.link is not None and side.link.attempts > 1:
             yield f"{node.name}: {side.link.attempts} handshakes did not lead to a connection"
         if side.trouble is not None:
-            yield f"{node.name}: the kernel reported, {ago(node, side.trouble.uptime)}: {side.trouble.text}"
+            yield f"{node.name}: the kernel reported, {format_time_ago(node, side.trouble.uptime)}: {side.trouble.text}"
 
 
-def _resync(case: Case) -> Iterator[str]:
-    if case.met:
-        for words in oddities(case.sides):
+def _resync_anomaly_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    if case.both_connected:
+        for words in describe_resync_anomalies(case.sides):
             yield f"{words}: normal for a moment; if it is the same in ten seconds, it is stuck"
 
 
-def _ports(case: Case) -> Iterator[str]:
-    if case.apart:
+def _firewall_port_lines(case: PairUnderDiagnosis) -> Iterator[str]:
+    if case.both_disconnected:
         for node in case.nodes:
             fact = node.layer("port")
             yield f"{node.name}: port: {fact.detail}"

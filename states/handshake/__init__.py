@@ -5,30 +5,30 @@ If a fact that matters is missing, the answer is UNKNOWN, and never a guess.
 
 from __future__ import annotations
 
-from states.handshake.predict import predict
-from states.handshake.terms import (
-    CONNECTING,
-    Generation,
-    Prediction,
-    Refusal,
-    RrConflict,
-    Side,
-    Terms,
-    Verdict,
-    discards_nothing,
-    incompatible,
+from states.handshake.inputs_and_verdicts import (
+    CONNECTING_VERDICTS,
+    ConnectRefusalReason,
+    HandshakeDrbdVersion,
+    HandshakePrediction,
+    HandshakeSettings,
+    HandshakeSide,
+    HandshakeVerdict,
+    RrConflictPolicy,
+    first_incompatible_setting,
+    loses_no_writes,
 )
+from states.handshake.predict import predict
 
 __all__ = [
-    "CONNECTING",
-    "Generation",
-    "Prediction",
-    "Refusal",
-    "RrConflict",
-    "Side",
-    "Terms",
-    "Verdict",
-    "discards_nothing",
-    "incompatible",
+    "CONNECTING_VERDICTS",
+    "ConnectRefusalReason",
+    "HandshakeDrbdVersion",
+    "HandshakePrediction",
+    "HandshakeSettings",
+    "HandshakeSide",
+    "HandshakeVerdict",
+    "RrConflictPolicy",
+    "first_incompatible_setting",
+    "loses_no_writes",
     "predict",
 ]

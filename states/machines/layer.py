@@ -2,73 +2,75 @@
 
 from __future__ import annotations
 
-from states.goal import Direction, Do
-from states.stacks import LayerSpec
-from states.table import On, Row
-from states.vocabulary import By, Layer
+from states.model.goal import Action, Direction
+from states.model.profiles import LayerSpec
+from states.model.state_enums import Layer, TransitionTrigger
+from states.model.state_table import OnNodes, Row
 
 L = Layer
-US, AWAITED, FEARED = By.US, By.AWAITED, By.FEARED
+US, AWAITED, FEARED = TransitionTrigger.US, TransitionTrigger.AWAITED, TransitionTrigger.FEARED
 UP, DOWN = Direction.UP, Direction.DOWN
-LOWER, TOP = ("layer-needs-lower", "no-discarding-config"), ("stop-from-top",)
+START_RULES, STOP_RULES = ("layer-needs-lower", "no-discarding-config"), ("stop-from-top",)
 
 
-def _file(spec: LayerSpec) -> bool:
+def _is_rewritable_file(spec: LayerSpec) -> bool:
     """Failed means that a file differs, and that can be written anew. Anything else that failed has a cause to be mended."""
     return spec.file
 
 
-def _renews(spec: LayerSpec) -> bool:
+def _restarts_to_reload_files(spec: LayerSpec) -> bool:
     """It runs with older files than there are: started anew, it reads them."""
     return spec.renews
 
 
-def _parts(spec: LayerSpec) -> bool:
+def _has_startable_parts(spec: LayerSpec) -> bool:
     """A part of it has stopped: starting it starts that part."""
     return spec.parts
 
 
-def _grows(spec: LayerSpec) -> bool:
+def _is_growable(spec: LayerSpec) -> bool:
     """Failed means that there is a size, and no way from it to the one that is wanted: the rule says why."""
     return spec.grows
 
 
+# fmt: off
 TABLE: tuple[Row, ...] = (
     #   event         from        to          by       step            on       when   rules   layers  s  why  way
-    Row("start",      L.DOWN,     L.UP,       US,      Do.START_LAYER, On.EACH, None,  LOWER, way=UP),
-    Row("replace",    L.FAILED,   L.UP,       US,      Do.START_LAYER, On.EACH, _file, ("config-drift", "no-discarding-config"), way=UP),
-    Row("renew",      L.FAILED,   L.UP,       US,      Do.START_LAYER, On.EACH, _renews, LOWER, way=UP),
-    Row("complete",   L.FAILED,   L.UP,       US,      Do.START_LAYER, On.EACH, _parts, LOWER, way=UP),
-    Row("resize",     L.FAILED,   L.UP,       US,      Do.START_LAYER, On.EACH, _grows, LOWER, way=UP),
-    Row("started",    L.STARTING, L.UP,       AWAITED, deadline=60, way=UP),
-    Row("answers",    L.HUNG,     L.UP,       AWAITED, deadline=60, way=UP),
-    Row("stopped",    L.STOPPING, L.DOWN,     AWAITED, deadline=60),
-    Row("stop",       L.UP,       L.DOWN,     US,      Do.STOP_LAYER,  On.EACH, None,  TOP, way=DOWN),
-    Row("stop_half",  L.STARTING, L.DOWN,     US,      Do.STOP_LAYER,  On.EACH, None,  TOP, way=DOWN),
-    Row("clear_away", L.FAILED,   L.DOWN,     US,      Do.STOP_LAYER,  On.EACH, None,  TOP, way=DOWN),
-    Row("starts",     L.DOWN,     L.STARTING, FEARED),
-    Row("breaks",     L.STARTING, L.FAILED,   FEARED),
-    Row("wedges",     L.STARTING, L.HUNG,     FEARED),
-    Row("released",   L.HUNG,     L.DOWN,     FEARED),
-    Row("broke",      L.HUNG,     L.FAILED,   FEARED),
-    Row("stops",      L.UP,       L.STOPPING, FEARED),
-    Row("falters",    L.UP,       L.STARTING, FEARED),
-    Row("hangs_at_once", L.DOWN,  L.HUNG,     FEARED),
-    Row("went_down",  L.UP,       L.DOWN,     FEARED),
-    Row("differs",    L.UP,       L.FAILED,   FEARED),
-    Row("hangs",      L.UP,       L.HUNG,     FEARED),
-    Row("spoiled",    L.DOWN,     L.FAILED,   FEARED),
-    Row("removed",    L.FAILED,   L.DOWN,     FEARED),
-    Row("lost_sight", L.UP,       L.UNKNOWN,  FEARED),
-    Row("hidden",     L.DOWN,     L.UNKNOWN,  FEARED),
-    Row("covered",    L.FAILED,   L.UNKNOWN,  FEARED),
-    Row("gave_up",    L.STARTING, L.DOWN,     FEARED),
-    Row("recovers",   L.HUNG,     L.STARTING, FEARED),
-    Row("starts_unseen", L.STARTING, L.UNKNOWN, FEARED),
-    Row("hangs_unseen", L.HUNG,   L.UNKNOWN,  FEARED),
-    Row("seen_starting", L.UNKNOWN, L.STARTING, FEARED),
-    Row("seen_hung",  L.UNKNOWN,  L.HUNG,     FEARED),
-    Row("seen_up",    L.UNKNOWN,  L.UP,       FEARED),
-    Row("seen_down",  L.UNKNOWN,  L.DOWN,     FEARED),
-    Row("seen_failed", L.UNKNOWN, L.FAILED,   FEARED),
+    Row("start",         L.DOWN,     L.UP,       US,      Action.START_LAYER, OnNodes.EACH, None, START_RULES, way=UP),
+    Row("replace",       L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_rewritable_file, ("config-drift", "no-discarding-config"), way=UP),
+    Row("renew",         L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _restarts_to_reload_files, START_RULES, way=UP),
+    Row("complete",      L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _has_startable_parts, START_RULES, way=UP),
+    Row("resize",        L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_growable, START_RULES, way=UP),
+    Row("started",       L.STARTING, L.UP,       AWAITED, deadline=60,        way=UP),
+    Row("answers",       L.HUNG,     L.UP,       AWAITED, deadline=60,        way=UP),
+    Row("stopped",       L.STOPPING, L.DOWN,     AWAITED, deadline=60),
+    Row("stop",          L.UP,       L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
+    Row("stop_half",     L.STARTING, L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
+    Row("clear_away",    L.FAILED,   L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
+    Row("starts",        L.DOWN,     L.STARTING, FEARED),
+    Row("breaks",        L.STARTING, L.FAILED,   FEARED),
+    Row("wedges",        L.STARTING, L.HUNG,     FEARED),
+    Row("released",      L.HUNG,     L.DOWN,     FEARED),
+    Row("broke",         L.HUNG,     L.FAILED,   FEARED),
+    Row("stops",         L.UP,       L.STOPPING, FEARED),
+    Row("falters",       L.UP,       L.STARTING, FEARED),
+    Row("hangs_at_once", L.DOWN,     L.HUNG,     FEARED),
+    Row("went_down",     L.UP,       L.DOWN,     FEARED),
+    Row("differs",       L.UP,       L.FAILED,   FEARED),
+    Row("hangs",         L.UP,       L.HUNG,     FEARED),
+    Row("spoiled",       L.DOWN,     L.FAILED,   FEARED),
+    Row("removed",       L.FAILED,   L.DOWN,     FEARED),
+    Row("lost_sight",    L.UP,       L.UNKNOWN,  FEARED),
+    Row("hidden",        L.DOWN,     L.UNKNOWN,  FEARED),
+    Row("covered",       L.FAILED,   L.UNKNOWN,  FEARED),
+    Row("gave_up",       L.STARTING, L.DOWN,     FEARED),
+    Row("recovers",      L.HUNG,     L.STARTING, FEARED),
+    Row("starts_unseen", L.STARTING, L.UNKNOWN,  FEARED),
+    Row("hangs_unseen",  L.HUNG,     L.UNKNOWN,  FEARED),
+    Row("seen_starting", L.UNKNOWN,  L.STARTING, FEARED),
+    Row("seen_hung",     L.UNKNOWN,  L.HUNG,     FEARED),
+    Row("seen_up",       L.UNKNOWN,  L.UP,       FEARED),
+    Row("seen_down",     L.UNKNOWN,  L.DOWN,     FEARED),
+    Row("seen_failed",   L.UNKNOWN,  L.FAILED,   FEARED),
 )
+# fmt: on

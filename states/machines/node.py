@@ -7,17 +7,19 @@ has to be re-thought then.
 
 from __future__ import annotations
 
-from states.table import Row
-from states.vocabulary import By, Node
+from states.model.state_enums import Node, TransitionTrigger
+from states.model.state_table import Row
 
 N = Node
 
+# fmt: off
 TABLE: tuple[Row, ...] = (
     #   event        from           to             by
-    Row("lost",      N.REACHABLE,   N.UNREACHABLE, By.FEARED),
-    Row("answers",   N.UNREACHABLE, N.REACHABLE,   By.AWAITED, deadline=60, because="the node may be booting"),
-    Row("shot",      N.UNREACHABLE, N.FENCING,     By.FEARED),
-    Row("confirmed", N.FENCING,     N.FENCED,      By.AWAITED, deadline=60, because="the power device confirms"),
-    Row("missed",    N.FENCING,     N.UNREACHABLE, By.FEARED),
-    Row("back",      N.FENCED,      N.REACHABLE,   By.AWAITED, deadline=300, because="the node boots"),
+    Row("lost",      N.REACHABLE,   N.UNREACHABLE, TransitionTrigger.FEARED),
+    Row("answers",   N.UNREACHABLE, N.REACHABLE,   TransitionTrigger.AWAITED, deadline=60, because="the node may be booting"),
+    Row("shot",      N.UNREACHABLE, N.FENCING,     TransitionTrigger.FEARED),
+    Row("confirmed", N.FENCING,     N.FENCED,      TransitionTrigger.AWAITED, deadline=60, because="the power device confirms"),
+    Row("missed",    N.FENCING,     N.UNREACHABLE, TransitionTrigger.FEARED),
+    Row("back",      N.FENCED,      N.REACHABLE,   TransitionTrigger.AWAITED, deadline=300, because="the node boots"),
 )
+# fmt: on

@@ -8,36 +8,37 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from states import stacks
-from states.facts import Side
-from states.goal import Direction, Do, Goal, Wanted
-from states.handshake import Verdict
-from states.machines.pair import (
-    SPLIT,
+from states.handshake import HandshakeVerdict
+from states.machines.quorum import has_quorum_without_peer, is_primary_without_quorum
+from states.machines.resource_pair import (
+    SPLIT_BRAIN_VERDICTS,
     Pair,
-    blank_pair,
-    identifiers_differ,
-    identifiers_read,
-    side_missing_metadata,
-    steps_down,
+    are_both_identifiers_known,
+    are_both_sides_new,
+    current_uuids_differ,
+    is_missing_metadata,
+    primary_safe_to_demote,
 )
-from states.machines.quorum import has_majority, lacks_quorum
-from states.table import On, Row
-from states.vocabulary import By, DiskState, Metadata, ReplicationState, Resource, Role
+from states.model import profiles
+from states.model.facts import Side
+from states.model.goal import Action, Direction, Goal, WantedResource
+from states.model.state_enums import DiskState, MetadataState, ReplicationState, Resource, Role, TransitionTrigger
+from states.model.state_table import OnNodes, Row
 
 S = Resource
-COPIES = (Verdict.BITMAP_SYNC, Verdict.FULL_SYNC, Verdict.REVERTED)
+RESYNC_VERDICTS = (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED)
 
 
 # -- how far one side has come alone --------------------------------------------------------------------------------
 
-def side_state(side: Side) -> Resource:
+
+def classify_single_side(side: Side) -> Resource:
     """What one side is, looking at nothing but itself: decides the rows a node takes alone (On.EACH)."""
     if side.holders and not side.attached and side.configured is not None:
         return S.DOWN  # somebody else has the device: the rules of `attach` say so
-    if side.configured is None or (side.metadata is Metadata.UNKNOWN and not side.attached):
+    if side.configured is None or (side.metadata is MetadataState.UNKNOWN and not side.attached):
         return S.UNKNOWN
-    if side_missing_metadata(side):
+    if is_missing_metadata(side):
         return S.UNCONFIGURED
     if not side.attached:
         return S.DOWN
@@ -48,213 +49,242 @@ def side_state(side: Side) -> Resource:
 
 # -- what the pair is --------------------------------------------------------------------------------------------------
 
-def _some_side(state: Resource) -> Callable[[Pair], bool]:
-    return lambda pair: side_state(pair.sides[0]) is state or side_state(pair.sides[1]) is state
+
+def _any_side_in_state(state: Resource) -> Callable[[Pair], bool]:
+    return lambda pair: classify_single_side(pair.sides[0]) is state or classify_single_side(pair.sides[1]) is state
 
 
-def _served_alone(pair: Pair) -> bool:
-    return bool(pair.primaries) and not pair.met
+def _has_primary_without_peer(pair: Pair) -> bool:
+    return bool(pair.primary_sides) and not pair.is_connected
 
 
-def _gave_up(pair: Pair) -> bool:
+def _drbd_dropped_connection(pair: Pair) -> bool:
     """DRBD itself dropped the connection: a side no longer tries, and a kernel log says why."""
     silent = any(side.attached and not side.trying for side in pair.sides)
     return silent and any(side.trouble is not None for side in pair.sides)
 
 
-def _apart(*verdicts: Verdict) -> Callable[[Pair], bool]:
-    return lambda pair: not pair.met and pair.prediction.verdict in verdicts
+def _disconnected_with_verdict(*verdicts: HandshakeVerdict) -> Callable[[Pair], bool]:
+    return lambda pair: not pair.is_connected and pair.predicted_handshake.verdict in verdicts
 
 
-def _frozen(pair: Pair) -> bool:
+def _is_io_frozen(pair: Pair) -> bool:
     """IO waits, or is refused for want of quorum, and no other side serves."""
-    stopped = [side for side in pair.sides if side.suspended or lacks_quorum(side)]
-    return bool(stopped) and not any(side.role is Role.PRIMARY and has_majority(side) for side in pair.sides)
+    stopped = [side for side in pair.sides if side.suspended or is_primary_without_quorum(side)]
+    return bool(stopped) and not any(side.role is Role.PRIMARY and has_quorum_without_peer(side) for side in pair.sides)
 
 
-def _undecided(pair: Pair) -> bool:
+def _is_apart_with_unread_uuids(pair: Pair) -> bool:
     """Apart, disks up, and the identifiers are not known: it may be anything, split brain included."""
-    return not pair.met and all(side.attached for side in pair.sides) and not identifiers_read(pair)
+    return not pair.is_connected and all(side.attached for side in pair.sides) and not are_both_identifiers_known(pair)
 
 
-def _negotiating(pair: Pair) -> bool:
+def _is_handshake_in_progress(pair: Pair) -> bool:
     """Connected, and the handshake has not said yet what will be copied."""
     return any(side.replication in (ReplicationState.OFF, ReplicationState.UNKNOWN) for side in pair.sides)
 
 
-def _just_made(pair: Pair) -> bool:
+def _awaits_initial_sync(pair: Pair) -> bool:
     return all(side.disk is DiskState.INCONSISTENT for side in pair.sides) and all(
         side.replication is ReplicationState.ESTABLISHED for side in pair.sides
     )
 
 
-def _marked(side: Side) -> bool:
+def _has_out_of_sync_blocks(side: Side) -> bool:
     """Blocks may differ from the other side's. The new part of a device that has grown holds no data yet."""
     kib = (side.out_of_sync or 0) + side.forgotten
-    return kib > 0 and not (side.growth is not None and side.growth.explains(kib))
+    return kib > 0 and not (side.growth is not None and side.growth.explains_out_of_sync(kib))
 
 
-def _suspect(pair: Pair) -> bool:
-    return pair.at_rest and (identifiers_differ(pair) or any(map(_marked, pair.sides)))
+def _is_up_to_date_but_differs(pair: Pair) -> bool:
+    return pair.is_connected_and_in_sync and (
+        current_uuids_differ(pair) or any(map(_has_out_of_sync_blocks, pair.sides))
+    )
 
 
-CLASSES: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (
+# fmt: off
+STATE_CONDITIONS: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (
     # state           fits when
-    (S.DEGRADED,      lambda pair: pair.unseen and bool(pair.primaries)),
-    (S.UNKNOWN,       lambda pair: pair.unseen or _some_side(S.UNKNOWN)(pair)),
-    (S.FROZEN,        _frozen),
-    (S.SPLIT_BRAIN,   lambda pair: _apart(*SPLIT)(pair) and all(side.attached for side in pair.sides)),
-    (S.DIVERGED,      lambda pair: _apart(Verdict.REFUSED)(pair) and all(side.attached for side in pair.sides)),
-    (S.UNRELATED,     lambda pair: _apart(Verdict.UNRELATED)(pair) and all(side.attached for side in pair.sides)),
-    (S.UNKNOWN,       _undecided),
-    (S.STAND_ALONE,   _gave_up),
-    (S.DEGRADED,      _served_alone),
-    (S.UNCONFIGURED,  _some_side(S.UNCONFIGURED)),
-    (S.DOWN,          _some_side(S.DOWN)),
-    (S.ATTACHED,      _some_side(S.ATTACHED)),
-    (S.CONNECTING,    lambda pair: not pair.met or _negotiating(pair)),
-    (S.INCONSISTENT,  _just_made),
-    (S.SUSPECT,       _suspect),
-    (S.DUAL_PRIMARY,  lambda pair: pair.at_rest and len(pair.primaries) == 2),
-    (S.PRIMARY,       lambda pair: pair.at_rest and len(pair.primaries) == 1),
-    (S.SECONDARY,     lambda pair: pair.at_rest),
-    (S.SYNC_STALLED,  lambda pair: pair.wanted.name in pair.ledger.stalled or any(side.stalled for side in pair.sides)),
-    (S.SYNCING,       lambda _: True),
+    (S.DEGRADED,     lambda pair: pair.has_unobserved_side and bool(pair.primary_sides)),
+    (S.UNKNOWN,      lambda pair: pair.has_unobserved_side or _any_side_in_state(S.UNKNOWN)(pair)),
+    (S.FROZEN,       _is_io_frozen),
+    (S.SPLIT_BRAIN,  lambda pair: _disconnected_with_verdict(*SPLIT_BRAIN_VERDICTS)(pair) and all(side.attached for side in pair.sides)),
+    (S.DIVERGED,     lambda pair: _disconnected_with_verdict(HandshakeVerdict.REFUSED)(pair) and all(side.attached for side in pair.sides)),
+    (S.UNRELATED,    lambda pair: _disconnected_with_verdict(HandshakeVerdict.UNRELATED)(pair) and all(side.attached for side in pair.sides)),
+    (S.UNKNOWN,      _is_apart_with_unread_uuids),
+    (S.STAND_ALONE,  _drbd_dropped_connection),
+    (S.DEGRADED,     _has_primary_without_peer),
+    (S.UNCONFIGURED, _any_side_in_state(S.UNCONFIGURED)),
+    (S.DOWN,         _any_side_in_state(S.DOWN)),
+    (S.ATTACHED,     _any_side_in_state(S.ATTACHED)),
+    (S.CONNECTING,   lambda pair: not pair.is_connected or _is_handshake_in_progress(pair)),
+    (S.INCONSISTENT, _awaits_initial_sync),
+    (S.SUSPECT,      _is_up_to_date_but_differs),
+    (S.DUAL_PRIMARY, lambda pair: pair.is_connected_and_in_sync and len(pair.primary_sides) == 2),
+    (S.PRIMARY,      lambda pair: pair.is_connected_and_in_sync and len(pair.primary_sides) == 1),
+    (S.SECONDARY,    lambda pair: pair.is_connected_and_in_sync),
+    (S.SYNC_STALLED, lambda pair: pair.wanted.name in pair.ledger.stalled or any(side.stalled for side in pair.sides)),
+    (S.SYNCING,      lambda _: True),
 )
+# fmt: on
 
 
-def classify(pair: Pair) -> Resource:
+def classify_pair(pair: Pair) -> Resource:
     """The state of a resource: the first line of CLASSES that fits."""
     stalled = pair.wanted.name in pair.ledger.stalled
-    if stalled not in pair.classified:
-        pair.classified[stalled] = next(state for state, fits in CLASSES if fits(pair))
-    return pair.classified[stalled]
+    if stalled not in pair.state_cache:
+        pair.state_cache[stalled] = next(state for state, fits in STATE_CONDITIONS if fits(pair))
+    return pair.state_cache[stalled]
 
 
 WORST_FIRST = (
-    S.UNKNOWN, S.FROZEN, S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.STAND_ALONE, S.DEGRADED, S.UNCONFIGURED, S.DOWN, S.ATTACHED, S.CONNECTING,
-    S.SUSPECT, S.SYNC_STALLED, S.SYNCING, S.INCONSISTENT, S.SECONDARY, S.PRIMARY, S.DUAL_PRIMARY,
+    S.UNKNOWN,
+    S.FROZEN,
+    S.SPLIT_BRAIN,
+    S.DIVERGED,
+    S.UNRELATED,
+    S.STAND_ALONE,
+    S.DEGRADED,
+    S.UNCONFIGURED,
+    S.DOWN,
+    S.ATTACHED,
+    S.CONNECTING,
+    S.SUSPECT,
+    S.SYNC_STALLED,
+    S.SYNCING,
+    S.INCONSISTENT,
+    S.SECONDARY,
+    S.PRIMARY,
+    S.DUAL_PRIMARY,
 )
 """The state of a resource with several volumes is the first that one of them has. What copies goes before what is to be copied first."""
 
 
-def severity(pair: Pair) -> int:
+def state_severity_rank(pair: Pair) -> int:
     """Sorts the volumes of a resource, the worst first."""
-    return WORST_FIRST.index(classify(pair))
+    return WORST_FIRST.index(classify_pair(pair))
 
 
-def link_severity(pair: Pair) -> int:
+def link_severity_rank(pair: Pair) -> int:
     """The same for links. Of healthy ones, those with a Primary come first: the resource is served."""
-    state = classify(pair)
-    if state is S.UNKNOWN and pair.unseen:  # the link from the lost node to a Primary says more
+    state = classify_pair(pair)
+    if state is S.UNKNOWN and pair.has_unobserved_side:  # the link from the lost node to a Primary says more
         return WORST_FIRST.index(S.DEGRADED) + 1
     return len(WORST_FIRST) - HEALTHY.index(state) if state in HEALTHY else WORST_FIRST.index(state)
 
 
 # -- which row, where a state has several ------------------------------------------------------------------------------
 
-def _nobody(pair: Pair) -> bool:
+
+def _has_no_primary(pair: Pair) -> bool:
     """Nobody is Primary. Only then may a side go: between two Primaries a disconnect rotates the identifiers (8.4)."""
-    return not pair.primaries
+    return not pair.primary_sides
 
 
-def _one(pair: Pair) -> bool:
-    return len(pair.primaries) == 1
+def _has_one_primary(pair: Pair) -> bool:
+    return len(pair.primary_sides) == 1
 
 
-def _both(pair: Pair) -> bool:
-    return len(pair.primaries) == 2
+def _has_two_primaries(pair: Pair) -> bool:
+    return len(pair.primary_sides) == 2
 
 
-def _serving(pair: Pair) -> bool:
-    return bool(pair.primaries)
+def _has_any_primary(pair: Pair) -> bool:
+    return bool(pair.primary_sides)
 
 
-def _older_is_unused(pair: Pair) -> bool:
-    return steps_down(pair) is not None
+def _may_demote_older_primary(pair: Pair) -> bool:
+    return primary_safe_to_demote(pair) is not None
 
 
-def _yields(pair: Pair) -> bool:
+def _must_yield_to_quorum_side(pair: Pair) -> bool:
     """A Primary that may not write, and that nothing uses, beside a side that may."""
-    return _older_is_unused(pair) and any(map(has_majority, pair.sides))
+    return _may_demote_older_primary(pair) and any(map(has_quorum_without_peer, pair.sides))
 
 
-def _regains(pair: Pair) -> bool:
+def _needs_connect_for_quorum(pair: Pair) -> bool:
     """A Primary may not write for want of quorum, and the other copy, once connected, gives it back."""
-    return any(map(lacks_quorum, pair.sides)) and _silent(pair)
+    return any(map(is_primary_without_quorum, pair.sides)) and _has_standalone_side(pair)
 
 
-def _regaining(pair: Pair) -> bool:
+def _is_reconnecting_for_quorum(pair: Pair) -> bool:
     """The same, and they try to connect. Where the other side could take over, people are told."""
     attached = all(side.attached for side in pair.sides)
-    return any(map(lacks_quorum, pair.sides)) and attached and _waits(pair) and not any(map(has_majority, pair.sides))
+    return (
+        any(map(is_primary_without_quorum, pair.sides))
+        and attached
+        and _are_both_connecting(pair)
+        and not any(map(has_quorum_without_peer, pair.sides))
+    )
 
 
-def _majority_is_idle(pair: Pair) -> bool:
-    return pair.wanted.primaries > 0 and not pair.primaries and any(map(has_majority, pair.sides))
+def _quorum_side_needs_promotion(pair: Pair) -> bool:
+    return pair.wanted.primaries > 0 and not pair.primary_sides and any(map(has_quorum_without_peer, pair.sides))
 
 
-def _waits(pair: Pair) -> bool:
+def _are_both_connecting(pair: Pair) -> bool:
     """Both sides try to connect: only the world can help."""
     return all(side.trying for side in pair.sides)
 
 
-def _silent(pair: Pair) -> bool:
+def _has_standalone_side(pair: Pair) -> bool:
     """Both disks are up and a side does not try to connect."""
-    return all(side.attached for side in pair.sides) and not _waits(pair)
+    return all(side.attached for side in pair.sides) and not _are_both_connecting(pair)
 
 
-def _will_sync(pair: Pair) -> bool:
-    return pair.prediction.verdict in COPIES
+def _will_resync_on_connect(pair: Pair) -> bool:
+    return pair.predicted_handshake.verdict in RESYNC_VERDICTS
 
 
-def _blank(pair: Pair) -> bool:
-    return blank_pair(pair)
+def _has_only_new_disks(pair: Pair) -> bool:
+    return are_both_sides_new(pair)
 
 
-def _same(pair: Pair) -> bool:
-    return not _blank(pair) and not _will_sync(pair)
+def _needs_no_resync(pair: Pair) -> bool:
+    return not _has_only_new_disks(pair) and not _will_resync_on_connect(pair)
 
 
-def handed_over(pair: Pair) -> bool:
+def must_move_primary_role(pair: Pair) -> bool:
     """Another node than the Primary has to be the Primary."""
-    return bool(pair.wanted.to) and any(side.node != pair.wanted.to for side in pair.primaries)
+    return bool(pair.wanted.to) and any(side.node != pair.wanted.to for side in pair.primary_sides)
 
 
-def _leaves_a_shared_disk(pair: Pair) -> bool:
-    return pair.shares_a_disk and handed_over(pair)
+def _must_demote_on_one_disk(pair: Pair) -> bool:
+    return pair.has_one_diskless_side and must_move_primary_role(pair)
 
 
-def _takes_a_shared_disk(pair: Pair) -> bool:
-    return pair.shares_a_disk and bool(pair.wanted.to) and not pair.primaries
+def _must_promote_on_one_disk(pair: Pair) -> bool:
+    return pair.has_one_diskless_side and bool(pair.wanted.to) and not pair.primary_sides
 
 
-def _skip(pair: Pair) -> bool:
+def _skips_initial_sync(pair: Pair) -> bool:
     return pair.wanted.skip_initial_sync
 
 
-def _not_skip(pair: Pair) -> bool:
+def _needs_initial_sync(pair: Pair) -> bool:
     return not pair.wanted.skip_initial_sync
 
 
-def _back_same(pair: Pair) -> bool:
-    return _waits(pair) and _same(pair)
+def _reconnects_without_resync(pair: Pair) -> bool:
+    return _are_both_connecting(pair) and _needs_no_resync(pair)
 
 
-def _back_behind(pair: Pair) -> bool:
-    return _waits(pair) and _will_sync(pair)
+def _reconnects_with_resync(pair: Pair) -> bool:
+    return _are_both_connecting(pair) and _will_resync_on_connect(pair)
 
 
-US, AWAITED, FEARED = By.US, By.AWAITED, By.FEARED
+US, AWAITED, FEARED = TransitionTrigger.US, TransitionTrigger.AWAITED, TransitionTrigger.FEARED
 UP, DOWN = Direction.UP, Direction.DOWN
-BASE, BOOT, PORT = ("config", "module"), ("config", "module", "boot"), ("port",)
-NEW = ("no-create-md",)
-ALONE = ("no-lvm-under-drbd", "backing-touched", "no-auto-discard", "look-before-connect")
-MEET = ("look-before-connect", "backing-touched", "no-auto-discard", "same-settings")
+BASE, ATTACH_LAYERS, PORT = ("config", "module"), ("config", "module", "boot"), ("port",)
+CREATE_METADATA_RULES = ("no-create-md",)
+ATTACH_RULES = ("no-lvm-under-drbd", "backing-touched", "no-auto-discard", "look-before-connect")
+CONNECT_RULES = ("look-before-connect", "backing-touched", "no-auto-discard", "same-settings")
 FORCE = ("no-force-primary",)
 ZEROS = ("no-force-primary", "skip-only-zeros")
-LOCKS = tuple(name for profile in stacks.LOCKS.values() for name in profile)  # a resource has those of its own stack
-GOOD = ("promote-up-to-date",)
+LOCKS = tuple(
+    name for profile in profiles.LAYERS_BEFORE_PROMOTE.values() for name in profile
+)  # a resource has those of its own stack
+PROMOTE_RULES = ("promote-up-to-date",)
 DUAL = ("dual-primary-gate", "unknown-is-not-down")
 
 _TAKE = "the disk is blank, and becomes one side of the resource"
@@ -275,94 +305,101 @@ _MOVE = "the other node is to serve, and both sides hold the same data"
 _MOVE_OFF = "the other node is to serve, and both use the only disk that is left"
 _LINK = "neither side may be Primary when the connection ends"
 
+# fmt: off
 PLANNED: tuple[Row, ...] = (
     #   event               from            to              by       step                on            when       rules  layers  s
-    Row("create_metadata",  S.UNCONFIGURED, S.DOWN,         US,      Do.CREATE_METADATA, On.EACH,      None,      NEW,   BASE, None, _TAKE, UP),
-    Row("attach",           S.DOWN,         S.ATTACHED,     US,      Do.ATTACH,          On.EACH,      None,      ALONE, BOOT, None, _READ, UP),
-    Row("connect",          S.ATTACHED,     S.CONNECTING,   US,      Do.CONNECT,         On.LACKING,   None,      MEET,  PORT, None, _MEET, UP),
-    Row("reconnect",        S.STAND_ALONE,  S.CONNECTING,   US,      Do.CONNECT,         On.LACKING,   None,      MEET,  PORT, None, _MEET, UP),
-    Row("rejoin",           S.DEGRADED,     S.CONNECTING,   US,      Do.CONNECT,         On.LACKING,   _silent,   MEET,  PORT, None, _MEET, UP),
-    Row("take_over",        S.CONNECTING,   S.DEGRADED,     US,      Do.PROMOTE_ALONE,   On.MAJORITY,  _majority_is_idle, ("alone-needs-fenced-peer",), (), None, _TAKE_OVER, UP),
-    Row("peer_found_blank", S.CONNECTING,   S.INCONSISTENT, AWAITED, None,               On.NOBODY,    _blank,    MEET,  (),   60,   _BOTH_NEW),
-    Row("peer_found_same",  S.CONNECTING,   S.SECONDARY,    AWAITED, None,               On.NOBODY,    _same,     MEET,  (),   60,   _SAME),
-    Row("peer_found_behind", S.CONNECTING,  S.SYNCING,      AWAITED, None,               On.NOBODY,    _will_sync, MEET, (),   60,   _BEHIND),
-    Row("peer_back",        S.DEGRADED,     S.PRIMARY,      AWAITED, None,               On.NOBODY,    _back_same, MEET, (),   60,   _SAME),
-    Row("peer_back_behind", S.DEGRADED,     S.SYNCING,      AWAITED, None,               On.NOBODY,    _back_behind, MEET, (), 60,   _BEHIND),
-    Row("first_sync",       S.INCONSISTENT, S.SYNCING,      US,      Do.FORCE_PRIMARY,   On.ONE,       _not_skip, FORCE, (),   None, _FIRST, UP),
-    Row("skip_first_sync",  S.INCONSISTENT, S.SECONDARY,    US,      Do.CLEAR_BITMAP,    On.ONE,       _skip,     ZEROS, (),   None, _ZERO, UP),
-    Row("synced",           S.SYNCING,      S.SECONDARY,    AWAITED, None,               On.NOBODY,    _nobody,   (),    (),   None, _COPY),
-    Row("synced_serving",   S.SYNCING,      S.PRIMARY,      AWAITED, None,               On.NOBODY,    _one,      (),    (),   None, _COPY),
-    Row("synced_dual",      S.SYNCING,      S.DUAL_PRIMARY, AWAITED, None,               On.NOBODY,    _both,     (),    (),   None, _COPY),
-    Row("moves_again",      S.SYNC_STALLED, S.SYNCING,      AWAITED, None,               On.NOBODY,    None,      (),    (),   60,   "the copying has stopped"),
-    Row("settled",          S.SUSPECT,      S.SECONDARY,    AWAITED, None,               On.NOBODY,    None,      (),    (),   5,    "the two looks were not simultaneous"),
-    Row("promote",          S.SECONDARY,    S.PRIMARY,      US,      Do.PROMOTE,         On.ONE,       None,      GOOD,  LOCKS, None, "both sides are UpToDate", UP),
-    Row("promote_peer",     S.PRIMARY,      S.DUAL_PRIMARY, US,      Do.PROMOTE,         On.OTHER,     None,      DUAL,  LOCKS, None, _GATE, UP),
-    Row("step_down",        S.DIVERGED,     S.STAND_ALONE,  US,      Do.DEMOTE,          On.OLDER,     _older_is_unused, ("only-older-steps-down",), (), None, _OLDER, UP),
-    Row("yield",            S.FROZEN,       S.CONNECTING,   US,      Do.DEMOTE,          On.OLDER,     _yields,   ("only-older-steps-down",), (), None, _YIELD, UP),
-    Row("regain_quorum",    S.FROZEN,       S.CONNECTING,   US,      Do.CONNECT,         On.LACKING,   _regains,  MEET,  PORT, None, _REGAIN, UP),
-    Row("peer_back_quorum", S.FROZEN,       S.CONNECTING,   AWAITED, None,               On.NOBODY,    _regaining, MEET, (),   60,   _REGAIN, UP),
-    Row("hand_over",        S.PRIMARY,      S.SECONDARY,    US,      Do.DEMOTE,          On.PRIMARIES, handed_over, (),  (),   None, _MOVE, UP),
-    Row("hand_over_one_disk", S.DOWN,       S.DOWN,         US,      Do.DEMOTE,          On.PRIMARIES, _leaves_a_shared_disk, (), (), None, _MOVE_OFF, UP),
-    Row("promote_on_one_disk", S.DOWN,      S.DOWN,         US,      Do.PROMOTE,         On.ONE,       _takes_a_shared_disk, GOOD, LOCKS, None, _MOVE_OFF, UP),
+    Row("create_metadata",     S.UNCONFIGURED, S.DOWN,         US,      Action.CREATE_METADATA, OnNodes.EACH,      None, CREATE_METADATA_RULES, BASE, None, _TAKE, UP),
+    Row("attach",              S.DOWN,         S.ATTACHED,     US,      Action.ATTACH,          OnNodes.EACH,      None, ATTACH_RULES, ATTACH_LAYERS, None, _READ, UP),
+    Row("connect",             S.ATTACHED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, CONNECT_RULES, PORT, None, _MEET, UP),
+    Row("reconnect",           S.STAND_ALONE,  S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, CONNECT_RULES, PORT, None, _MEET, UP),
+    Row("rejoin",              S.DEGRADED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _has_standalone_side, CONNECT_RULES, PORT, None, _MEET, UP),
+    Row("take_over",           S.CONNECTING,   S.DEGRADED,     US,      Action.PROMOTE_ALONE,   OnNodes.MAJORITY,  _quorum_side_needs_promotion, ("alone-needs-fenced-peer",), (), None, _TAKE_OVER, UP),
+    Row("peer_found_blank",    S.CONNECTING,   S.INCONSISTENT, AWAITED, None,                   OnNodes.NOBODY,    _has_only_new_disks, CONNECT_RULES, (), 60, _BOTH_NEW),
+    Row("peer_found_same",     S.CONNECTING,   S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    _needs_no_resync, CONNECT_RULES, (), 60, _SAME),
+    Row("peer_found_behind",   S.CONNECTING,   S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _will_resync_on_connect, CONNECT_RULES, (), 60, _BEHIND),
+    Row("peer_back",           S.DEGRADED,     S.PRIMARY,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_without_resync, CONNECT_RULES, (), 60, _SAME),
+    Row("peer_back_behind",    S.DEGRADED,     S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_with_resync, CONNECT_RULES, (), 60, _BEHIND),
+    Row("first_sync",          S.INCONSISTENT, S.SYNCING,      US,      Action.FORCE_PRIMARY,   OnNodes.ONE,       _needs_initial_sync, FORCE, (), None, _FIRST, UP),
+    Row("skip_first_sync",     S.INCONSISTENT, S.SECONDARY,    US,      Action.CLEAR_BITMAP,    OnNodes.ONE,       _skips_initial_sync, ZEROS, (), None, _ZERO, UP),
+    Row("synced",              S.SYNCING,      S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    _has_no_primary, (), (), None, _COPY),
+    Row("synced_serving",      S.SYNCING,      S.PRIMARY,      AWAITED, None,                   OnNodes.NOBODY,    _has_one_primary, (), (), None, _COPY),
+    Row("synced_dual",         S.SYNCING,      S.DUAL_PRIMARY, AWAITED, None,                   OnNodes.NOBODY,    _has_two_primaries, (), (), None, _COPY),
+    Row("moves_again",         S.SYNC_STALLED, S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 60, "the copying has stopped"),
+    Row("settled",             S.SUSPECT,      S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 5, "the two looks were not simultaneous"),
+    Row("promote",             S.SECONDARY,    S.PRIMARY,      US,      Action.PROMOTE,         OnNodes.ONE,       None, PROMOTE_RULES, LOCKS, None, "both sides are UpToDate", UP),
+    Row("promote_peer",        S.PRIMARY,      S.DUAL_PRIMARY, US,      Action.PROMOTE,         OnNodes.OTHER,     None, DUAL, LOCKS, None, _GATE, UP),
+    Row("step_down",           S.DIVERGED,     S.STAND_ALONE,  US,      Action.DEMOTE,          OnNodes.OLDER,     _may_demote_older_primary, ("only-older-steps-down",), (), None, _OLDER, UP),
+    Row("yield",               S.FROZEN,       S.CONNECTING,   US,      Action.DEMOTE,          OnNodes.OLDER,     _must_yield_to_quorum_side, ("only-older-steps-down",), (), None, _YIELD, UP),
+    Row("regain_quorum",       S.FROZEN,       S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _needs_connect_for_quorum, CONNECT_RULES, PORT, None, _REGAIN, UP),
+    Row("peer_back_quorum",    S.FROZEN,       S.CONNECTING,   AWAITED, None,                   OnNodes.NOBODY,    _is_reconnecting_for_quorum, CONNECT_RULES, (), 60, _REGAIN, UP),
+    Row("hand_over",           S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, must_move_primary_role, (), (), None, _MOVE, UP),
+    Row("hand_over_one_disk",  S.DOWN,         S.DOWN,         US,      Action.DEMOTE,          OnNodes.PRIMARIES, _must_demote_on_one_disk, (), (), None, _MOVE_OFF, UP),
+    Row("promote_on_one_disk", S.DOWN,         S.DOWN,         US,      Action.PROMOTE,         OnNodes.ONE,       _must_promote_on_one_disk, PROMOTE_RULES, LOCKS, None, _MOVE_OFF, UP),
     # going down: both become Secondary before either disconnects
-    Row("demote_dual",      S.DUAL_PRIMARY, S.SECONDARY,    US,      Do.DEMOTE,          On.PRIMARIES, None,      (),    (),   None, _LINK, DOWN),
-    Row("demote",           S.PRIMARY,      S.SECONDARY,    US,      Do.DEMOTE,          On.PRIMARIES, None,      (),    (),   None, _LINK, DOWN),
+    Row("demote_dual",         S.DUAL_PRIMARY, S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
+    Row("demote",              S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
     *(
-        Row(f"demote_{state.name.lower()}", state, state,   US,      Do.DEMOTE,          On.PRIMARIES, _serving,  (),    (),   None, _LINK, DOWN)
+        Row(f"demote_{state.name.lower()}", state, state,   US,      Action.DEMOTE,          OnNodes.PRIMARIES, _has_any_primary,  (),    (),   None, _LINK, DOWN)
         for state in (S.DEGRADED, S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.STAND_ALONE, S.SUSPECT, S.DOWN, S.UNCONFIGURED, S.INCONSISTENT)
     ),
     *(
-        Row(f"take_down_{state.name.lower()}", state, S.DOWN, US,    Do.TAKE_DOWN,       On.EACH,      _nobody,   (),    (),   None, "neither side is Primary", DOWN)
+        Row(f"take_down_{state.name.lower()}", state, S.DOWN, US,    Action.TAKE_DOWN,       OnNodes.EACH,      _has_no_primary,   (),    (),   None, "neither side is Primary", DOWN)
         for state in (S.SECONDARY, S.CONNECTING, S.ATTACHED, S.STAND_ALONE, S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.UNCONFIGURED, S.INCONSISTENT)
     ),
 )
+# fmt: on
 
 DISKS_UP = (S.DOWN, S.ATTACHED, S.CONNECTING, S.DEGRADED, S.STAND_ALONE)
 SERVING = (S.PRIMARY, S.DUAL_PRIMARY)
 HEALTHY = (S.SECONDARY, *SERVING)
-PARTED = (S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED)
-OPEN = frozenset({S.UNKNOWN, S.SUSPECT})
+CONFLICTING_DATA_STATES = (S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED)
+UNCERTAIN_STATES = frozenset({S.UNKNOWN, S.SUSPECT})
 """What only a look can settle: one side may tell of blocks out of sync before the other one tells that it has lost its disk."""
 SEEN = tuple(state for state in S if state is not S.UNKNOWN)
 
-FEARS: tuple[tuple[str, tuple[Resource, ...], tuple[Resource, ...]], ...] = (
+# fmt: off
+UNPLANNED_TRANSITIONS: tuple[tuple[str, tuple[Resource, ...], tuple[Resource, ...]], ...] = (
     # event (each pair of states becomes a row)   from                                  to
-    ("link_lost",                                 (*SERVING, S.SYNCING),                (S.DEGRADED,)),
-    ("link_lost_idle",                            (S.SECONDARY, S.SYNCING, S.INCONSISTENT), (S.CONNECTING,)),
-    ("another_is_new",                            (S.SYNCING,),                         (S.INCONSISTENT,)),  # of several volumes
-    ("another_link_is_down",                      (S.DEGRADED,),                        (S.DOWN, S.ATTACHED)),  # of several links
-    ("stalled",                                   (S.SYNCING,),                         (S.SYNC_STALLED,)),
-    ("met_unseen",                                (S.ATTACHED, S.STAND_ALONE),          (S.INCONSISTENT, S.SECONDARY, S.PRIMARY, S.SYNCING)),
-    ("copied_unseen",                             (S.INCONSISTENT, S.CONNECTING),       (S.PRIMARY,)),
-    ("served_unseen",                             (S.CONNECTING, S.DEGRADED),           (S.DUAL_PRIMARY,)),
-    ("one_steps_down",                            (S.DUAL_PRIMARY,),                    (S.PRIMARY,)),
-    ("fell_silent",                               (S.CONNECTING, S.DEGRADED),           (S.STAND_ALONE,)),
-    ("taken_down",                                (S.STAND_ALONE, *PARTED),             (S.DEGRADED, S.STAND_ALONE)),
-    ("parted",                                    (*DISKS_UP, *HEALTHY),                PARTED),
-    ("doubted",                                   (*HEALTHY, S.SYNCING, S.CONNECTING, S.DEGRADED), (S.SUSPECT,)),
-    ("cleared",                                   (S.SUSPECT,),                         SERVING),
-    ("frozen",                                    (*SERVING, S.DEGRADED),               (S.FROZEN,)),
-    ("thawed",                                    (S.FROZEN,),                          (*SERVING, S.DEGRADED, S.CONNECTING, S.SYNCING)),
-    ("disk_lost",                                 (*HEALTHY, S.SYNCING),                (S.DOWN,)),
-    ("disk_back",                                 (S.DOWN,),                            (*HEALTHY, S.SYNCING, S.INCONSISTENT)),
-    ("mended",                                    PARTED,                               (S.CONNECTING, S.ATTACHED, S.SYNCING)),
-    ("lost_sight",                                SEEN,                                 (S.UNKNOWN,)),
-    ("seen",                                      (S.UNKNOWN,),                         SEEN),
+    ("link_lost",            (*SERVING, S.SYNCING), (S.DEGRADED,)),
+    ("link_lost_idle",       (S.SECONDARY, S.SYNCING, S.INCONSISTENT), (S.CONNECTING,)),
+    ("another_is_new",       (S.SYNCING,), (S.INCONSISTENT,)),  # of several volumes
+    ("another_link_is_down", (S.DEGRADED,), (S.DOWN, S.ATTACHED)),  # of several links
+    ("stalled",              (S.SYNCING,), (S.SYNC_STALLED,)),
+    ("met_unseen",           (S.ATTACHED, S.STAND_ALONE), (S.INCONSISTENT, S.SECONDARY, S.PRIMARY, S.SYNCING)),
+    ("copied_unseen",        (S.INCONSISTENT, S.CONNECTING), (S.PRIMARY,)),
+    ("served_unseen",        (S.CONNECTING, S.DEGRADED), (S.DUAL_PRIMARY,)),
+    ("one_steps_down",       (S.DUAL_PRIMARY,), (S.PRIMARY,)),
+    ("fell_silent",          (S.CONNECTING, S.DEGRADED), (S.STAND_ALONE,)),
+    ("taken_down",           (S.STAND_ALONE, *CONFLICTING_DATA_STATES), (S.DEGRADED, S.STAND_ALONE)),
+    ("parted",               (*DISKS_UP, *HEALTHY), CONFLICTING_DATA_STATES),
+    ("doubted",              (*HEALTHY, S.SYNCING, S.CONNECTING, S.DEGRADED), (S.SUSPECT,)),
+    ("cleared",              (S.SUSPECT,), SERVING),
+    ("frozen",               (*SERVING, S.DEGRADED), (S.FROZEN,)),
+    ("thawed",               (S.FROZEN,), (*SERVING, S.DEGRADED, S.CONNECTING, S.SYNCING)),
+    ("disk_lost",            (*HEALTHY, S.SYNCING), (S.DOWN,)),
+    ("disk_back",            (S.DOWN,), (*HEALTHY, S.SYNCING, S.INCONSISTENT)),
+    ("mended",               CONFLICTING_DATA_STATES, (S.CONNECTING, S.ATTACHED, S.SYNCING)),
+    ("lost_sight",           SEEN, (S.UNKNOWN,)),
+    ("seen",                 (S.UNKNOWN,), SEEN),
 )
+# fmt: on
 
 TABLE: tuple[Row, ...] = PLANNED + tuple(
     Row(f"{event}_{source.name.lower()}_{target.name.lower()}", source, target, FEARED)
-    for event, sources, targets in FEARS for source in sources for target in targets if source is not target
+    for event, sources, targets in UNPLANNED_TRANSITIONS
+    for source in sources
+    for target in targets
+    if source is not target
 )
 
 
-def goal_state(goal: Goal, wanted: Wanted) -> Resource:
+def target_state_for_goal(goal: Goal, wanted: WantedResource) -> Resource:
     """Where a run is to take this resource."""
     if goal.direction is Direction.DOWN:
         return S.DOWN
     return S.DUAL_PRIMARY if wanted.primaries == 2 else S.PRIMARY if wanted.primaries == 1 else S.SECONDARY
 
 
-def silent_sides(pair: Pair) -> tuple[Side, ...]:
+def standalone_sides(pair: Pair) -> tuple[Side, ...]:
     """Sides that do not try to connect."""
     return tuple(side for side in pair.sides if side.attached and not side.trying)

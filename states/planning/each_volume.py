@@ -4,52 +4,75 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from states.evolve import evolve
-from states.goal import OF_A_VOLUME, Decision, Do, Kind, Look, Reached, Refused, Run, Steps, Wanted
-from states.machines.pair import Pair
-from states.machines.resource import severity
-from states.rules.invariants import judge
-from states.volumes import by_volume, numbers_of
+from states.machines.resource import state_severity_rank
+from states.machines.resource_pair import Pair
+from states.model.fast_evolve import evolve
+from states.model.goal import (
+    PER_VOLUME_STEPS,
+    Action,
+    Decision,
+    FreshFactsNeeded,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunState,
+    WantedResource,
+)
+from states.model.volume_views import facts_per_volume, volume_numbers
+from states.rules.invariants import find_step_violation
 
-Ask = Callable[[Run, Wanted], Decision]
+Ask = Callable[[RunState, WantedResource], Decision]
 """Decides about a resource as if it had only the volume that the run's facts have."""
 
 
-def decide_each(run: Run, wanted: Wanted, ask: Ask) -> Decision:
-    """What one volume is refused, none is prepared for. Then each gets what it alone lacks; then the worst decides for the resource."""
-    views = by_volume(run.facts, wanted.name)
+def decide_across_volumes(run: RunState, wanted: WantedResource, ask: Ask) -> Decision:
+    """What one volume is refused, none is prepared for. Then each gets what it alone lacks; then the worst decides for
+    the resource."""
+    views = facts_per_volume(run.facts, wanted.name)
     if len(views) == 1:
         return ask(run, wanted)
-    each = [(evolve(run, facts=view), wanted.of_volume(number))
-            for number, view in zip(numbers_of(run.facts, wanted.name), views, strict=True)]
+    each = [
+        (evolve(run, facts=view), wanted.for_volume(number))
+        for number, view in zip(volume_numbers(run.facts, wanted.name), views, strict=True)
+    ]
     answers = [ask(*one) for one in each]
-    refused = sorted((one for one in answers if isinstance(one, Refused)), key=lambda one: one.kind is not Kind.RULE)
+    refused = sorted(
+        (one for one in answers if isinstance(one, Refused)), key=lambda one: one.kind is not RefusalKind.RULE
+    )
     if refused:
         return refused[0]
-    look = next((one for one in answers if isinstance(one, Look)), None)
+    look = next((one for one in answers if isinstance(one, FreshFactsNeeded)), None)
     if look is not None:
         return look
-    alone = tuple(step for one in answers if isinstance(one, Steps) for step in one.steps if step.do in OF_A_VOLUME)
+    alone = tuple(
+        step for one in answers if isinstance(one, ReadySteps) for step in one.steps if step.do in PER_VOLUME_STEPS
+    )
     if alone:
-        return Steps(alone)
-    if all(isinstance(one, Reached) for one in answers):
-        return Reached(tuple(dict.fromkeys(text for one in answers if isinstance(one, Reached) for text in one.warnings)))
-    lacking = [(severity(Pair.of(part.facts, one, run.ledger)), answer)
-             for (part, one), answer in zip(each, answers, strict=True) if not isinstance(answer, Reached)]
+        return ReadySteps(alone)
+    if all(isinstance(one, GoalReached) for one in answers):
+        return GoalReached(
+            tuple(dict.fromkeys(text for one in answers if isinstance(one, GoalReached) for text in one.warnings))
+        )
+    lacking = [
+        (state_severity_rank(Pair.from_facts(part.facts, one, run.ledger)), answer)
+        for (part, one), answer in zip(each, answers, strict=True)
+        if not isinstance(answer, GoalReached)
+    ]
     worst = min(lacking, key=lambda found: found[0])[1]
-    if _does(worst, Do.TAKE_DOWN):  # 8.4 keeps a role for each volume, and none may be Primary then
-        worst = next((answer for _, answer in lacking if _does(answer, Do.DEMOTE)), worst)
-    return _of_all(run, wanted, worst) if isinstance(worst, Steps) else worst
+    if _includes_step_kind(worst, Action.TAKE_DOWN):  # 8.4 keeps a role for each volume, and none may be Primary then
+        worst = next((answer for _, answer in lacking if _includes_step_kind(answer, Action.DEMOTE)), worst)
+    return _check_steps_on_all_volumes(run, wanted, worst) if isinstance(worst, ReadySteps) else worst
 
 
-def _does(answer: Decision, do: Do) -> bool:
-    return isinstance(answer, Steps) and any(step.do is do for step in answer.steps)
+def _includes_step_kind(answer: Decision, do: Action) -> bool:
+    return isinstance(answer, ReadySteps) and any(step.do is do for step in answer.steps)
 
 
-def _of_all(run: Run, wanted: Wanted, answer: Steps) -> Decision:
+def _check_steps_on_all_volumes(run: RunState, wanted: WantedResource, answer: ReadySteps) -> Decision:
     """Steps that one volume needs and that act on all of them."""
     for step in answer.steps:
-        violation = judge(run.facts, step, wanted, run.goal, ledger=run.ledger)
+        violation = find_step_violation(run.facts, step, wanted, run.goal, ledger=run.ledger)
         if violation is not None:
-            return violation.refuses(step)
+            return violation.to_refusal(step)
     return answer

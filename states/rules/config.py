@@ -2,199 +2,243 @@
 
 from __future__ import annotations
 
-from states.facts import ClusterFacts, Definition, Generation
-from states.goal import Do, Goal, Refused, Step, Wanted
-from states.handshake import Verdict
+from states.handshake import HandshakeVerdict
 from states.machines.quorum import tie_breaker_is_primary
-from states.remedy import UP, Advice, ByHand, Task, ours
-from states.rules.asked import Asked, Check, Rule, rule
-from states.rules.reach import wrong_device
-from states.rules.recovery import covered
-from states.running import unguarded
-from states.settings import auto_discard, differing, discarding_policies
-from states.vocabulary import Role
+from states.model.config_drift import nodes_missing_guards
+from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
+from states.model.facts import ClusterFacts, DefinitionFact, DrbdGeneration
+from states.model.goal import Action, Goal, Refused, Step, WantedResource
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import Role
+from states.rules.node_reachability import refuse_wrong_drbd_device
+from states.rules.rule import Check, RuleContext, SafetyRule, make_rule
+from states.rules.split_brain_recovery import is_connect_covered_by_consent
 
-UNFIT = ("cannot-describe", "same-device")
+UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")
 """Rules about a definition with which nothing may be done at all: not even the way down is known to be harmless."""
-BY_FILES = frozenset({"same-settings", "no-auto-discard"})
+RULES_FIXED_BY_CONFIG_WRITE = frozenset({"same-settings", "no-auto-discard"})
 """Rules that a definition can satisfy: once it is written, the connection that is there runs it."""
 
 
-NO_SPLIT = frozenset({Verdict.IN_SYNC, Verdict.BOTH_NEW, Verdict.BITMAP_SYNC, Verdict.FULL_SYNC})
+NO_SPLIT = frozenset(
+    {HandshakeVerdict.IN_SYNC, HandshakeVerdict.BOTH_NEW, HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC}
+)
 """Meetings in which no policy has a say. An owner's own policy matters only in the others."""
 
 
-def _unfit(name: str) -> Check:
-    def check(asked: Asked) -> tuple[str, str | Advice] | None:
-        found = _first(asked.facts, asked.wanted, name)
-        return None if found is None else (found.seen, _edit(found.remedy))
-    return check
+def _make_definition_check(name: str) -> Check:
+    def refuse_unusable_definition(asked: RuleContext) -> tuple[str, str | Advice] | None:
+        found = _first_refused_definition(asked.facts, asked.wanted, name)
+        return None if found is None else (found.seen, _edit_config_advice(found.remedy))
+
+    return refuse_unusable_definition
 
 
-def _first(facts: ClusterFacts, wanted: Wanted, *rules: str) -> Definition | None:
+def _first_refused_definition(facts: ClusterFacts, wanted: WantedResource, *rules: str) -> DefinitionFact | None:
     """The first node's definition that one of these rules refuses."""
     found = (facts.node(name).side(wanted.name).defined for name in wanted.nodes)
     return next((one for one in found if one is not None and one.rule in rules), None)
 
 
-def unfit(facts: ClusterFacts, wanted: Wanted) -> Definition | None:
+def find_unusable_definition(facts: ClusterFacts, wanted: WantedResource) -> DefinitionFact | None:
     """The first node's definition with which nothing may be done."""
-    return _first(facts, wanted, *UNFIT)
+    return _first_refused_definition(facts, wanted, *UNUSABLE_DEFINITION_RULES)
 
 
-def undescribed(goal: Goal, facts: ClusterFacts, wanted: Wanted) -> Refused | None:
+def refuse_unsupported_definition(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
     """Refuse a resource whose definition on the nodes cannot be written in cluster.toml, before anything is changed."""
-    found = unfit(facts, wanted)
+    found = find_unusable_definition(facts, wanted)
     if found is None:
-        return wrong_device(goal, facts, wanted)
-    return Refused(found.rule, f"{goal.direction.value} {wanted.name}", found.seen, _edit(found.remedy))
+        return refuse_wrong_drbd_device(goal, facts, wanted)
+    return Refused(found.rule, f"{goal.direction.value} {wanted.name}", found.seen, _edit_config_advice(found.remedy))
 
 
-def _edit(words: str) -> Advice:
-    return Advice(first=Task(ByHand.EDIT_CONFIG, words))
+def _edit_config_advice(words: str) -> Advice:
+    return Advice(first=ManualTask(ManualTaskKind.EDIT_CONFIG, words))
 
 
-def _keep_definition(asked: Asked) -> tuple[str, Advice] | None:
+def _refuse_replacing_definition(asked: RuleContext) -> tuple[str, Advice] | None:
     """A file that would take the place of somebody's definition, or break drbdadm for all resources."""
-    found = asked.side.defined
+    found = asked.own_side.defined
     if asked.step.layer != "config" or found is None or found.rule != "keep-definition":
         return None
-    return found.seen, _edit(found.remedy)
+    return found.seen, _edit_config_advice(found.remedy)
 
 
-def _no_auto_discard(asked: Asked) -> tuple[str, Advice] | None:
-    side, name = asked.side, asked.wanted.name
+def _refuse_auto_discard_policy(asked: RuleContext) -> tuple[str, Advice] | None:
+    side, name = asked.own_side, asked.wanted.name
     due = side.due or asked.wanted.net
-    seen = auto_discard(due, side.running, accepted=asked.wanted.accept_auto_discard)
-    if seen is None or (asked.wanted.as_found and _has_no_say(asked)):
+    seen = auto_discard_warning(due, side.running, accepted=asked.wanted.accept_auto_discard)
+    if seen is None or (asked.wanted.as_found and _is_after_sb_policy_irrelevant(asked)):
         return None
     keep = f"to keep the policy instead, write accept_auto_discard = true in [resource.{name}] of cluster.toml"
     policies = sorted(policy for policy, _ in discarding_policies(due))
     if not policies:
-        return seen, _adjust(asked, asked.step.node, f"or, {keep}")
+        return seen, _reload_settings_advice(asked, asked.step.node, f"or, {keep}")
     keys = ", ".join(f'{policy.replace("-", "_")} = "disconnect"' for policy in policies)
-    write = Task(ByHand.EDIT_CONFIG, f"write {keys} in [resource.{name}] of cluster.toml; or, {keep}")
-    return seen, Advice(command=ours("up", "--apply-config"), first=write)
+    write = ManualTask(ManualTaskKind.EDIT_CONFIG, f"write {keys} in [resource.{name}] of cluster.toml; or, {keep}")
+    return seen, Advice(command=orchestrate_command("up", "--apply-config"), first=write)
 
 
-def _has_no_say(asked: Asked) -> bool:
+def _is_after_sb_policy_irrelevant(asked: RuleContext) -> bool:
     """True if an after-split-brain policy decides nothing when this step is taken. A disk that is attached while the
     sides are connected is compared as in a handshake."""
-    attaches = asked.step.do is Do.ATTACH and asked.side.trying
-    connects = asked.step.do is Do.CONNECT and not asked.pair.met
-    return not (attaches or connects) or asked.pair.prediction.verdict in NO_SPLIT or covered(asked.loss)
+    attaches = asked.step.do is Action.ATTACH and asked.own_side.trying
+    connects = asked.step.do is Action.CONNECT and not asked.resource_pair.is_connected
+    return (
+        not (attaches or connects)
+        or asked.resource_pair.predicted_handshake.verdict in NO_SPLIT
+        or is_connect_covered_by_consent(asked.discard_context)
+    )
 
 
-def _adjust(asked: Asked, node: str, otherwise: str) -> Advice:
+def _reload_settings_advice(asked: RuleContext, node: str, otherwise: str) -> Advice:
     """How a kernel comes to run what its file says. `otherwise`: the other way, in words."""
     side = asked.facts.node(node).side(asked.wanted.name)
     served = side.role is side.peer_role is Role.PRIMARY  # then the kernel refuses some changes
     if side.connected and side.attached and not served:  # else it would connect, or attach, as well
         return Advice(f"to load the settings of its file ({otherwise})", ("drbdadm", "adjust", asked.wanted.name), node)
-    return Advice(f"to stop DRBD, so that `orchestrate up` can start it with the settings of its file ({otherwise})", ours("down"),
-                  cost="The data cannot be used in between")
+    return Advice(
+        f"to stop DRBD, so that `orchestrate up` can start it with the settings of its file ({otherwise})",
+        orchestrate_command("down"),
+        cost="The data cannot be used in between",
+    )
 
 
-def _no_discarding_config(asked: Asked) -> tuple[str, Advice] | None:
+def _refuse_writing_discard_policy(asked: RuleContext) -> tuple[str, Advice] | None:
     """What is written counts: a file that is to replace such a policy has to be let through."""
-    seen = auto_discard(asked.wanted.net, accepted=asked.wanted.accept_auto_discard) if asked.step.layer == "config" else None
+    seen = (
+        auto_discard_warning(asked.wanted.net, accepted=asked.wanted.accept_auto_discard)
+        if asked.step.layer == "config"
+        else None
+    )
     name = asked.wanted.name
-    return None if seen is None else (
-        seen, _edit(f'set the policy to "disconnect" in cluster.toml, or write accept_auto_discard = true in [resource.{name}]'))
+    return (
+        None
+        if seen is None
+        else (
+            seen,
+            _edit_config_advice(
+                'set the policy to "disconnect" in cluster.toml, or write accept_auto_discard = true in '
+                f"[resource.{name}]"
+            ),
+        )
+    )
 
 
-def _same_settings(asked: Asked) -> tuple[str, Advice] | None:
-    if asked.step.do is Do.ATTACH and not asked.side.trying:
+def _refuse_differing_settings(asked: RuleContext) -> tuple[str, Advice] | None:
+    if asked.step.do is Action.ATTACH and not asked.own_side.trying:
         return None
     for node in asked.wanted.nodes:
         side = asked.facts.node(node).side(asked.wanted.name)
-        for name, here, there in differing(side.due or asked.wanted.net, side.running):
+        for name, here, there in differing_settings(side.due or asked.wanted.net, side.running):
             return (
                 f"DRBD on {node} runs with {name} {there or 'none'}, but cluster.toml says {here or 'none'}",
-                _adjust(asked, node, "or change cluster.toml to what DRBD runs with"),
+                _reload_settings_advice(asked, node, "or change cluster.toml to what DRBD runs with"),
             )
     return None
 
 
-APPLY = "to keep what the node has, change cluster.toml; to replace it: orchestrate up --apply-config"
+APPLY_CONFIG_ADVICE = "to keep what the node has, change cluster.toml; to replace it: orchestrate up --apply-config"
 
 
-def _config_drift(asked: Asked) -> tuple[str, Advice] | None:
+def _refuse_config_drift(asked: RuleContext) -> tuple[str, Advice] | None:
     if asked.goal.apply_config:
         return None
-    fact = asked.facts.node(asked.step.node).layer_for(asked.step.layer, asked.step.resource)
-    defined = asked.side.defined if asked.step.layer == "config" else None
+    fact = asked.facts.node(asked.step.node).layer_for_resource(asked.step.layer, asked.step.resource)
+    defined = asked.own_side.defined if asked.step.layer == "config" else None
     remedy = defined.remedy if defined is not None else ""
-    return f"{fact.detail}", Advice(first=Task(ByHand.DECIDE, remedy or APPLY))
+    return f"{fact.detail}", Advice(first=ManualTask(ManualTaskKind.DECIDE, remedy or APPLY_CONFIG_ADVICE))
 
 
-def mended(refused: Refused, moves: tuple[Step, ...], facts: ClusterFacts, wanted: Wanted) -> bool:
+def is_fixed_by_config_write(
+    refused: Refused, moves: tuple[Step, ...], facts: ClusterFacts, wanted: WantedResource
+) -> bool:
     """True if the refusal is about old settings, and one of the steps that may be sent writes the new ones."""
     dues = [facts.node(name).side(wanted.name).due or wanted.net for name in wanted.nodes]
-    stays = any(auto_discard(due, accepted=wanted.accept_auto_discard) for due in dues)
-    return refused.rule in BY_FILES and not stays and any(step.layer == "config" for step in moves)
+    stays = any(auto_discard_warning(due, accepted=wanted.accept_auto_discard) for due in dues)
+    return refused.rule in RULES_FIXED_BY_CONFIG_WRITE and not stays and any(step.layer == "config" for step in moves)
 
 
-MOST_SECRET_9 = 63
+DRBD9_MAX_SECRET_BYTES = 63
 """Bytes. 8.4 takes 64."""
 
 
-def _secret_fits(asked: Asked) -> tuple[str, Advice] | None:
+def _refuse_too_long_secret(asked: RuleContext) -> tuple[str, Advice] | None:
     """drbdadm 9 refuses the whole file for a longer one, and with it every resource of the node."""
-    length = len(asked.wanted.setting("shared-secret").encode())
-    if asked.step.layer != "config" or asked.facts.node(asked.step.node).generation is not Generation.V9 or length <= MOST_SECRET_9:
+    length = len(asked.wanted.net_setting("shared-secret").encode())
+    if (
+        asked.step.layer != "config"
+        or asked.facts.node(asked.step.node).generation is not DrbdGeneration.V9
+        or length <= DRBD9_MAX_SECRET_BYTES
+    ):
         return None
-    return f"shared_secret has {length} bytes, and DRBD 9 allows {MOST_SECRET_9}", _edit("write a shorter shared_secret in cluster.toml")
+    return f"shared_secret has {length} bytes, and DRBD 9 allows {DRBD9_MAX_SECRET_BYTES}", _edit_config_advice(
+        "write a shorter shared_secret in cluster.toml"
+    )
 
 
-def _quorum_needs_9(asked: Asked) -> tuple[str, str] | None:
+def _refuse_quorum_on_drbd8(asked: RuleContext) -> tuple[str, str] | None:
     """DRBD 8 knows neither a third node nor a quorum."""
     node, wanted = asked.facts.node(asked.step.node), asked.wanted
-    concerned = (wanted.on_no_quorum or wanted.is_link) and (asked.step.layer == "config" or asked.step.do is Do.TIE)
-    if not concerned or node.generation not in (Generation.V83, Generation.V84):
+    concerned = (wanted.on_no_quorum or wanted.is_link) and (
+        asked.step.layer == "config" or asked.step.do is Action.TIE
+    )
+    if not concerned or node.generation not in (DrbdGeneration.V83, DrbdGeneration.V84):
         return None
     if wanted.is_link:
-        return (f"{node.name} has DRBD {node.version}, and only DRBD 9 keeps three copies",
-                "install DRBD 9 on all nodes, or write storage = false for one node in cluster.toml")
+        return (
+            f"{node.name} has DRBD {node.version}, and only DRBD 9 keeps three copies",
+            "install DRBD 9 on all nodes, or write storage = false for one node in cluster.toml",
+        )
     third = f'write quorum = "off" in [resource.{wanted.name}]'
     if wanted.tie_breaker:
         third = f"remove [node.{wanted.tie_breaker}] from cluster.toml"
-    return f"{node.name} has DRBD {node.version}, and only DRBD 9 has a quorum", f"install DRBD 9 on all nodes, or {third}"
+    return (
+        f"{node.name} has DRBD {node.version}, and only DRBD 9 has a quorum",
+        f"install DRBD 9 on all nodes, or {third}",
+    )
 
 
-def _guards_in_force(asked: Asked) -> tuple[str, Advice] | None:
-    """A take-over is safe only if every node runs with its quorum and fencing. A node that is known to be off writes nothing."""
-    if asked.peer.node in asked.goal.gone(asked.facts):
+def _refuse_if_quorum_or_fencing_off(asked: RuleContext) -> tuple[str, Advice] | None:
+    """A take-over is safe only if every node runs with its quorum and fencing. A node that is known to be off writes
+    nothing."""
+    if asked.peer_side.node in asked.goal.skipped_off_nodes(asked.facts):
         return None
-    for node, words in unguarded(asked.facts, asked.wanted):
+    for node, words in nodes_missing_guards(asked.facts, asked.wanted):
         if asked.facts.node(node).reachable:
             return f"DRBD on {node} runs with {words}", Advice("to put the setting into force again", UP)
         return f"DRBD on {node} was last seen with {words}, so it may still be writing", Advice(
-            "when it has no power", ours("fence-ack", node),
+            "when it has no power",
+            orchestrate_command("fence-ack", node),
             cost=f"Writes that {node} has confirmed since it was cut off stay only on its disk",
-            first=Task(ByHand.SWITCH_OFF, f"make {node} reachable, or switch it off", node))
+            first=ManualTask(ManualTaskKind.SWITCH_OFF, f"make {node} reachable, or switch it off", node),
+        )
     return None
 
 
-def _third_is_secondary(asked: Asked) -> tuple[str, Advice] | None:
+def _refuse_primary_tie_breaker(asked: RuleContext) -> tuple[str, Advice] | None:
     """With auto-promote, a mount of the device makes even a node without a disk Primary."""
     third, name = asked.wanted.tie_breaker, asked.wanted.name
     if not third or not tie_breaker_is_primary(asked.facts, asked.wanted):
         return None
-    task = Task(ByHand.REPAIR_NODE, f"on {third}, unmount {name} and end what uses it", third)
+    task = ManualTask(ManualTaskKind.REPAIR_NODE, f"on {third}, unmount {name} and end what uses it", third)
     return f"the tie-breaker {third} is Primary, and uses the data over the network", Advice(
-        command=("drbdadm", "secondary", name), machine=third, first=task)
+        command=("drbdadm", "secondary", name), machine=third, first=task
+    )
 
 
-RULES: tuple[Rule, ...] = (
-    *(rule(name, _unfit(name), *Do) for name in UNFIT),
-    rule("keep-definition", _keep_definition, Do.START_LAYER),
-    rule("same-settings", _same_settings, Do.CONNECT, Do.ATTACH, Do.PROMOTE),
-    rule("no-auto-discard", _no_auto_discard, Do.CONNECT, Do.ATTACH, Do.PROMOTE),
-    rule("no-discarding-config", _no_discarding_config, Do.START_LAYER),
-    rule("guards-in-force", _guards_in_force, Do.PROMOTE_ALONE, Do.FENCE_PEER),
-    rule("tie-breaker-is-primary", _third_is_secondary, Do.PROMOTE, Do.PROMOTE_ALONE, Do.FENCE_PEER),
-    rule("config-drift", _config_drift),
-    rule("secret-fits", _secret_fits, Do.START_LAYER),
-    rule("quorum-unsupported", _quorum_needs_9, Do.START_LAYER, Do.TIE),
+RULES: tuple[SafetyRule, ...] = (
+    *(make_rule(name, _make_definition_check(name), *Action) for name in UNUSABLE_DEFINITION_RULES),
+    make_rule("keep-definition", _refuse_replacing_definition, Action.START_LAYER),
+    make_rule("same-settings", _refuse_differing_settings, Action.CONNECT, Action.ATTACH, Action.PROMOTE),
+    make_rule("no-auto-discard", _refuse_auto_discard_policy, Action.CONNECT, Action.ATTACH, Action.PROMOTE),
+    make_rule("no-discarding-config", _refuse_writing_discard_policy, Action.START_LAYER),
+    make_rule("guards-in-force", _refuse_if_quorum_or_fencing_off, Action.PROMOTE_ALONE, Action.FENCE_PEER),
+    make_rule(
+        "tie-breaker-is-primary", _refuse_primary_tie_breaker, Action.PROMOTE, Action.PROMOTE_ALONE, Action.FENCE_PEER
+    ),
+    make_rule("config-drift", _refuse_config_drift),
+    make_rule("secret-fits", _refuse_too_long_secret, Action.START_LAYER),
+    make_rule("quorum-unsupported", _refuse_quorum_on_drbd8, Action.START_LAYER, Action.TIE),
 )

@@ -6,224 +6,301 @@ No rule trusts that another one was asked.
 
 from __future__ import annotations
 
-from states.amounts import size_words
-from states.evolve import evolve
-from states.facts import ClusterFacts, Side
-from states.goal import DESTRUCTIVE, Direction, Do, Goal, Ledger, Step, Wanted
-from states.identifiers import SERVED_ALONE, Flag, Identifiers, same
-from states.links import between
-from states.machines.quorum import has_majority
-from states.machines.standing import stack_stands_on
-from states.records import is_marked_old, went_on_alone
-from states.remedy import STATUS, UP, Advice, ByHand, Task, ours, then_again
+from states.machines.layer_state import describe_layer_using_resource
+from states.machines.quorum import has_quorum_without_peer
+from states.model.copy_age import has_served_alone, is_outdated_or_inconsistent
+from states.model.facts import ClusterFacts, Side
+from states.model.fast_evolve import evolve
+from states.model.generation_identifiers import SERVED_ALONE, Identifiers, MetadataFlag, same_generation
+from states.model.goal import DESTRUCTIVE, Action, Direction, Goal, RunLedger, Step, WantedResource
+from states.model.link_views import facts_for_link
+from states.model.profiles import layer_spec_by_name
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    orchestrate_command,
+    task_then_retry_advice,
+)
+from states.model.size_format import format_size
+from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Role
+from states.model.volume_views import facts_per_volume, volume_numbers
 from states.rules import config as config_rules
 from states.rules import disk as disk_rules
-from states.rules import old_copy
-from states.rules import recovery as losses
-from states.rules.asked import Asked, Rule, Violation, rule
-from states.rules.last_resort import serves_nobody
-from states.rules.managers import other_manager
-from states.rules.reach import or_alone
-from states.rules.unasked import unasked
-from states.rules.verify import not_comparable
-from states.stacks import spec
-from states.vocabulary import ConnectionState, DiskState, Layer, Metadata, Role
-from states.volumes import by_volume, numbers_of
+from states.rules import split_brain_recovery as losses
+from states.rules import stale_copy
+from states.rules.fence_running_node import may_fence_running_peer
+from states.rules.node_reachability import advice_for_unreachable_node
+from states.rules.online_verify import why_verify_cannot_run
+from states.rules.other_cluster_managers import refuse_step_under_other_manager
+from states.rules.rule import RuleContext, RuleViolation, SafetyRule, make_rule
+from states.rules.supervisor_limits import refuse_unattended_step
 
-UNTIL_EQUAL = Advice("if nothing is being copied", UP, first=Task(ByHand.WAIT, "wait until both sides are connected and UpToDate"))
+UNTIL_EQUAL = Advice(
+    "if nothing is being copied",
+    UP,
+    first=ManualTask(ManualTaskKind.WAIT, "wait until both sides are connected and UpToDate"),
+)
 Found = tuple[str, str | Advice] | None
-DIVERGED = Advice(command=ours("explain", "diverged"), first=Task(ByHand.DECIDE, "decide which changes to keep"))
+DIVERGED = Advice(
+    command=orchestrate_command("explain", "diverged"),
+    first=ManualTask(ManualTaskKind.DECIDE, "decide which changes to keep"),
+)
 LOOK_AGAIN = Advice("look again", STATUS)
 LOST_FOR_GOOD = "If that data is lost for good: orchestrate explain 'The newer data is lost for good'"
 
 
-def _layer_needs_lower(asked: Asked) -> Found:
+def _refuse_if_lower_layer_not_up(asked: RuleContext) -> Found:
     node = asked.facts.node(asked.step.node)
-    for name in spec(asked.step.layer).needs:
+    for name in layer_spec_by_name(asked.step.layer).needs:
         if node.layer(name).state is not Layer.UP:
-            return (f"{name} is {node.layer(name).state.value} on {node.name}",
-                    f"{name} has to be Up first; to see its state: orchestrate status")
+            return (
+                f"{name} is {node.layer(name).state.value} on {node.name}",
+                f"{name} has to be Up first; to see its state: orchestrate status",
+            )
     return None
 
 
-def _promote_up_to_date(asked: Asked) -> Found:
-    side, peer = asked.side, asked.peer
-    if asked.pair.shares_a_disk and asked.wanted.to:
-        left, lost = (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)  # both use the disk that is left
-        stale = stale_words(asked.ledger, asked.wanted.label, left)
-        if left.identifiers is not None and lost.identifiers is not None and not descends(left.identifiers, lost.identifiers):
+def _refuse_promote_of_stale_disk(asked: RuleContext) -> Found:
+    side, peer = asked.own_side, asked.peer_side
+    if asked.resource_pair.has_one_diskless_side and asked.wanted.to:
+        left, lost = (
+            (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)
+        )  # both use the disk that is left
+        stale = describe_newer_data_elsewhere(asked.ledger, asked.wanted.drbdadm_name, left)
+        if (
+            left.identifiers is not None
+            and lost.identifiers is not None
+            and not is_same_or_newer_generation(left.identifiers, lost.identifiers)
+        ):
             stale = f"the lost disk of {lost.node} has data that {left.node} does not have"
-        remedy = Advice(LOST_FOR_GOOD, first=Task(ByHand.REPLACE_DISK, f"repair the disk of {lost.node}", lost.node))
+        remedy = Advice(
+            LOST_FOR_GOOD, first=ManualTask(ManualTaskKind.REPLACE_DISK, f"repair the disk of {lost.node}", lost.node)
+        )
         return None if stale is None else (stale, remedy)
-    if side.disk is DiskState.UP_TO_DATE and asked.pair.met:
+    if side.disk is DiskState.UP_TO_DATE and asked.resource_pair.is_connected:
         return None
-    seen = f"its disk is {asked.side.disk.value}, and its connection is {asked.side.connection.value}"
+    seen = f"its disk is {asked.own_side.disk.value}, and its connection is {asked.own_side.connection.value}"
     return seen, UNTIL_EQUAL
 
 
-def _one_node_file_system(asked: Asked) -> Found:
+def _refuse_promote_if_peer_mounted(asked: RuleContext) -> Found:
     """Asked before the rules about settings: nothing is written for a second Primary that there will not be."""
-    if not asked.peer.ordinary:
+    if not asked.peer_side.ordinary:
         return None
-    seen = f"{asked.peer.node} has mounted {asked.peer.ordinary}, which would be destroyed if a second node mounted it too"
-    return seen, then_again(Task(ByHand.EDIT_CONFIG, f"write primaries = 1 in [resource.{asked.wanted.name}] of cluster.toml"))
+    seen = (
+        f"{asked.peer_side.node} has mounted {asked.peer_side.ordinary}, which would be destroyed if a second node "
+        "mounted it too"
+    )
+    return seen, task_then_retry_advice(
+        ManualTask(ManualTaskKind.EDIT_CONFIG, f"write primaries = 1 in [resource.{asked.wanted.name}] of cluster.toml")
+    )
 
 
-def _two_without_fencing(wanted: Wanted) -> Found:
+def _refuse_unfenced_dual_primary(wanted: WantedResource) -> Found:
     """Two Primaries are wanted, and nothing keeps a lost link from becoming split brain."""
     if wanted.fencing != "dont-care" or wanted.accept_no_fencing:
         return None
-    words = (f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, so that only one node at a time uses the data. "
-             "To have two Primaries without fencing, and risk a split brain at each lost link: accept_no_fencing = true in [cluster]")
-    task = Task(ByHand.EDIT_CONFIG, words)
+    words = (
+        f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, so that only one node at a time uses the "
+        "data. To have two Primaries without fencing, and risk a split brain at each lost link: accept_no_fencing = "
+        "true in [cluster]"
+    )
+    task = ManualTask(ManualTaskKind.EDIT_CONFIG, words)
     if wanted.unused_fence:
-        return ("fencing works only in a cluster with a [filesystem.NAME], so the [node.NAME.fence] in cluster.toml is not used. "
-                "Without fencing, a lost link between two Primaries becomes split brain"), Advice(first=task)
-    return ("no fencing is configured, so a lost link between two Primaries would become split brain",
-            Advice("to have two Primaries with fencing", ours("explain", "[node.NAME.fence]"), first=task))
+        return (
+            "fencing works only in a cluster with a [filesystem.NAME], so the [node.NAME.fence] in cluster.toml is not "
+            "used. Without fencing, a lost link between two Primaries becomes split brain"
+        ), Advice(first=task)
+    return (
+        "no fencing is configured, so a lost link between two Primaries would become split brain",
+        Advice("to have two Primaries with fencing", orchestrate_command("explain", "[node.NAME.fence]"), first=task),
+    )
 
 
-def _first_copy(asked: Asked) -> bool:
+def _is_initial_sync_step(asked: RuleContext) -> bool:
     """The pair is new, and this step is one of those that lead to its first copy."""
-    new = all(side.metadata is Metadata.MISSING for side in asked.pair.sides)
-    return asked.step.do in (Do.FORCE_PRIMARY, Do.CLEAR_BITMAP) or (asked.step.do is Do.CREATE_METADATA and new)
+    new = all(side.metadata is MetadataState.MISSING for side in asked.resource_pair.sides)
+    return asked.step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP) or (
+        asked.step.do is Action.CREATE_METADATA and new
+    )
 
 
-def _dual_primary_gate(asked: Asked) -> Found:
-    pair, wanted = asked.pair, asked.wanted
-    if asked.step.do is not Do.PROMOTE:  # said before hours of copying, and not after them
-        return _two_without_fencing(wanted) if wanted.primaries == 2 and _first_copy(asked) else None
-    if not pair.at_rest:
+def _refuse_unsafe_dual_primary(asked: RuleContext) -> Found:
+    pair, wanted = asked.resource_pair, asked.wanted
+    if asked.step.do is not Action.PROMOTE:  # said before hours of copying, and not after them
+        return _refuse_unfenced_dual_primary(wanted) if wanted.primaries == 2 and _is_initial_sync_step(asked) else None
+    if not pair.is_connected_and_in_sync:
         disks = "/".join(side.disk.value for side in pair.sides)
-        seen = f"the two sides are {'' if pair.met else 'not '}connected, and their disks are {disks}"
+        seen = f"the two sides are {'' if pair.is_connected else 'not '}connected, and their disks are {disks}"
         return seen, UNTIL_EQUAL
     for side in pair.sides:
         running = dict(side.running)
         for name, needed in (("allow-two-primaries", "yes"), ("protocol", "C")):
             if running.get(name) != needed:
                 seen = f"DRBD on {side.node} runs with {name} {running.get(name, 'not set')}"
-                return seen, Advice("to stop it", ours("down"), cost=f"two Primaries need {name} {needed}, which a restart of DRBD sets. "
-                                    "Nothing is served until `orchestrate up`")
-    return _two_without_fencing(wanted)
+                return seen, Advice(
+                    "to stop it",
+                    orchestrate_command("down"),
+                    cost=f"two Primaries need {name} {needed}, which a restart of DRBD sets. "
+                    "Nothing is served until `orchestrate up`",
+                )
+    return _refuse_unfenced_dual_primary(wanted)
 
 
-def _unknown_is_not_down(asked: Asked) -> Found:
-    gone = asked.goal.gone(asked.facts)
+def _refuse_if_peer_state_unknown(asked: RuleContext) -> Found:
+    gone = asked.goal.skipped_off_nodes(asked.facts)
     for name in asked.wanted.nodes:
         if not asked.facts.node(name).reachable and name not in gone:
             seen = f"{name} cannot be reached: {asked.facts.node(name).why}"
-            return seen, Advice("Until it is fenced, `orchestrate` assumes that it is Primary",
-                                first=Task(ByHand.MAKE_REACHABLE, f"make {name} reachable", name))
-    if asked.peer.node in gone:
+            return seen, Advice(
+                "Until it is fenced, `orchestrate` assumes that it is Primary",
+                first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {name} reachable", name),
+            )
+    if asked.peer_side.node in gone:
         return None
-    unread = f"the role of {asked.peer.node} could not be read", LOOK_AGAIN
-    return unread if asked.peer.role is Role.UNKNOWN else None
+    unread = f"the role of {asked.peer_side.node} could not be read", LOOK_AGAIN
+    return unread if asked.peer_side.role is Role.UNKNOWN else None
 
 
-def _stop_from_top(asked: Asked) -> Found:
-    standing_on = stack_stands_on(asked.goal, asked.facts, asked.wanted)
+def _refuse_stop_while_in_use(asked: RuleContext) -> Found:
+    standing_on = describe_layer_using_resource(asked.goal, asked.facts, asked.wanted)
     if standing_on:
         return standing_on, "first stop what uses the resource. To see it: orchestrate status"
-    return losses.in_use(asked.side, asked.wanted.name) if asked.goal.stack is None else None
+    return losses.refuse_if_device_in_use(asked.own_side, asked.wanted.name) if asked.goal.stack is None else None
 
 
-def _no_start_alone_on_stale(asked: Asked) -> Found:
-    """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last heard."""
-    side, start_the_other = asked.side, old_copy.switch_on_newer(asked.peer.node)
-    if asked.step.do is Do.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
+def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
+    """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last
+    heard."""
+    side, start_the_other = asked.own_side, stale_copy.advise_starting_newer_node(asked.peer_side.node)
+    if asked.step.do is Action.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
         return f"its disk is {side.disk.value}, so its data may be old", start_the_other
     if side.identifiers is None:
         return "its generation identifiers could not be read", LOOK_AGAIN
-    stale = stale_words(_as_seen(asked), asked.wanted.label, side)
-    theirs = asked.peer.identifiers if asked.wanted.is_link else None
-    if theirs is not None and not theirs.just_created and not descends(side.identifiers, theirs):
-        stale = f"{asked.peer.node} has data that {side.node} does not have"
-    if stale is None and is_marked_old(side):
-        whole = side.disk is DiskState.OUTDATED or Flag.CONSISTENT in side.identifiers.flags
+    stale = describe_newer_data_elsewhere(_ledger_with_fresh_peer_uuids(asked), asked.wanted.drbdadm_name, side)
+    theirs = asked.peer_side.identifiers if asked.wanted.is_link else None
+    if theirs is not None and not theirs.just_created and not is_same_or_newer_generation(side.identifiers, theirs):
+        stale = f"{asked.peer_side.node} has data that {side.node} does not have"
+    if stale is None and is_outdated_or_inconsistent(side):
+        whole = side.disk is DiskState.OUTDATED or MetadataFlag.CONSISTENT in side.identifiers.flags
         stale = f"its disk is {'Outdated' if whole else 'Inconsistent'}, so its data may be old"
     return None if stale is None else (stale, start_the_other)
 
 
-def _as_seen(asked: Asked) -> Ledger:
+def _ledger_with_fresh_peer_uuids(asked: RuleContext) -> RunLedger:
     """What was remembered of the other side gives way to what it shows now, if nothing can write there."""
-    peer, seen = asked.peer, asked.facts.node(asked.peer.node)
+    peer, seen = asked.peer_side, asked.facts.node(asked.peer_side.node)
     if not (seen.reachable and seen.fresh) or peer.identifiers is None or peer.role is not Role.SECONDARY:
         return asked.ledger
-    about = (asked.wanted.label, peer.node)
-    newest = tuple([(name, node, peer.identifiers if (name, node) == about else known) for name, node, known in asked.ledger.newest])
+    about = (asked.wanted.drbdadm_name, peer.node)
+    newest = tuple(
+        [
+            (name, node, peer.identifiers if (name, node) == about else known)
+            for name, node, known in asked.ledger.newest
+        ]
+    )
     return evolve(asked.ledger, newest=newest)
 
 
-START_THE_OTHER = f"switch on the node with the newer data, then: orchestrate up. {LOST_FOR_GOOD}"
+START_NEWER_NODE_ADVICE = f"switch on the node with the newer data, then: orchestrate up. {LOST_FOR_GOOD}"
 
 
-def stale_words(ledger: Ledger, resource: str, side: Side) -> str | None:
+def describe_newer_data_elsewhere(ledger: RunLedger, resource: str, side: Side) -> str | None:
     """Which node was seen with data that this side does not have; None if this side has all that was ever seen."""
     for name, node, known in ledger.newest:
         if node == side.node and known.current == SERVED_ALONE:
             continue  # whatever it wrote then, it has
-        if name == resource and side.identifiers is not None and not known.just_created and not descends(side.identifiers, known):
+        if (
+            name == resource
+            and side.identifiers is not None
+            and not known.just_created
+            and not is_same_or_newer_generation(side.identifiers, known)
+        ):
             return f"{node} was last seen with data that {side.node} does not have"
     return None
 
 
-def descends(own: Identifiers, known: Identifiers) -> bool:
+def is_same_or_newer_generation(own: Identifiers, known: Identifiers) -> bool:
     """The data is the same as what was known, or came after it."""
-    return any(same(known.current, one) for one in (own.current, own.bitmap, *own.history))
+    return any(same_generation(known.current, one) for one in (own.current, own.bitmap, *own.history))
 
 
-def _not_the_last_good_copy(asked: Asked) -> Found:
+def _refuse_stop_of_last_good_copy(asked: RuleContext) -> Found:
     """One node is taken down only while the other has all the data."""
-    if not asked.goal.only or asked.peer.disk is DiskState.UP_TO_DATE or asked.peer.node in asked.goal.only:
+    if not asked.goal.only or asked.peer_side.disk is DiskState.UP_TO_DATE or asked.peer_side.node in asked.goal.only:
         return None
-    if asked.side.disk is not DiskState.UP_TO_DATE:
+    if asked.own_side.disk is not DiskState.UP_TO_DATE:
         return None
-    if asked.step.do is Do.DEMOTE and asked.wanted.to and asked.pair.shares_a_disk:  # the role moves, and this disk stays in use
+    if (
+        asked.step.do is Action.DEMOTE and asked.wanted.to and asked.resource_pair.has_one_diskless_side
+    ):  # the role moves, and this disk stays in use
         return None
-    seen = f"{asked.side.node} has the only good copy: the disk of {asked.peer.node} is {asked.peer.disk.value}"
-    return seen, then_again(Task(ByHand.WAIT, "wait until both disks are UpToDate, or stop both nodes with `orchestrate down`"))
+    seen = (
+        f"{asked.own_side.node} has the only good copy: the disk of {asked.peer_side.node} is "
+        f"{asked.peer_side.disk.value}"
+    )
+    return seen, task_then_retry_advice(
+        ManualTask(
+            ManualTaskKind.WAIT, "wait until both disks are UpToDate, or stop both nodes with `orchestrate down`"
+        )
+    )
 
 
-def _outvotes_the_other(side: Side) -> bool:
+def _has_tie_breaker_quorum(side: Side) -> bool:
     """DRBD's quorum is with this side and its tie-breaker: the other one, cut off from both, cannot write."""
     votes = side.on_no_quorum != "" and side.tie is not None and side.tie.connection is ConnectionState.CONNECTED
     return votes and side.quorum and side.disk is DiskState.UP_TO_DATE and not side.connected
 
 
-def _only_beside_an_absent(asked: Asked) -> Found:
-    if _outvotes_the_other(asked.side):
+def _refuse_unless_peer_fenced(asked: RuleContext) -> Found:
+    if _has_tie_breaker_quorum(asked.own_side):
         return None
-    if asked.peer.node in asked.goal.gone(asked.facts):
+    if asked.peer_side.node in asked.goal.skipped_off_nodes(asked.facts):
         return None
-    if asked.facts.node(asked.peer.node).reachable:
-        return (f"{asked.peer.node} is not off: it answers",
-                Advice("start both nodes", UP))
-    return f"it is not known whether {asked.peer.node} is off", or_alone(asked.goal, asked.facts, asked.peer.node)
+    if asked.facts.node(asked.peer_side.node).reachable:
+        return (f"{asked.peer_side.node} is not off: it answers", Advice("start both nodes", UP))
+    return f"it is not known whether {asked.peer_side.node} is off", advice_for_unreachable_node(
+        asked.goal, asked.facts, asked.peer_side.node
+    )
 
 
-def _only_older_steps_down(asked: Asked) -> Found:
-    """Judges a Primary that `up` makes Secondary so that the two sides can connect. What it alone has would be overwritten."""
-    side, peer = asked.side, asked.peer
-    if asked.goal.direction is Direction.DOWN or (asked.wanted.to and asked.pair.shares_a_disk):
+def _refuse_demote_of_newer_data(asked: RuleContext) -> Found:
+    """Judges a Primary that `up` makes Secondary so that the two sides can connect. What it alone has would be
+    overwritten."""
+    side, peer = asked.own_side, asked.peer_side
+    if asked.goal.direction is Direction.DOWN or (asked.wanted.to and asked.resource_pair.has_one_diskless_side):
         return None
     if side.identifiers is None or peer.identifiers is None:
         return "the generation identifiers of a side could not be read", LOOK_AGAIN
     theirs = (peer.identifiers.current, peer.identifiers.bitmap, *peer.identifiers.history)
-    if peer.disk is not DiskState.UP_TO_DATE or not any(same(side.identifiers.current, one) for one in theirs):
+    if peer.disk is not DiskState.UP_TO_DATE or not any(
+        same_generation(side.identifiers.current, one) for one in theirs
+    ):
         return f"{peer.node} does not have all of the data of {side.node}", DIVERGED
-    failed = side.on_no_quorum == "io-error" and not side.quorum and side.out_of_sync is not None  # its writes ended with an error
+    failed = (
+        side.on_no_quorum == "io-error" and not side.quorum and side.out_of_sync is not None
+    )  # its writes ended with an error
     if side.out_of_sync != 0 and not failed:
-        return f"{side.node} has changed {size_words(side.out_of_sync)} that {peer.node} does not have", DIVERGED
+        return f"{side.node} has changed {format_size(side.out_of_sync)} that {peer.node} does not have", DIVERGED
     return None
 
 
-def _one_victim(asked: Asked) -> Found:
+def _refuse_bad_recovery_record(asked: RuleContext) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
-    recovers = asked.step.do in (Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT)
-    return losses.one_victim(asked.loss) if recovers else losses.every_record_read(asked.loss)
+    recovers = asked.step.do in (Action.DISCARD, Action.SAVE, Action.RECORD_CONSENT)
+    return (
+        losses.refuse_conflicting_victim(asked.discard_context)
+        if recovers
+        else losses.refuse_if_record_unreadable(asked.discard_context)
+    )
 
 
-APART = frozenset({ConnectionState.CONNECTING, ConnectionState.UNCONNECTED, ConnectionState.STAND_ALONE, ConnectionState.MISSING})
+DISCONNECTED_STATES = frozenset(
+    {ConnectionState.CONNECTING, ConnectionState.UNCONNECTED, ConnectionState.STAND_ALONE, ConnectionState.MISSING}
+)
 """DRBD has no connection to its peer, and says so."""
 
 
@@ -231,116 +308,201 @@ BOOT_SECONDS = 120.0
 """How much longer than this node the other one may need for its boot."""
 
 
-def _lost_for_good(asked: Asked) -> Found:
-    """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is known."""
-    victim, side = asked.peer.node, asked.side
+def _refuse_unjustified_fencing(asked: RuleContext) -> Found:
+    """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is
+    known."""
+    victim, side = asked.peer_side.node, asked.own_side
     node, by_hand = asked.facts.node(victim), f"only if you want to switch {victim} off: orchestrate fence {victim}"
-    if serves_nobody(asked):
-        return _no_start_alone_on_stale(evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE)))
+    if may_fence_running_peer(asked):
+        return _refuse_lone_start_on_stale_data(evolve(asked, step=evolve(asked.step, do=Action.PROMOTE_ALONE)))
     if node.reachable or node.answers:
         return f"{victim} answers", by_hand
-    if not side.attached and not (went_on_alone(side) and asked.facts.node(side.node).uptime >= BOOT_SECONDS):
+    if not side.attached and not (has_served_alone(side) and asked.facts.node(side.node).uptime >= BOOT_SECONDS):
         return f"{asked.wanted.name} on {side.node} is down, so {victim} may just be starting, too", by_hand
-    if side.connection not in APART:
+    if side.connection not in DISCONNECTED_STATES:
         return f"DRBD on {side.node} still has a connection to {victim}, or may have", by_hand
     if side.role is not Role.SECONDARY:
         return f"{asked.wanted.name} on {side.node} is {side.role.value}, so nothing has to be taken over", by_hand
-    alone = evolve(asked, step=evolve(asked.step, do=Do.PROMOTE_ALONE if side.attached else Do.ATTACH))
-    return _no_start_alone_on_stale(alone) or old_copy.unsure(alone)
+    alone = evolve(asked, step=evolve(asked.step, do=Action.PROMOTE_ALONE if side.attached else Action.ATTACH))
+    return _refuse_lone_start_on_stale_data(alone) or stale_copy.refuse_start_on_maybe_stale_copy(alone)
 
 
-RULES: dict[str, Rule] = {one.name: one for one in (
-    rule("nobody-asked", lambda asked: unasked(asked.facts, asked.step, asked.goal, asked.wanted.nodes), *Do),
-    rule("other-manager", lambda asked: other_manager(asked.facts, asked.goal, asked.wanted.name, asked.step.do), *set(Do) - {Do.VERIFY}),
-    rule("one-node-file-system", _one_node_file_system, Do.PROMOTE),
-    *disk_rules.RULES,
-    *config_rules.RULES,
-    rule("layer-needs-lower", _layer_needs_lower, Do.START_LAYER),
-    rule("promote-up-to-date", _promote_up_to_date, Do.PROMOTE),
-    rule("dual-primary-gate", _dual_primary_gate, Do.CREATE_METADATA, Do.FORCE_PRIMARY, Do.CLEAR_BITMAP),
-    rule("no-start-alone-on-stale", _no_start_alone_on_stale, Do.PROMOTE_ALONE),
-    rule("alone-needs-fenced-peer", _only_beside_an_absent, Do.PROMOTE_ALONE),
-    rule(old_copy.RULE, old_copy.unsure, Do.PROMOTE_ALONE),
-    rule("never-stop-the-only-good", _not_the_last_good_copy, Do.DEMOTE, Do.TAKE_DOWN),
-    rule("stop-from-top", _stop_from_top, Do.DEMOTE, Do.TAKE_DOWN),
-    rule("only-older-steps-down", _only_older_steps_down, Do.DEMOTE),
-    rule("unknown-is-not-down", _unknown_is_not_down, Do.PROMOTE, Do.FORCE_PRIMARY, Do.CLEAR_BITMAP, Do.CONNECT, Do.TAKE_DOWN, Do.DISCARD,
-          Do.VERIFY),
-    rule("no-discard-without-consent", lambda asked: losses.consented(asked.loss), Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT),
-    rule("one-victim", _one_victim, *DESTRUCTIVE, Do.SAVE, Do.RECORD_CONSENT, Do.RECORD_ARCHIVE),
-    rule("victim-is-idle", lambda asked: losses.victim_is_idle(asked.loss), Do.DISCARD, Do.SAVE),
-    rule("never-discard-the-only-good", lambda asked: losses.survivor_is_good(asked.loss), Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT),
-    rule("primary-first", lambda asked: losses.written_by_third(asked.facts, asked.wanted), Do.DISCARD, Do.SAVE, Do.RECORD_CONSENT),
-    rule("save-before-discard", lambda asked: losses.saved_first(asked.loss), Do.DISCARD),
-    rule("fence-the-hung-victim-only", lambda asked: losses.hangs_for_good(asked.loss), Do.POWER_CYCLE),
-    rule("fence-the-lost-only", _lost_for_good, Do.FENCE_PEER),
-    rule("verify-at-rest", lambda asked: not_comparable(asked.pair), Do.VERIFY),
-    rule("discards-the-victim-only", lambda asked: losses.victim_alone_loses(asked.loss), Do.DISCARD),
-)}
+RULES: dict[str, SafetyRule] = {
+    one.name: one
+    for one in (
+        make_rule(
+            "nobody-asked",
+            lambda asked: refuse_unattended_step(asked.facts, asked.step, asked.goal, asked.wanted.nodes),
+            *Action,
+        ),
+        make_rule(
+            "other-manager",
+            lambda asked: refuse_step_under_other_manager(asked.facts, asked.goal, asked.wanted.name, asked.step.do),
+            *set(Action) - {Action.VERIFY},
+        ),
+        make_rule("one-node-file-system", _refuse_promote_if_peer_mounted, Action.PROMOTE),
+        *disk_rules.RULES,
+        *config_rules.RULES,
+        make_rule("layer-needs-lower", _refuse_if_lower_layer_not_up, Action.START_LAYER),
+        make_rule("promote-up-to-date", _refuse_promote_of_stale_disk, Action.PROMOTE),
+        make_rule(
+            "dual-primary-gate",
+            _refuse_unsafe_dual_primary,
+            Action.CREATE_METADATA,
+            Action.FORCE_PRIMARY,
+            Action.CLEAR_BITMAP,
+        ),
+        make_rule("no-start-alone-on-stale", _refuse_lone_start_on_stale_data, Action.PROMOTE_ALONE),
+        make_rule("alone-needs-fenced-peer", _refuse_unless_peer_fenced, Action.PROMOTE_ALONE),
+        make_rule(stale_copy.RULE, stale_copy.refuse_start_on_maybe_stale_copy, Action.PROMOTE_ALONE),
+        make_rule("never-stop-the-only-good", _refuse_stop_of_last_good_copy, Action.DEMOTE, Action.TAKE_DOWN),
+        make_rule("stop-from-top", _refuse_stop_while_in_use, Action.DEMOTE, Action.TAKE_DOWN),
+        make_rule("only-older-steps-down", _refuse_demote_of_newer_data, Action.DEMOTE),
+        make_rule(
+            "unknown-is-not-down",
+            _refuse_if_peer_state_unknown,
+            Action.PROMOTE,
+            Action.FORCE_PRIMARY,
+            Action.CLEAR_BITMAP,
+            Action.CONNECT,
+            Action.TAKE_DOWN,
+            Action.DISCARD,
+            Action.VERIFY,
+        ),
+        make_rule(
+            "no-discard-without-consent",
+            lambda asked: losses.refuse_without_valid_consent(asked.discard_context),
+            Action.DISCARD,
+            Action.SAVE,
+            Action.RECORD_CONSENT,
+        ),
+        make_rule(
+            "one-victim",
+            _refuse_bad_recovery_record,
+            *DESTRUCTIVE,
+            Action.SAVE,
+            Action.RECORD_CONSENT,
+            Action.RECORD_ARCHIVE,
+        ),
+        make_rule(
+            "victim-is-idle",
+            lambda asked: losses.refuse_if_victim_in_use(asked.discard_context),
+            Action.DISCARD,
+            Action.SAVE,
+        ),
+        make_rule(
+            "never-discard-the-only-good",
+            lambda asked: losses.refuse_if_survivor_unhealthy(asked.discard_context),
+            Action.DISCARD,
+            Action.SAVE,
+            Action.RECORD_CONSENT,
+        ),
+        make_rule(
+            "primary-first",
+            lambda asked: losses.refuse_if_third_node_primary(asked.facts, asked.wanted),
+            Action.DISCARD,
+            Action.SAVE,
+            Action.RECORD_CONSENT,
+        ),
+        make_rule(
+            "save-before-discard",
+            lambda asked: losses.refuse_discard_before_save(asked.discard_context),
+            Action.DISCARD,
+        ),
+        make_rule(
+            "fence-the-hung-victim-only",
+            lambda asked: losses.refuse_unjustified_power_cycle(asked.discard_context),
+            Action.POWER_CYCLE,
+        ),
+        make_rule("fence-the-lost-only", _refuse_unjustified_fencing, Action.FENCE_PEER),
+        make_rule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair), Action.VERIFY),
+        make_rule(
+            "discards-the-victim-only",
+            lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context),
+            Action.DISCARD,
+        ),
+    )
+}
 
 
-def standing(facts: ClusterFacts, wanted: Wanted, goal: Goal) -> Violation | None:
-    """What runs, though nothing has to be done: settings that differ, or discard by themselves, and a disk that was in use
-    behind DRBD's back, are not "already there"."""
+def find_running_state_violation(facts: ClusterFacts, wanted: WantedResource, goal: Goal) -> RuleViolation | None:
+    """What runs, though nothing has to be done: settings that differ, or discard by themselves, and a disk that was in
+    use behind DRBD's back, are not "already there"."""
     for name in ("no-auto-discard", "same-settings", "backing-touched"):
         for node in wanted.nodes:
-            found = RULES[name].check(Asked(facts, Step(Do.PROMOTE, node, wanted.name), wanted, goal))
+            found = RULES[name].check(RuleContext(facts, Step(Action.PROMOTE, node, wanted.name), wanted, goal))
             if found is not None:
-                return Violation(name, *found)
+                return RuleViolation(name, *found)
     return None
 
 
-def judge(
-    facts: ClusterFacts, step: Step, wanted: Wanted, goal: Goal, named: tuple[str, ...] = (), ledger: Ledger | None = None
-) -> Violation | None:
-    """The first rule this step would break, for whichever link or volume. `named`: rules its table row adds to those that judge every such
-    step."""
-    if wanted.links:
-        links = (_judge_link(facts, step, link, goal, named, ledger) for link in wanted.links)
+def find_step_violation(
+    facts: ClusterFacts,
+    step: Step,
+    wanted: WantedResource,
+    goal: Goal,
+    named: tuple[str, ...] = (),
+    ledger: RunLedger | None = None,
+) -> RuleViolation | None:
+    """The first rule this step would break, for whichever link or volume. `named`: rules its table row adds to those
+    that judge every such step."""
+    if wanted.node_pair_links:
+        links = (_find_violation_on_link(facts, step, link, goal, named, ledger) for link in wanted.node_pair_links)
         return next((violation for violation in links if violation is not None), None)
-    numbers, views = numbers_of(facts, wanted.name), by_volume(facts, wanted.name)
+    numbers, views = volume_numbers(facts, wanted.name), facts_per_volume(facts, wanted.name)
     if len(views) == 1:
-        return _broken(Asked(facts, step, wanted, goal.at(step), ledger or Ledger()), named)
-    concerned = [(wanted.of_volume(number), view) for number, view in zip(numbers, views, strict=True)
-                 if step.volume in (None, number)]
-    found = (_broken(Asked(view, step, one, goal.at(step), ledger or Ledger(), facts), named) for one, view in concerned)
+        return _first_violated_rule(RuleContext(facts, step, wanted, goal.for_step(step), ledger or RunLedger()), named)
+    concerned = [
+        (wanted.for_volume(number), view)
+        for number, view in zip(numbers, views, strict=True)
+        if step.volume in (None, number)
+    ]
+    found = (
+        _first_violated_rule(RuleContext(view, step, one, goal.for_step(step), ledger or RunLedger(), facts), named)
+        for one, view in concerned
+    )
     return next((violation for violation in found if violation is not None), None)
 
 
-OF_A_RECOVERY = frozenset({Do.RECORD_CONSENT, Do.SAVE, Do.RECORD_ARCHIVE, Do.FORGET})
+RECOVERY_STEPS = frozenset({Action.RECORD_CONSENT, Action.SAVE, Action.RECORD_ARCHIVE, Action.FORGET})
 
 
-def _judge_link(
-    facts: ClusterFacts, step: Step, link: Wanted, goal: Goal, named: tuple[str, ...], ledger: Ledger | None
-) -> Violation | None:
-    """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other node."""
+def _find_violation_on_link(
+    facts: ClusterFacts, step: Step, link: WantedResource, goal: Goal, named: tuple[str, ...], ledger: RunLedger | None
+) -> RuleViolation | None:
+    """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other
+    node."""
     if step.node not in link.nodes or step.peer not in ("", link.peer_of(step.node)):
         return None
     consent = next((one for one in goal.consents if one.resource == link.name), None)
-    if consent is not None and not consent.joins(link.nodes):
-        if step.do in OF_A_RECOVERY or (step.node == consent.victim and step.do in (Do.DEMOTE, Do.TAKE_DOWN)):
+    if consent is not None and not consent.is_about_nodes(link.nodes):
+        if step.do in RECOVERY_STEPS or (step.node == consent.victim and step.do in (Action.DEMOTE, Action.TAKE_DOWN)):
             return None  # the link of the consent judges it
         goal = evolve(goal, consents=())
-    view = between(facts, link)
+    view = facts_for_link(facts, link)
     side = view.node(step.node).side(link.name)
-    if step.do is Do.PROMOTE and not facts.node(link.peer_of(step.node)).reachable and _vouches(side):
+    if (
+        step.do is Action.PROMOTE
+        and not facts.node(link.peer_of(step.node)).reachable
+        and _drbd_reports_peer_healthy(side)
+    ):
         return None
-    if step.do is Do.PROMOTE and has_majority(side):
-        step, named = evolve(step, do=Do.PROMOTE_ALONE), ()
-    return judge(view, step, link, evolve(goal, resources=(link,)), named, ledger)
+    if step.do is Action.PROMOTE and has_quorum_without_peer(side):
+        step, named = evolve(step, do=Action.PROMOTE_ALONE), ()
+    return find_step_violation(view, step, link, evolve(goal, resources=(link,)), named, ledger)
 
 
-def _vouches(side: Side) -> bool:
+def _drbd_reports_peer_healthy(side: Side) -> bool:
     """Its DRBD is connected to a node that cannot be looked at, and says all that a promotion asks of that one."""
     return side.connected and side.disk is side.peer_disk is DiskState.UP_TO_DATE and side.peer_role is Role.SECONDARY
 
 
-def _broken(asked: Asked, named: tuple[str, ...]) -> Violation | None:
+def _first_violated_rule(asked: RuleContext, named: tuple[str, ...]) -> RuleViolation | None:
     step = asked.step
-    second = step.do is Do.PROMOTE and asked.peer.role is not Role.SECONDARY
+    second = step.do is Action.PROMOTE and asked.peer_side.role is not Role.SECONDARY
     for one in RULES.values():
         if step.do in one.judges or one.name in named or (second and one.name == "dual-primary-gate"):
             found = one.check(asked)
             if found is not None:
-                return Violation(one.name, *found)
+                return RuleViolation(one.name, *found)
     return None

@@ -1,8 +1,9 @@
 """`make bench`, third part: a file server from blank disks to serving on both nodes, brought up in four ways.
 
-`orchestrate up`, an Ansible playbook, and a shell script over ssh: one node after the other, and each step on both at once. The
-script and the playbook are this folder's; on the nodes they do the very same (at_a_node.sh), with the very files `up` writes. Every
-run has new disks, and is done a second time: then nothing may change. The critical path is that of `fixtures.bench`.
+`orchestrate up`, an Ansible playbook, and a shell script over ssh: one node after the other, and each step on both at
+once. The script and the playbook are this folder's; on the nodes they do the very same (at_a_node.sh), with the very
+files `up` writes. Every run has new disks, and is done a second time: then nothing may change. The critical path is
+that of `fixtures.bench`.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ from fixtures.bench import NODES, Run, measured, orchestrate, words
 from fixtures.bench_progress import Progress
 from fixtures.lab import Lab, LabSpec
 from orchestrator.config import load
-from orchestrator.drbd.files import resource_file
-from orchestrator.stack.files import files_of
-from states.facts import Generation
+from orchestrator.drbd.files import render_resource_file
+from orchestrator.stack.files import stack_config_files
+from states.model.facts import DrbdGeneration
 
 HERE = Path(__file__).parent
 SPEC = LabSpec(memory=400, disk=256, flavour="full")
@@ -47,7 +48,8 @@ class WayFailedError(Exception):
 
 @define
 class Way:
-    """One way to bring it up: `cold` and `again` in seconds, one of each for each run that got there; `failed`: how many did not."""
+    """One way to bring it up: `cold` and `again` in seconds, one of each for each run that got there; `failed`: how
+    many did not."""
 
     name: str
     go: Callable[[Lab, Path], bool]  # True: it says that it changed something
@@ -79,14 +81,21 @@ def serves(lab: Lab) -> None:
 
 # -- what script and playbook are given --------------------------------------------------------------------------------
 
+
 def files(lab: Lab, folder: Path) -> None:
     """NODE.tgz for each node: every file of the cluster as `up` would write it, and a new key."""
     config = load(lab.config_path)
-    shared = [(f"/etc/drbd.d/{name}.res", resource_file(config, name, Generation.V84), "0644") for name in config.resource]
+    shared = [
+        (f"/etc/drbd.d/{name}.res", render_resource_file(config, name, DrbdGeneration.V84), "0644")
+        for name in config.resource
+    ]
     key = os.urandom(256)
     for node in NODES:
         with tarfile.open(folder / f"{node}.tgz", "w:gz") as tar:
-            for path, text, mode in [*shared, *((one.path, one.text, one.mode) for one in files_of(config, node))]:
+            for path, text, mode in [
+                *shared,
+                *((one.path, one.text, one.mode) for one in stack_config_files(config, node)),
+            ]:
                 add(tar, path, text.encode(), int(mode, 8))
             add(tar, "/etc/corosync/authkey", key, 0o400)
 
@@ -102,8 +111,15 @@ def ssh_config(lab: Lab, folder: Path) -> Path:
     """How to log in, for ssh and for Ansible; one connection to each node is kept open."""
     argv = lab.ssh_argv(NODES[0])
     options = [argv[at + 1].partition("=") for at, word in enumerate(argv) if word == "-o"]
-    lines = ["Host *", "User root", f"IdentityFile {argv[argv.index('-i') + 1]}", *(f"{name} {value}" for name, _, value in options),
-             "ControlMaster auto", f"ControlPath {folder}/%n.sock", "ControlPersist 60"]
+    lines = [
+        "Host *",
+        "User root",
+        f"IdentityFile {argv[argv.index('-i') + 1]}",
+        *(f"{name} {value}" for name, _, value in options),
+        "ControlMaster auto",
+        f"ControlPath {folder}/%n.sock",
+        "ControlPersist 60",
+    ]
     for node in NODES:
         lines += [f"Host {node}", f"HostName {lab.ssh_argv(node)[-1].partition('@')[2]}"]
     path = folder / "ssh_config"
@@ -113,35 +129,48 @@ def ssh_config(lab: Lab, folder: Path) -> Path:
 
 # -- the ways ----------------------------------------------------------------------------------------------------------
 
+
 def script(*options: str) -> Callable[[Lab, Path], bool]:
     """The shell script."""
+
     def go(lab: Lab, folder: Path) -> bool:
         argv = ["bash", str(HERE / "sequential.sh"), str(folder / "ssh_config"), str(folder), *options]
         done = subprocess.run(argv, capture_output=True, text=True)
         if done.returncode:
             raise WayFailedError(f"the script failed: {done.stdout}\n{done.stderr}")
         return "changed" in done.stdout.split()
+
     return go
 
 
 def playbook(program: Path) -> Callable[[Lab, Path], bool]:
     """The playbook, tuned as it and ansible.cfg say."""
+
     def go(lab: Lab, folder: Path) -> bool:
         inventory = folder / "inventory"
-        inventory.write_text("[nodes]\n" + "".join(f"{node} ansible_python_interpreter=/usr/bin/python3\n" for node in NODES))
-        env = {**os.environ, "ANSIBLE_CONFIG": str(HERE / "ansible.cfg"), "ANSIBLE_HOME": str(folder / "ansible"),
-               "ANSIBLE_SSH_ARGS": f"-F {folder / 'ssh_config'}", "LC_ALL": "C.UTF-8"}
+        inventory.write_text(
+            "[nodes]\n" + "".join(f"{node} ansible_python_interpreter=/usr/bin/python3\n" for node in NODES)
+        )
+        env = {
+            **os.environ,
+            "ANSIBLE_CONFIG": str(HERE / "ansible.cfg"),
+            "ANSIBLE_HOME": str(folder / "ansible"),
+            "ANSIBLE_SSH_ARGS": f"-F {folder / 'ssh_config'}",
+            "LC_ALL": "C.UTF-8",
+        }
         argv = [str(program), "-i", str(inventory), "-e", f"files={folder}", str(HERE / "playbook.yml")]
         done = subprocess.run(argv, env=env, capture_output=True, text=True)
         hosts = dict(RECAP.findall(done.stdout))
         if done.returncode or set(hosts) != set(NODES):
             raise WayFailedError(f"the playbook failed: {done.stdout}\n{done.stderr}")
         return any(int(count) for count in hosts.values())
+
     return go
 
 
 def ansible(folder: Path) -> Path:
-    """ansible-playbook as requirements.txt pins it, in a virtual environment of its own; made where it is not there yet."""
+    """ansible-playbook as requirements.txt pins it, in a virtual environment of its own; made where it is not there
+    yet."""
     pinned, stamp = HERE / "requirements.txt", folder / "installed.txt"
     if not stamp.exists() or stamp.read_text() != pinned.read_text():
         click.echo(f"bench: installing Ansible into {folder}", err=True)
@@ -161,8 +190,10 @@ def once_more(lab: Lab, journal: Path) -> bool:
 
 # -- measuring ---------------------------------------------------------------------------------------------------------
 
+
 def once(way: Way, lab: Lab, folder: Path) -> None:
-    """Cold, then once more. Who fails is counted: neither script nor playbook knows that a node that is late is fenced."""
+    """Cold, then once more. Who fails is counted: neither script nor playbook knows that a node that is late is
+    fenced."""
     began = time.monotonic()
     try:
         way.go(lab, folder)
@@ -195,8 +226,11 @@ def up(lab: Lab, journal: Path, way: Way) -> Run:
 def table(ways: list[Way], critical: float) -> str:
     """Medians, and what they are in terms of the critical path and of the first way."""
     base = statistics.median(ways[0].cold)
-    lines = [f"{'blank disks to serving on both nodes':38} {'seconds':>8} {'to critical path':>17} {'to `up`':>8} {'run again':>10}",
-             f"{'critical path of `up`':38} {critical:8.2f} {1:17.2f} {critical / base:8.2f}"]
+    lines = [
+        f"{'blank disks to serving on both nodes':38} {'seconds':>8} {'to critical path':>17} {'to `up`':>8} "
+        f"{'run again':>10}",
+        f"{'critical path of `up`':38} {critical:8.2f} {1:17.2f} {critical / base:8.2f}",
+    ]
     for way in ways:
         said = f"   {way.failed} of {way.failed + len(way.cold)} failed" if way.failed else ""
         if not way.cold:

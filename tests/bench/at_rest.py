@@ -1,6 +1,7 @@
-"""What watching a whole file server at rest costs: `orchestrate supervise` beside two real kernels, its memory and its CPU.
+"""What watching a whole file server at rest costs: `orchestrate supervise` beside two real kernels, its memory and its
+CPU.
 
-    python -m tests.bench.at_rest [--minutes 3]
+python -m tests.bench.at_rest [--minutes 3]
 """
 
 from __future__ import annotations
@@ -54,7 +55,9 @@ def watch(supervisor: Supervised, minutes: float) -> tuple[Held, Held]:
 @click.option("--minutes", type=float, default=3, show_default=True)
 def main(minutes: float) -> None:
     """Bring it up, watch it, and tell."""
-    work = Progress(f"Supervise a whole file server at rest for {minutes:g} min, on real kernels", START_SECONDS + 60 * minutes)
+    work = Progress(
+        f"Supervise a whole file server at rest for {minutes:g} min, on real kernels", START_SECONDS + 60 * minutes
+    )
     with tempfile.TemporaryDirectory(prefix="bench-") as name, work as progress:
         folder = Path(name)
         lab = Lab(folder / "lab")
@@ -68,12 +71,14 @@ def main(minutes: float) -> None:
         finally:
             lab.down()
     share = (last.cpu - first.cpu) / (last.at - first.at)
-    click.echo(table(
-        (f"`supervise` at rest for {minutes:g} min", "measured", "at most"),
-        ("memory at first", f"{first.resident:.1f} MiB", ""),
-        ("memory at the end", f"{last.resident:.1f} MiB", f"{GOAL_MIB} MiB"),
-        ("CPU", f"{share:.2%} of a core", f"{GOAL_SHARE:.1%}"),
-    ))
+    click.echo(
+        table(
+            (f"`supervise` at rest for {minutes:g} min", "measured", "at most"),
+            ("memory at first", f"{first.resident:.1f} MiB", ""),
+            ("memory at the end", f"{last.resident:.1f} MiB", f"{GOAL_MIB} MiB"),
+            ("CPU", f"{share:.2%} of a core", f"{GOAL_SHARE:.1%}"),
+        )
+    )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
-"""How far off the ETA of a resync is: each one told, beside the time it then took. Real kernels; halfway the rate is made half."""
+"""How far off the ETA of a resync is: each one told, beside the time it then took. Real kernels; halfway the rate is
+made half."""
 
 from __future__ import annotations
 
@@ -6,10 +7,10 @@ import anyio
 from attrs import define, field
 
 from orchestrator.cli.common import wall_clock
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.observer import Observer
-from states.goal import Direction
-from states.watch.picture import Picture
+from states.model.goal import Direction
+from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.lab.cluster import N2, Cluster
 from tests.lab.saved import on
 
@@ -28,7 +29,7 @@ class Told:
     half: anyio.Event = field(factory=anyio.Event)
     over: anyio.Event = field(factory=anyio.Event)
 
-    def tell(self, picture: Picture) -> None:
+    def tell(self, picture: ClusterSnapshot) -> None:
         """See Observer.run."""
         now = anyio.current_time()
         progress = dict(picture.progress).get("r0")
@@ -54,9 +55,9 @@ def rate(nodes: Cluster, value: str) -> None:
     nodes.sh(N2, f"drbdsetup disk-options 1 --c-plan-ahead 0 --resync-rate {value}")
 
 
-async def _watched(nodes: Cluster, remote: Remote) -> Told:
+async def _watched(nodes: Cluster, remote: NodeScriptRunner) -> Told:
     told = Told()
-    observer = Observer(remote, remote.config.goal(Direction.UP), wall_clock)
+    observer = Observer(remote, remote.config.build_goal(Direction.UP), wall_clock)
     async with anyio.create_task_group() as group:
         group.start_soon(observer.run, told.tell)
         await anyio.to_thread.run_sync(nodes.sh, N2, "drbdadm secondary r0; drbdadm invalidate r0")

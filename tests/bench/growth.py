@@ -1,6 +1,8 @@
-"""How time and memory grow with what there is to do: at the usual size, at ten times and at a hundred times it. `make growth`
+"""How time and memory grow with what there is to do: at the usual size, at ten times and at a hundred times it. `make
+growth`
 
-Each figure is of a process of its own: processor time, and the memory that the work adds. All of it is done without a node.
+Each figure is of a process of its own: processor time, and the memory that the work adds. All of it is done without a
+node.
 """
 
 from __future__ import annotations
@@ -23,18 +25,18 @@ import click
 from attrs import evolve, frozen
 
 from orchestrator.config import load
-from orchestrator.probes.sections import Sections
+from orchestrator.probes.sections import OutputSections
 from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.files import Side, join
-from orchestrator.recovery.lvm import Segment
-from orchestrator.recovery.tree import Place, read_walk
-from orchestrator.run.journal import Journal, backwards, unfinished
-from states.facts import ClusterFacts, joined
-from states.goal import Goal, Ledger
+from orchestrator.recovery.file_changes import NodeFileTree, classify_file_changes
+from orchestrator.recovery.file_tree_parser import FileSystemLayout, parse_file_listing
+from orchestrator.recovery.lvm_metadata import LinearSegment
+from orchestrator.run.journal import Journal, records_newest_first, unfinished_steps
+from states.model.facts import ClusterFacts, merge_volume_sides
+from states.model.goal import Goal, RunLedger
 from states.planning.decide import decide
-from states.planning.plan import plan
-from states.watch.flap import History
-from states.watch.supervise import Policies, judge
+from states.planning.plan import build_plan
+from states.watch.repair_limits import RepairHistory
+from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
 from tests.unit.test_plan_size import cluster
 
 Work = Callable[[], object]
@@ -64,38 +66,44 @@ File size of {0} is 4096 (8 blocks of 512 bytes)
 def planned(size: int) -> Work:
     """A plan from blank disks to shares."""
     goal, facts = cluster("blank", size, served=True)
-    return lambda: plan(goal, facts)
+    return lambda: build_plan(goal, facts)
 
 
 def decided(size: int) -> Work:
     """What follows from each new look or event of a run."""
     goal, facts = cluster("healthy", size, served=True)
-    return lambda: decide(goal, facts, Ledger())
+    return lambda: decide(goal, facts, RunLedger())
 
 
 def of_volumes(like: str, size: int) -> tuple[Goal, ClusterFacts]:
     """One resource with so many volumes, all in one condition."""
     goal, facts = cluster(like, 1, served=False)
-    sides = [joined(tuple(evolve(node.side("r0"), volume=number) for number in range(size))) for node in facts.nodes]
+    sides = [
+        merge_volume_sides(tuple(evolve(node.side("r0"), volume=number) for number in range(size)))
+        for node in facts.nodes
+    ]
     return goal, ClusterFacts(tuple(node.with_side("r0", side) for node, side in zip(facts.nodes, sides, strict=True)))
 
 
 def volumes_planned(size: int) -> Work:
     """A plan from blank disks to two Primaries."""
     goal, facts = of_volumes("blank", size)
-    return lambda: plan(goal, ClusterFacts(facts.nodes))
+    return lambda: build_plan(goal, ClusterFacts(facts.nodes))
 
 
 def volumes_judged(size: int) -> Work:
-    """What a supervisor makes of a new picture. The facts are new, too, because they keep what was worked out from them."""
+    """What a supervisor makes of a new picture. The facts are new, too, because they keep what was worked out from
+    them."""
     goal, facts = of_volumes("healthy", size)
-    return lambda: judge(Policies(), goal, ClusterFacts(facts.nodes), Ledger(), History(), 1e9)
+    return lambda: decide_alarms_and_repair(
+        RepairPolicies(), goal, ClusterFacts(facts.nodes), RunLedger(), RepairHistory(), 1e9
+    )
 
 
 def judged(size: int) -> Work:
     """What a supervisor makes of a picture in which every resource raises an alarm."""
     goal, facts = cluster("down", size, served=True)
-    return lambda: judge(Policies(), goal, facts, Ledger(), History(), 1e9)
+    return lambda: decide_alarms_and_repair(RepairPolicies(), goal, facts, RunLedger(), RepairHistory(), 1e9)
 
 
 def folder() -> Path:
@@ -115,18 +123,32 @@ def configured(size: int) -> Work:
 def cut(size: int) -> Work:
     """A node's answer that is nothing but headings."""
     text = "==a\n" + "==\n" * size
-    return lambda: Sections.cut(text)
+    return lambda: OutputSections.parse(text)
 
 
 def journal(size: int) -> Path:
     """A journal of so many records, as runs leave it."""
     path = folder() / "journal.jsonl"
     ids = "6D1A8F2A1E5B3C1{:X}:0000000000000000:8F2A1E5B3C116D1A:0000000000000000"
-    seen = [{"kind": "known", "run": "1", "resource": "r0", "node": "a", "identifiers": ids.format(number)} for number in range(16)]
-    moved = {"kind": "moved", "run": "1", "resource": "r0", "from": "Connecting", "to": "Primary", "event": "promoted", "surprise": False}
+    seen = [
+        {"kind": "known", "run": "1", "resource": "r0", "node": "a", "identifiers": ids.format(number)}
+        for number in range(16)
+    ]
+    moved = {
+        "kind": "moved",
+        "run": "1",
+        "resource": "r0",
+        "from": "Connecting",
+        "to": "Primary",
+        "event": "promoted",
+        "surprise": False,
+    }
     with Journal(path, count(10**9).__next__) as written:
         for first in range(0, size, 1000):
-            written.write(*(moved if number % 2 else seen[number % 16] for number in range(first, min(first + 1000, size))), sync=False)
+            written.write(
+                *(moved if number % 2 else seen[number % 16] for number in range(first, min(first + 1000, size))),
+                sync=False,
+            )
     return path
 
 
@@ -139,11 +161,12 @@ def opened(size: int) -> Work:
 def last_lines(size: int) -> Work:
     """`orchestrate journal -n 20`."""
     path = journal(size)
-    return lambda: (tuple(islice(backwards(path), 20)), unfinished(path))
+    return lambda: (tuple(islice(records_newest_first(path), 20)), unfinished_steps(path))
 
 
 def walk(size: int, changed: int) -> bytes:
     """What a node sends of a file system with so many names, 100 in a folder; every `changed`-th was changed lately."""
+
     def parts() -> Iterator[tuple[str, str]]:
         for number in range(size):
             folder = number % 100 == 0
@@ -161,12 +184,15 @@ def compared(size: int) -> Work:
     """The file systems of both sides of a split brain, on volumes of LVM in as many pieces as there are folders."""
     with ProcessPoolExecutor(1) as apart:  # so that its memory is not counted
         one, other = apart.map(walk, (size, size), (size, 50))
-    place = Place(tuple(Segment(1600 * number, 1600, 3200 * number) for number in range(size // 100)))
-    dirty = Extents.of((4 * number, 1) for number in range(0, size, 50))
+    place = FileSystemLayout(tuple(LinearSegment(1600 * number, 1600, 3200 * number) for number in range(size // 100)))
+    dirty = Extents.from_runs((4 * number, 1) for number in range(0, size, 50))
 
     def work() -> object:
-        sides = [Side(name, read_walk(packed, "ext4", place).entries, dirty) for name, packed in (("a", one), ("b", other))]
-        return join("", *sides, exact=True)
+        sides = [
+            NodeFileTree(name, parse_file_listing(packed, "ext4", place).entries, dirty)
+            for name, packed in (("a", one), ("b", other))
+        ]
+        return classify_file_changes("", *sides, exact=True)
 
     return work
 
@@ -240,7 +266,9 @@ def main(one: tuple[str, int] | None, names: tuple[str, ...]) -> None:
         for size in (row.usual, 10 * row.usual, 100 * row.usual):
             found.append(measured(name, size))
         cells = [f"{amount(1000 * took)} ms, {amount(more)} MiB" for took, more in found]
-        click.echo(f"| {row.what} | {row.usual:,}: {cells[0]} | {cells[1]} | {cells[2]} | x{found[2][0] / found[1][0]:.1f} |")
+        click.echo(
+            f"| {row.what} | {row.usual:,}: {cells[0]} | {cells[1]} | {cells[2]} | x{found[2][0] / found[1][0]:.1f} |"
+        )
 
 
 if __name__ == "__main__":

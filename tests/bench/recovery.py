@@ -1,8 +1,8 @@
 """`make bench`, last part: a recovery from split brain on real kernels.
 
-How fast the victim's changes are saved, as a share of a plain `dd` of the same blocks over the same way; and the time from consent to two
-Primaries again, against the longest chain of the plan that was shown, each step at the time its node counted for it. And how far off
-the ETA of a resync is.
+How fast the victim's changes are saved, as a share of a plain `dd` of the same blocks over the same way; and the time
+from consent to two Primaries again, against the longest chain of the plan that was shown, each step at the time its
+node counted for it. And how far off the ETA of a resync is.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from tests.lab.test_recover import LONG, split
 
 
 def seconds(records: list[dict[str, Any]]) -> dict[str, float]:
-    """By key: a step from its first line on the node to the end of the look that shows it done; a save, and what was awaited, as the
-    journal has them."""
+    """By key: a step from its first line on the node to the end of the look that shows it done; a save, and what was
+    awaited, as the journal has them."""
     found: dict[str, float] = {}
     sent: dict[str, float] = {}
     for record in records:
@@ -47,7 +47,9 @@ def recovered(nodes: Cluster, archives: Path) -> tuple[float, float]:
     shown = nodes.run("recover-splitbrain", "r0", "--plan", "--json").json()[0]
     items = next(choice["steps"] for choice in shown["choices"] if choice["victim"] == N2)
     before = len(nodes.records())
-    said = nodes.run("recover-splitbrain", "r0", "--victim", N2, "--shown", shown["token"], "--archive", str(archives), timeout=LONG)
+    said = nodes.run(
+        "recover-splitbrain", "r0", "--victim", N2, "--shown", shown["token"], "--archive", str(archives), timeout=LONG
+    )
     if said.code:
         raise SystemExit(f"the recovery failed: {said.err}")
     records = nodes.records()[before:]
@@ -80,14 +82,16 @@ def main(runs: int) -> None:
         finally:
             lab.down()
     wall, critical = min(found, key=lambda run: run[0] / run[1])
-    click.echo(table(
-        (f"recovery from split brain, best of {runs}", "measured"),
-        ("from your consent to two Primaries", f"{wall:.1f} s"),
-        ("its critical path", f"{critical:.1f} s"),
-        ("speed of a save, to that of `dd` over ssh (median)", f"{statistics.median(shares):.0%}"),
-        ("time left of a resync, off by (median)", f"{statistics.median(etas):.0%}"),
-        ("time left of a resync, off by (worst)", f"{max(etas):.0%}"),
-    ))
+    click.echo(
+        table(
+            (f"recovery from split brain, best of {runs}", "measured"),
+            ("from your consent to two Primaries", f"{wall:.1f} s"),
+            ("its critical path", f"{critical:.1f} s"),
+            ("speed of a save, to that of `dd` over ssh (median)", f"{statistics.median(shares):.0%}"),
+            ("time left of a resync, off by (median)", f"{statistics.median(etas):.0%}"),
+            ("time left of a resync, off by (worst)", f"{max(etas):.0%}"),
+        )
+    )
 
 
 if __name__ == "__main__":

@@ -35,7 +35,8 @@ class Pause:
 
 @define
 class Rounds:
-    """Plays all events `runs` times with each product, until the time is `over`. `state`: the file with what is done."""
+    """Plays all events `runs` times with each product, until the time is `over`. `state`: the file with what is
+    done."""
 
     events: tuple[str, ...]
     products: tuple[str, ...]
@@ -63,7 +64,9 @@ class Rounds:
             self.done.append(pause)
             keep(self.state, pause)
             minutes = (len(left) - played) * (time.monotonic() - began) / played / 60
-            click.echo(f"{product}: {event}: {pause.waited:.1f} s (load {pause.load}). About {minutes:.0f} min left", err=True)
+            click.echo(
+                f"{product}: {event}: {pause.waited:.1f} s (load {pause.load}). About {minutes:.0f} min left", err=True
+            )
 
     def _pauses(self, event: str) -> list[list[float]]:
         return [[one.waited for one in self.done if (one.product, one.event) == (name, event)] for name in PRODUCTS]
@@ -86,28 +89,43 @@ class Rounds:
 
 
 def _words(values: list[float], unit: str = " s") -> str:
-    return f"{statistics.median(values):.1f}{unit} ({min(values):.1f} to {max(values):.1f}), n={len(values)}" if values else "-"
+    return (
+        f"{statistics.median(values):.1f}{unit} ({min(values):.1f} to {max(values):.1f}), n={len(values)}"
+        if values
+        else "-"
+    )
 
 
 def at_any_moment(number: int) -> None:
-    """Let a seeded part of the time between two monitor operations pass. Else each fault would come right after one of them."""
+    """Let a seeded part of the time between two monitor operations pass. Else each fault would come right after one of
+    them."""
     time.sleep(random.Random(number).uniform(0, MONITOR_SECONDS))
 
 
 def command(events: tuple[str, ...], measure: Callable[[Lab, Path, Rounds], None]) -> click.Command:
     """The command line of a bench. `measure` gets a lab that is not up yet, and a folder."""
+
     @click.command()
     @click.option("--runs", type=click.IntRange(1), default=1, show_default=True, envvar="RUNS")
     @click.option("--only", type=click.Choice(PRODUCTS), help="Measure one of the two.")
     @click.option("--without-pacemaker", is_flag=True, hidden=True)
     @click.option("--minutes", type=float, default=math.inf, help="Begin nothing new after so many minutes.")
-    @click.option("--state", type=click.Path(path_type=Path), help="Keep each result in this file, and go on from what it has.")
+    @click.option(
+        "--state", type=click.Path(path_type=Path), help="Keep each result in this file, and go on from what it has."
+    )
     def main(runs: int, only: str | None, without_pacemaker: bool, minutes: float, state: Path | None) -> None:
-        """Play all events with each product, and compare. Fails unless clients wait for less time with orchestrate at each event."""
+        """Play all events with each product, and compare. Fails unless clients wait for less time with orchestrate at
+        each event."""
         only = ORCHESTRATE if without_pacemaker else only
         with tempfile.TemporaryDirectory(prefix="bench-") as name:
             folder, lab = Path(name), Lab(Path(name) / "lab")
-            rounds = Rounds(events, (only,) if only else PRODUCTS, runs, state or folder / "pauses.jsonl", time.monotonic() + minutes * 60)
+            rounds = Rounds(
+                events,
+                (only,) if only else PRODUCTS,
+                runs,
+                state or folder / "pauses.jsonl",
+                time.monotonic() + minutes * 60,
+            )
             try:
                 if any(map(rounds.left, PRODUCTS)):
                     measure(lab, folder, rounds)

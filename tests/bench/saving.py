@@ -8,10 +8,10 @@ from functools import partial
 from pathlib import Path
 
 from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.manifest import Changed
-from orchestrator.recovery.save import save, victim_extents
-from orchestrator.run.watch import Silent
-from states.watch.progress import Progress
+from orchestrator.recovery.manifest import ChangedBlocks
+from orchestrator.recovery.save_blocks import read_victim_extents, save_victim_blocks
+from orchestrator.run.progress_listener import SilentProgressListener
+from states.watch.resync_progress import ResyncProgress
 from tests.lab.cluster import DISK, N2, Cluster
 from tests.lab.saved import on, request, split
 
@@ -21,18 +21,18 @@ CHANGED = 256
 """MiB: enough for the speed to count, and not the second that the tools on a node take to begin."""
 
 
-class Clock(Silent):
+class Clock(SilentProgressListener):
     """How long the streaming took."""
 
     def __init__(self) -> None:
         self.began = self.last = 0.0
 
-    def progress(self, resource: str, progress: Progress) -> None:
+    def on_progress(self, resource: str, progress: ResyncProgress) -> None:
         """See Watch."""
         if "saving" in resource:
             self.last = time.monotonic()
 
-    def note(self, text: str) -> None:
+    def show_message(self, text: str) -> None:
         """See Watch."""
         if "saving" in text:
             self.began = time.monotonic()
@@ -58,8 +58,8 @@ def share_of_dd(nodes: Cluster, folder: Path, runs: int) -> list[float]:
     nodes.sh(N2, "drbdadm secondary r0; drbdadm disconnect r0; drbdadm down r0")
     wanted, plain, shares = request(nodes), folder / "plain", []
     for attempt in range(runs):
-        victim = on(nodes, lambda remote: victim_extents(remote, wanted))
-        assert isinstance(victim, Changed)
+        victim = on(nodes, lambda remote: read_victim_extents(remote, wanted))
+        assert isinstance(victim, ChangedBlocks)
         nodes.sh(N2, f"dmsetup create --readonly plain <<'END'\n{as_table(victim.extents)}END")
         began = time.monotonic()
         argv = [*nodes.lab.ssh_argv(N2), "dd if=/dev/mapper/plain bs=1M iflag=direct 2>/dev/null"]
@@ -68,6 +68,6 @@ def share_of_dd(nodes: Cluster, folder: Path, runs: int) -> list[float]:
         took = time.monotonic() - began
         nodes.sh(N2, "dmsetup remove plain")
         clock = Clock()
-        on(nodes, partial(save, request=wanted, into=folder / f"saved{attempt}", watch=clock))
+        on(nodes, partial(save_victim_blocks, request=wanted, into=folder / f"saved{attempt}", watch=clock))
         shares.append(took / clock.streaming)
     return shares

@@ -1,9 +1,11 @@
-"""How long clients of a service wait if something happens to the node that serves, with `orchestrate` and with Pacemaker.
+"""How long clients of a service wait if something happens to the node that serves, with `orchestrate` and with
+Pacemaker.
 
     python -m tests.bench.service [--runs 10] [--only orchestrate]
     python -m tests.bench.service --state FILE --minutes 20     (again and again: it goes on where it was)
 
-A client writes all the while. Each event also has to lose no line that the client was promised, and never may both nodes serve.
+A client writes all the while. Each event also has to lose no line that the client was promised, and never may both
+nodes serve.
 """
 
 from __future__ import annotations
@@ -42,7 +44,9 @@ def of_pacemaker(pair: PacemakerService, rounds: Rounds) -> None:
     pair.both(INSTALL)
     with power_switch(pair.lab):
         pair.take_over()
-        rounds.play(PACEMAKER, partial(pause, Product(PACEMAKER, pair, pair.move, pair.ready, back="systemctl start pacemaker")))
+        rounds.play(
+            PACEMAKER, partial(pause, Product(PACEMAKER, pair, pair.move, pair.ready, back="systemctl start pacemaker"))
+        )
 
 
 def measure(lab: Lab, folder: Path, rounds: Rounds) -> None:

@@ -23,9 +23,11 @@ def test_the_table_has_both_ratios() -> None:
 
 
 def test_who_failed_is_counted_and_has_no_time() -> None:
-    ways = [Way("orchestrate up", lambda lab, folder: False, cold=[44.0]),
-            Way("a script", lambda lab, folder: False, cold=[88.0], failed=1),
-            Way("another", lambda lab, folder: False, failed=2)]
+    ways = [
+        Way("orchestrate up", lambda lab, folder: False, cold=[44.0]),
+        Way("a script", lambda lab, folder: False, cold=[88.0], failed=1),
+        Way("another", lambda lab, folder: False, failed=2),
+    ]
     lines = table(ways, 40.0).splitlines()
     assert lines[-2].endswith("1 of 2 failed")
     assert lines[-1].split() == ["another", "2", "of", "2", "failed"]
@@ -41,17 +43,37 @@ linux-nas02                : ok=9    changed=3    unreachable=0    failed=1    s
 
 @pytest.mark.parametrize("name", SHELL)
 def test_the_shell_is_shell(name: str) -> None:
-    assert subprocess.run(["sh" if name == "at_a_node.sh" else "bash", "-n", str(HERE / name)], capture_output=True).returncode == 0
+    assert (
+        subprocess.run(
+            ["sh" if name == "at_a_node.sh" else "bash", "-n", str(HERE / name)], capture_output=True
+        ).returncode
+        == 0
+    )
 
 
-@pytest.mark.parametrize("path", sorted(path for path in HERE.iterdir() if path.suffix in (".sh", ".yml")), ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "path", sorted(path for path in HERE.iterdir() if path.suffix in (".sh", ".yml")), ids=lambda path: path.name
+)
 def test_it_waits_for_conditions_and_never_for_a_time(path: Path) -> None:
     waits = re.findall(r"^.*\b(?:sleep|pause|wait_for|delay)\b.*$", path.read_text(), re.MULTILINE)
-    assert [line.strip() for line in waits] == (["sleep 0.1"] if path.name == "at_a_node.sh" else []), "only between two looks of await"
+    assert [line.strip() for line in waits] == (["sleep 0.1"] if path.name == "at_a_node.sh" else []), (
+        "only between two looks of await"
+    )
 
 
 def test_script_and_playbook_take_the_same_steps() -> None:
     taught = set(re.findall(r"^(\w+)\(\)", (HERE / "at_a_node.sh").read_text(), re.MULTILINE))
     script, playbook = ((HERE / name).read_text().replace("\\n", " ") for name in ("sequential.sh", "playbook.yml"))
-    steps = {"drbd_up", "first_copy", "group", "promote", "locks", "volume", "active", "file_system", "mounted", "shares"}
+    steps = {
+        "drbd_up",
+        "first_copy",
+        "group",
+        "promote",
+        "locks",
+        "volume",
+        "active",
+        "file_system",
+        "mounted",
+        "shares",
+    }
     assert steps <= taught & set(re.findall(r"\w+", script)) & set(re.findall(r"\w+", playbook))

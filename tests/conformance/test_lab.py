@@ -19,9 +19,8 @@ from fixtures.conformance.shell import ShellLost
 EVERYTHING = os.environ.get("ORCHESTRATE_CONFORMANCE") == "all"
 RECORDED = [one for name, one in SCENARIOS.items() if traces.path(name).exists()]
 TRIES = 3
-"""A node that is lost in between is the machine's doing. And where both sides find a reason to drop a connection, one may
-hang up before the other has compared, and that one then goes on trying: rare, and lawful."""
-
+"""A node that is lost in between is the machine's doing. And where both sides find a reason to drop a connection, one
+may hang up before the other has compared, and that one then goes on trying: rare, and lawful."""
 
 
 @pytest.mark.lab

@@ -14,7 +14,8 @@ from fixtures.conformance.stage import NODES
 RECORDED = sorted(path.stem for path in traces.FOLDER.glob("*.txt"))
 
 DIFFERS: dict[str, str] = {}
-"""Scenarios in which the simulator is known to be wrong, and in what. Strict: one that is mended has to leave this list."""
+"""Scenarios in which the simulator is known to be wrong, and in what. Strict: one that is mended has to leave this
+list."""
 
 
 def cases() -> list[object]:
@@ -36,8 +37,9 @@ def test_the_simulator_does_what_was_recorded(name: str, tmp_path: Path) -> None
 def test_with_a_tie_breaker_both_disks_end_alike(name: str, tmp_path: Path) -> None:
     """Those without a recorded trace, too. What the victim of a forced split brain wrote is in its archive alone."""
     lines = play_simulated(SCENARIOS[name], tmp_path, seed=1)
-    one, other = ([line.removeprefix(f"> {node}: ") for line in lines if line.startswith(f"> {node}: block")]
-                  for node in NODES)
+    one, other = (
+        [line.removeprefix(f"> {node}: ") for line in lines if line.startswith(f"> {node}: block")] for node in NODES
+    )
     assert one == other
     assert one
     assert not [line for line in one if line.endswith("holds ''")]

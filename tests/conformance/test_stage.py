@@ -43,15 +43,27 @@ def test_identifiers_become_letters_by_order_of_appearance() -> None:
     letters = Letters()
     one = letters.line("36CE151D8A21F4CD:0000000000000000:083BB43D7ADE71D6:0000000000000004:1:1:1:1:0:0:0")
     assert one == "A:0:B:new cupn"
-    assert letters.line("36CE151D8A21F4CC:0000000000000000:083BB43D7ADE71D6:0000000000000004:1:1:0:1:0:0:0") == "A:0:B:new cun"
-    assert letters.line("060CB5C06297DD3D:36CE151D8A21F4CD:083BB43D7ADE71D6:0000000000000004:1:1:1:0:0:0:0") == "C:A:B:new cup"
+    assert (
+        letters.line("36CE151D8A21F4CC:0000000000000000:083BB43D7ADE71D6:0000000000000004:1:1:0:1:0:0:0")
+        == "A:0:B:new cun"
+    )
+    assert (
+        letters.line("060CB5C06297DD3D:36CE151D8A21F4CD:083BB43D7ADE71D6:0000000000000004:1:1:1:0:0:0:0")
+        == "C:A:B:new cup"
+    )
     assert letters.line("") == "none"
 
 
 def test_the_identifier_a_resync_begins_with_is_told_from_its_base() -> None:
     letters = Letters()
-    assert letters.line("36CE151D8A21F4CC:083BB43D7ADE71D6:0000000000000004:0000000000000000:0:0:0:0:0:0:0") == "A:B:new:0 -"
-    assert letters.line("36CE151D8A21F4CC:083CB43D7ADE71D6:0000000000000004:0000000000000000:1:0:0:0:1:0:1") == "A:B+:new:0 cfx"
+    assert (
+        letters.line("36CE151D8A21F4CC:083BB43D7ADE71D6:0000000000000004:0000000000000000:0:0:0:0:0:0:0")
+        == "A:B:new:0 -"
+    )
+    assert (
+        letters.line("36CE151D8A21F4CC:083CB43D7ADE71D6:0000000000000004:0000000000000000:1:0:0:0:1:0:1")
+        == "A:B+:new:0 cfx"
+    )
 
 
 def test_damaged_identifiers_are_not_passed_over() -> None:
@@ -98,7 +110,11 @@ def test_two_crashed_primaries_of_one_generation_are_decided_by_chance() -> None
     dumps = "\n".join(("[  1.0] " + seen.format("self", 0), "[  1.0] " + seen.format("peer", 2)))
     one = log.replace("handshake:\n", f"handshake:\n{dumps}\n")
     other = one.replace("=-1", "=1").replace("WFBitMapT", "WFBitMapS")
-    assert observe.meeting((one, other)) == observe.meeting((other, one)) == ("bitmap resync from either, by chance, rules 40/40",)
+    assert (
+        observe.meeting((one, other))
+        == observe.meeting((other, one))
+        == ("bitmap resync from either, by chance, rules 40/40",)
+    )
     only_one = one.replace("flags:2", "flags:0")
     assert observe.meeting((only_one, other)) == ("bitmap resync from 2, rules 40/40",)
 
@@ -111,23 +127,34 @@ def test_who_hangs_up_first_over_settings_is_not_compared() -> None:
     stood, tries = (observe.kernel_line(text) for text in (ALONE, waiting))
     seen = {observe.refused(pair, ("", REFUSES)) for pair in ((stood, tries), (stood, stood))}
     assert seen == {("StandAlone or WFConnection Secondary/Unknown UpToDate/DUnknown r----- oos 0",) * 2}
-    for pair, logs in (((stood, tries), (SPLIT, SPLIT)), ((tries, tries), ("", REFUSES)), (("off", stood), (REFUSES, REFUSES))):
+    for pair, logs in (
+        ((stood, tries), (SPLIT, SPLIT)),
+        ((tries, tries), ("", REFUSES)),
+        (("off", stood), (REFUSES, REFUSES)),
+    ):
         assert observe.refused(pair, logs) == pair
 
 
-@pytest.mark.parametrize(("one", "other", "whole", "rests"), [
-    (CONNECTED, MIRRORED, True, True),
-    (CONNECTED, MIRRORED, False, False),                    # cut, and not noticed
-    (CONNECTED, CONNECTED, True, False),                    # one has not heard of the other's role yet
-    (WAITING, WAITING, True, False),                        # they will meet
-    (WAITING, WAITING, False, True),
-    (WAITING, "", True, True),
-    (CONNECTED, WAITING, True, False),
-    (CONNECTED.replace("Connected", "SyncSource"), MIRRORED.replace("Connected", "SyncTarget"), True, False),
-    (CONNECTED.replace("UpToDate/UpToDate", "UpToDate/Inconsistent"), MIRRORED.replace("UpToDate/UpToDate", "Inconsistent/UpToDate"),
-     True, False),                                          # the copying is about to begin
-    (WAITING.replace("WFConnection", "Unconnected"), "", True, False),
-])
+@pytest.mark.parametrize(
+    ("one", "other", "whole", "rests"),
+    [
+        (CONNECTED, MIRRORED, True, True),
+        (CONNECTED, MIRRORED, False, False),  # cut, and not noticed
+        (CONNECTED, CONNECTED, True, False),  # one has not heard of the other's role yet
+        (WAITING, WAITING, True, False),  # they will meet
+        (WAITING, WAITING, False, True),
+        (WAITING, "", True, True),
+        (CONNECTED, WAITING, True, False),
+        (CONNECTED.replace("Connected", "SyncSource"), MIRRORED.replace("Connected", "SyncTarget"), True, False),
+        (
+            CONNECTED.replace("UpToDate/UpToDate", "UpToDate/Inconsistent"),
+            MIRRORED.replace("UpToDate/UpToDate", "Inconsistent/UpToDate"),
+            True,
+            False,
+        ),  # the copying is about to begin
+        (WAITING.replace("WFConnection", "Unconnected"), "", True, False),
+    ],
+)
 def test_rest(one: str, other: str, whole: bool, rests: bool) -> None:
     kernels = (Proc.read(one), Proc.read(other))
     assert observe.restless(kernels, whole=whole) is not rests

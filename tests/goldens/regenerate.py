@@ -1,4 +1,5 @@
-"""`python -m tests.goldens.regenerate`: write every situation's plan, the facts after it, its diagnosis, and what the page shows of it.
+"""`python -m tests.goldens.regenerate`: write every situation's plan, the facts after it, its diagnosis, and what the
+page shows of it.
 
 Read the diff before you commit.
 """
@@ -7,7 +8,7 @@ from __future__ import annotations
 
 from fixtures.situations import HERE, situations
 from fixtures.situations.write import diagnoses_text, facts_text, plan_text
-from states.planning.plan import plan
+from states.planning.plan import build_plan
 from tests.web import test_document
 
 
@@ -16,7 +17,7 @@ def main() -> None:
     test_document.write()
     (HERE / "diagnoses.txt").write_text(diagnoses_text(situations()))
     for situation in situations():
-        planned = plan(situation.goal, situation.facts, situation.ledger)
+        planned = build_plan(situation.goal, situation.facts, situation.ledger)
         (HERE / situation.name / "plan.txt").write_text(plan_text(situation, planned))
         (HERE / situation.name / "after.toml").write_text(facts_text(planned.after, situation.goal.stack))
 

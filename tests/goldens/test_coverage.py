@@ -1,4 +1,5 @@
-"""The goldens leave nothing out: every state, row, rule, kind of step and verdict is in some of them, or it is said why not."""
+"""The goldens leave nothing out: every state, row, rule, kind of step and verdict is in some of them, or it is said why
+not."""
 
 from __future__ import annotations
 
@@ -6,36 +7,47 @@ from collections.abc import Iterator
 from enum import Enum
 
 from fixtures.situations import NAMES, Situation, situations
-from states.diagnosis.stuck import WAY_OUT
-from states.facts import Generation
-from states.goal import Direction, Do, Look, Waiting
-from states.handshake import Verdict
-from states.machines.pair import Pair
-from states.machines.resource import PLANNED, classify
+from states.diagnosis.stuck_refusals import WAY_OUT
+from states.handshake import HandshakeVerdict
+from states.machines.resource import PLANNED, classify_pair
+from states.machines.resource_pair import Pair
+from states.model.facts import DrbdGeneration
+from states.model.goal import Action, Direction, FreshFactsNeeded, Waiting
+from states.model.state_enums import DiskContents, DiskState, Layer, Resource
 from states.planning.decide import decide
-from states.planning.stack import WAY_OUT as LAYER_WAY_OUT
-from states.rules.invariants import RULES, judge
-from states.rules.stack import LAYER_RULES, judge_layer
-from states.vocabulary import Contents, DiskState, Layer, Resource
+from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
+from states.rules.invariants import RULES, find_step_violation
+from states.rules.stack_layers import LAYER_RULES, find_layer_step_violation
 from tests.goldens.test_situations import planned
 
 ALL = situations()
 
 ROWS_NEVER_TAKEN = {
-    # Taken as take_down_attached: a side goes down by what it is alone. These rows only say where the pair's way down leads.
-    "take_down_stand_alone", "take_down_split_brain", "take_down_diverged", "take_down_unrelated", "take_down_unconfigured",
+    # Taken as take_down_attached: a side goes down by what it is alone. These rows only say where the pair's way down
+    # leads.
+    "take_down_stand_alone",
+    "take_down_split_brain",
+    "take_down_diverged",
+    "take_down_unrelated",
+    "take_down_unconfigured",
     "take_down_inconsistent",
 }
 RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests/recovery/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/unit/test_in_force.py
 STEPS_NEVER_PLANNED = {
-    Do.VERIFY, Do.POWER_CYCLE,  # a command's own: no goal leads there
-    Do.NOTE_ALONE,  # a record, which no plan lists: tests/sim/test_records.py
-    Do.ADJUST, Do.LEAVE_ADDRESS, Do.NOTE_GUARDS, Do.RECORD_SERVICE, Do.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
-    Do.COPY_GROWTH,  # tests/unit/test_in_force.py
-    Do.TIE, Do.UNTIE,  # of a third node: tests/unit/test_tie_breaker.py
+    Action.VERIFY,
+    Action.POWER_CYCLE,  # a command's own: no goal leads there
+    Action.NOTE_ALONE,  # a record, which no plan lists: tests/sim/test_records.py
+    Action.ADJUST,
+    Action.LEAVE_ADDRESS,
+    Action.NOTE_GUARDS,
+    Action.RECORD_SERVICE,
+    Action.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
+    Action.COPY_GROWTH,  # tests/unit/test_in_force.py
+    Action.TIE,
+    Action.UNTIE,  # of a third node: tests/unit/test_tie_breaker.py
 }
-VERDICTS_NEVER_MET = {Verdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
+VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 
 
@@ -53,20 +65,28 @@ def refusals(situation: Situation) -> Iterator[str]:
     if refused is not None:
         yield refused.rule
     for step in situation.asks:
-        found = (judge(situation.facts, step, situation.wanted(step.resource), situation.goal, ledger=situation.ledger)
-                 if step.resource else judge_layer(situation.facts, step, situation.goal))
+        found = (
+            find_step_violation(
+                situation.facts, step, situation.wanted(step.resource), situation.goal, ledger=situation.ledger
+            )
+            if step.resource
+            else find_layer_step_violation(situation.facts, step, situation.goal)
+        )
         if found is not None:
             yield found.rule
 
 
 def pairs(situation: Situation) -> tuple[Pair, ...]:
-    return tuple(Pair.of(situation.facts, wanted, situation.ledger) for wanted in situation.goal.resources)
+    return tuple(Pair.from_facts(situation.facts, wanted, situation.ledger) for wanted in situation.goal.resources)
 
 
 def uncovered(wanted: set[str], covered: set[str], what: str) -> set[str]:
     """What no golden shows; printed, so that `pytest -s` and a failure both name it."""
     left = wanted - covered
-    print(f"{what}: {len(wanted & covered)} of {len(wanted)} in {len(ALL)} goldens; not covered: {sorted(left) or 'nothing'}")
+    print(
+        f"{what}: {len(wanted & covered)} of {len(wanted)} in {len(ALL)} goldens; not covered: "
+        f"{sorted(left) or 'nothing'}"
+    )
     return left
 
 
@@ -81,7 +101,7 @@ def test_every_planned_row_is_taken() -> None:
 
 
 def test_every_state_is_a_start_in_both_directions() -> None:
-    seen = {(each.goal.direction, classify(found)) for each in ALL for found in pairs(each)}
+    seen = {(each.goal.direction, classify_pair(found)) for each in ALL for found in pairs(each)}
     words = {f"{way.value} from {state.value}" for way, state in FROM_EVERYWHERE}
     assert uncovered(words, {f"{way.value} from {state.value}" for way, state in seen}, "starts") == set()
 
@@ -89,7 +109,16 @@ def test_every_state_is_a_start_in_both_directions() -> None:
 def known() -> set[str]:
     """Every rule that may be named in a refusal: predicates over a step, ways out, and what decide itself says."""
     ways = {rule for rule, _ in (*WAY_OUT.values(), *LAYER_WAY_OUT.values())}
-    return {*RULES, *(rule.name for rule in LAYER_RULES), *ways, "right-node", "right-device", "needs-root", "fresh-facts", "step-failed"}
+    return {
+        *RULES,
+        *(rule.name for rule in LAYER_RULES),
+        *ways,
+        "right-node",
+        "right-device",
+        "needs-root",
+        "fresh-facts",
+        "step-failed",
+    }
 
 
 def test_every_rule_refuses_something() -> None:
@@ -104,21 +133,23 @@ def test_no_rule_is_named_that_is_not_known() -> None:
 
 def test_every_kind_of_step_is_planned() -> None:
     steps = {item.step.do.value for each in ALL for item in planned(each).items if item.step}
-    assert uncovered({each.value for each in Do}, steps, "steps") == {each.value for each in STEPS_NEVER_PLANNED}
+    assert uncovered({each.value for each in Action}, steps, "steps") == {each.value for each in STEPS_NEVER_PLANNED}
 
 
 def test_every_verdict_of_the_handshake_is_met() -> None:
-    met = {found.prediction.verdict for each in ALL for found in pairs(each)}
-    assert uncovered(_words(Verdict), {each.value for each in met}, "verdicts") == {each.value for each in VERDICTS_NEVER_MET}
+    met = {found.predicted_handshake.verdict for each in ALL for found in pairs(each)}
+    assert uncovered(_words(HandshakeVerdict), {each.value for each in met}, "verdicts") == {
+        each.value for each in VERDICTS_NEVER_MET
+    }
 
 
 def test_disks_contents_and_generations_are_there() -> None:
     sides = [side for each in ALL for found in pairs(each) for side in found.sides]
     rare = {DiskState.ATTACHING.value, DiskState.DETACHING.value}  # over before a second look
     assert uncovered(_words(DiskState), {side.disk.value for side in sides}, "disks") == rare
-    assert uncovered(_words(Contents), {side.contents.value for side in sides}, "contents") == set()
+    assert uncovered(_words(DiskContents), {side.contents.value for side in sides}, "contents") == set()
     seen = {each.facts.node(name).generation.value for each in ALL for name in NAMES}
-    assert uncovered(_words(Generation), seen, "generations") == set()
+    assert uncovered(_words(DrbdGeneration), seen, "generations") == set()
 
 
 def test_layers_are_seen_down_failed_hung_and_unseen() -> None:
@@ -132,7 +163,7 @@ def test_every_number_of_primaries_is_wanted() -> None:
 
 
 def test_a_look_is_asked_for_where_facts_are_stale() -> None:
-    assert any(isinstance(decide(each.goal, each.facts, each.ledger), Look) for each in ALL)
+    assert any(isinstance(decide(each.goal, each.facts, each.ledger), FreshFactsNeeded) for each in ALL)
 
 
 def _words(kinds: type[Enum]) -> set[str]:

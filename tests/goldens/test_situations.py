@@ -1,4 +1,5 @@
-"""Every situation: the plan is the one people have read, and a run interrupted anywhere in it ends in the same place."""
+"""Every situation: the plan is the one people have read, and a run interrupted anywhere in it ends in the same
+place."""
 
 from __future__ import annotations
 
@@ -11,23 +12,24 @@ from attrs import evolve
 
 from fixtures.situations import HERE, Situation, read_facts, situations
 from fixtures.situations.write import diagnoses_text, facts_text, plan_text
-from states.facts import ClusterFacts
-from states.goal import Decision, Do, Look, Reached, Refused, Waiting
+from states.model.facts import ClusterFacts
+from states.model.goal import Action, Decision, FreshFactsNeeded, GoalReached, Refused, Waiting
 from states.planning.decide import decide
-from states.planning.expect import after_event, after_step
-from states.planning.plan import Item, Plan, plan
+from states.planning.expected_effects import facts_after_event, facts_after_step
+from states.planning.plan import Plan, PlanItem, build_plan
 
 ALL = situations()
 
 
 @cache
 def planned(situation: Situation) -> Plan:
-    return plan(situation.goal, situation.facts, situation.ledger)
+    return build_plan(situation.goal, situation.facts, situation.ledger)
 
 
 @pytest.mark.parametrize("situation", ALL, ids=[each.name for each in ALL])
 def test_situation(situation: Situation) -> None:
-    """Its plan and the facts after it are those that were read; what the plan says of itself holds; a run that dies goes on."""
+    """Its plan and the facts after it are those that were read; what the plan says of itself holds; a run that dies
+    goes on."""
     found = planned(situation)
     assert plan_text(situation, found) == (HERE / situation.name / "plan.txt").read_text()
     after = facts_text(found.after, situation.goal.stack)
@@ -43,9 +45,14 @@ def test_the_diagnoses_are_those_that_were_read() -> None:
     assert (HERE / "diagnoses.txt").read_text() == diagnoses_text(ALL)
 
 
-@pytest.mark.parametrize("situation", [
-    pytest.param(each, id=each.name, marks=pytest.mark.xfail(strict=True, reason=each.wrong.why)) for each in ALL if each.wrong
-])
+@pytest.mark.parametrize(
+    "situation",
+    [
+        pytest.param(each, id=each.name, marks=pytest.mark.xfail(strict=True, reason=each.wrong.why))
+        for each in ALL
+        if each.wrong
+    ],
+)
 def test_what_is_known_to_be_wrong_is_mended(situation: Situation) -> None:
     """Fails as long as it is wrong; when it is mended, `[wrong]` goes and the plan is read again."""
     text, wrong = plan_text(situation, planned(situation)), situation.wrong
@@ -55,22 +62,25 @@ def test_what_is_known_to_be_wrong_is_mended(situation: Situation) -> None:
     assert wrong.lacks in text
 
 
-def expect(facts: ClusterFacts, item: Item, situation: Situation) -> ClusterFacts:
+def expect(facts: ClusterFacts, item: PlanItem, situation: Situation) -> ClusterFacts:
     """The facts after one item of a plan."""
     wanted = None if item.resource in ("", "stack") else situation.wanted(item.resource)
     if item.step is not None:
-        return after_step(facts, item.step, wanted, situation.goal.stack)
+        return facts_after_step(facts, item.step, wanted, situation.goal.stack)
     if wanted is None:  # of a layer; its words are "corosync on linux-nas01 is Starting: ..."
         layer, _, rest = item.because.partition(" on ")
-        return after_event(facts, Waiting(item.key.split(":")[0], "", None, "", (rest.split(" is ")[0],), layer), None)
-    return after_event(facts, Waiting(item.key.split(":")[0], "", None, wanted.name, wanted.nodes), wanted)
+        return facts_after_event(
+            facts, Waiting(item.key.split(":")[0], "", None, "", (rest.split(" is ")[0],), layer), None
+        )
+    return facts_after_event(facts, Waiting(item.key.split(":")[0], "", None, wanted.name, wanted.nodes), wanted)
 
 
 LONG = 60
-"""More items than these: two of everything. Some of its interruptions are enough, each is of a kind that a shorter plan shows."""
+"""More items than these: two of everything. Some of its interruptions are enough, each is of a kind that a shorter plan
+shows."""
 
 
-def interruptions(items: tuple[Item, ...]) -> Iterator[frozenset[str]]:
+def interruptions(items: tuple[PlanItem, ...]) -> Iterator[frozenset[str]]:
     """What may be done when a run dies: each beginning of the plan, each item with no more than it needs, and all that
     goes on while one item hangs."""
     before: dict[str, frozenset[str]] = {}
@@ -84,7 +94,7 @@ def interruptions(items: tuple[Item, ...]) -> Iterator[frozenset[str]]:
     yield from {*beginnings, *before.values(), *hanging}
 
 
-def ends(situation: Situation, items: tuple[Item, ...]) -> dict[ClusterFacts, frozenset[str]]:
+def ends(situation: Situation, items: tuple[PlanItem, ...]) -> dict[ClusterFacts, frozenset[str]]:
     """What a run may leave behind when it dies, and the most it had done to get there."""
     found: dict[ClusterFacts, frozenset[str]] = {}
     for done in interruptions(items):
@@ -97,7 +107,9 @@ def ends(situation: Situation, items: tuple[Item, ...]) -> dict[ClusterFacts, fr
 
 def bare(facts: ClusterFacts) -> ClusterFacts:
     """Without the words: a layer that was never stopped is as Up as one that was started again."""
-    return ClusterFacts(tuple(evolve(node, layers=tuple(evolve(fact, detail="") for fact in node.layers)) for node in facts.nodes))
+    return ClusterFacts(
+        tuple(evolve(node, layers=tuple(evolve(fact, detail="") for fact in node.layers)) for node in facts.nodes)
+    )
 
 
 def end_of(decision: Decision) -> tuple[object, ...]:
@@ -105,7 +117,7 @@ def end_of(decision: Decision) -> tuple[object, ...]:
     return (type(decision), decision.rule, decision.kind) if isinstance(decision, Refused) else (type(decision),)
 
 
-ANEW = (Do.SAVE, Do.TAKE_DOWN, Do.ATTACH, Do.RECORD_ARCHIVE)
+ANEW = (Action.SAVE, Action.TAKE_DOWN, Action.ATTACH, Action.RECORD_ARCHIVE)
 """What is done again where an archive of an earlier run is compared with its disk."""
 
 
@@ -114,11 +126,13 @@ def check_interruptions(situation: Situation, whole: Plan) -> None:
     end = end_of(decide(situation.goal, whole.after, situation.ledger))
     fresh = evolve(situation.ledger, archives=())  # what another run verified is compared anew
     for facts, done in ends(situation, whole.items).items():
-        rest = plan(situation.goal, facts, fresh)
+        rest = build_plan(situation.goal, facts, fresh)
         assert end_of(decide(situation.goal, rest.after, fresh)) == end, f"after {sorted(done)}"
         assert bare(rest.after) == bare(whole.after), f"after {sorted(done)}"
         again = {item.key for item in rest.items if item.step is not None} & done
-        if any(key.startswith(Do.SAVE.value) for key in again):  # it is compared with the disk anew, and for that the side goes down
+        if any(
+            key.startswith(Action.SAVE.value) for key in again
+        ):  # it is compared with the disk anew, and for that the side goes down
             again = {key for key in again if not key.startswith(tuple(do.value for do in ANEW))}
         assert not again, f"done twice: {again}"
 
@@ -134,9 +148,11 @@ def check_needs(found: Plan) -> None:
 
 def check_the_end(situation: Situation, found: Plan) -> None:
     """There is nothing left to do after a plan."""
-    again = plan(situation.goal, found.after, situation.ledger)
+    again = build_plan(situation.goal, found.after, situation.ledger)
     assert again.items == ()
     assert again.after == found.after
     answer = decide(situation.goal, found.after, situation.ledger)
-    doubted = isinstance(answer, Waiting) and answer.event == "settled"  # a plan refuses at once, a run looks again for 5 s
-    assert isinstance(answer, Reached | Refused | Look) or doubted
+    doubted = (
+        isinstance(answer, Waiting) and answer.event == "settled"
+    )  # a plan refuses at once, a run looks again for 5 s
+    assert isinstance(answer, GoalReached | Refused | FreshFactsNeeded) or doubted

@@ -7,9 +7,9 @@ from attrs import evolve
 
 from fixtures.handshake.cases import HERE, Case, load
 from fixtures.handshake.live import Place, differences, gi, options, record, recorded, script
-from states.handshake import Verdict
-from states.identifiers import Identifiers
-from states.vocabulary import Role
+from states.handshake import HandshakeVerdict
+from states.model.generation_identifiers import Identifiers
+from states.model.state_enums import Role
 
 CASES = load("cases-8.4.toml")
 RECORDED = recorded((HERE / "recorded-8.4.11.txt").read_text())
@@ -26,8 +26,8 @@ def test_every_recording_belongs_to_a_case() -> None:
 
 @pytest.mark.parametrize("case", [case for case in CASES if case.rules[0]], ids=str)
 def test_another_verdict_would_be_noticed(case: Case) -> None:
-    for verdict in Verdict:
-        if verdict not in (case.verdict, Verdict.UNKNOWN):
+    for verdict in HandshakeVerdict:
+        if verdict not in (case.verdict, HandshakeVerdict.UNKNOWN):
             assert differences(evolve(case, verdict=verdict), RECORDED[case.name])
 
 

@@ -12,33 +12,47 @@ def _pairs(name: str, values: dict[str, str]) -> str:
 def primitive(name: str, kind: str, values: dict[str, str], every: int = 0, **by_role: int) -> str:
     """A resource. It is monitored `every` so many seconds, or as often as is given for each role."""
     monitors = {f'role="{role}"': seconds for role, seconds in by_role.items()} | ({"": every} if every else {})
-    operations = "".join(f'<op id="{name}-monitor-{seconds}" name="monitor" interval="{seconds}s" timeout="60s" {role}/>'
-                         for role, seconds in monitors.items())
+    operations = "".join(
+        f'<op id="{name}-monitor-{seconds}" name="monitor" interval="{seconds}s" timeout="60s" {role}/>'
+        for role, seconds in monitors.items()
+    )
     given = f'<instance_attributes id="{name}-params">{_pairs(name, values)}</instance_attributes>' if values else ""
     return f'<primitive id="{name}" {kind}>{given}<operations>{operations}</operations></primitive>'
 
 
 def clone(name: str, inside: str, values: dict[str, str]) -> str:
     """A resource or group on both nodes."""
-    return f'<clone id="{name}"><meta_attributes id="{name}-meta">{_pairs(name, values)}</meta_attributes>{inside}</clone>'
+    return (
+        f'<clone id="{name}"><meta_attributes id="{name}-meta">{_pairs(name, values)}</meta_attributes>{inside}</clone>'
+    )
 
 
 def drbd(primaries: int) -> str:
     """r0 as ms_drbd."""
-    resource = primitive("p_drbd", 'class="ocf" provider="linbit" type="drbd"', {"drbd_resource": "r0"}, Promoted=29, Unpromoted=31)
-    return clone("ms_drbd", resource, {"promotable": "true", "notify": "true", "promoted-max": str(primaries), "interleave": "true"})
+    resource = primitive(
+        "p_drbd", 'class="ocf" provider="linbit" type="drbd"', {"drbd_resource": "r0"}, Promoted=29, Unpromoted=31
+    )
+    return clone(
+        "ms_drbd",
+        resource,
+        {"promotable": "true", "notify": "true", "promoted-max": str(primaries), "interleave": "true"},
+    )
 
 
 def on_drbd(name: str) -> str:
     """The constraints of what runs where DRBD is Primary."""
-    return (f'<rsc_colocation id="{name}-on-drbd" rsc="{name}" with-rsc="ms_drbd" with-rsc-role="Promoted" score="INFINITY"/>'
-            f'<rsc_order id="drbd-then-{name}" first="ms_drbd" first-action="promote" then="{name}" then-action="start"/>')
+    return (
+        f'<rsc_colocation id="{name}-on-drbd" rsc="{name}" with-rsc="ms_drbd" with-rsc-role="Promoted" '
+        f'score="INFINITY"/><rsc_order id="drbd-then-{name}" first="ms_drbd" first-action="promote" then="{name}" '
+        'then-action="start"/>'
+    )
 
 
 def started_with(switches: dict[str, tuple[str, dict[str, str]]], resources: str, constraints: str) -> str:
     """A script that starts Pacemaker with this configuration. `switches`: each node's fence agent, with its options.
 
-    Resources have a stickiness of 100, as in Pacemaker's documentation. Without the load-threshold it throttles itself on these nodes."""
+    Resources have a stickiness of 100, as in Pacemaker's documentation. Without the load-threshold it throttles itself
+    on these nodes."""
     for node, (agent, options) in switches.items():
         resources += primitive(f"off-{node}", f'class="stonith" type="{agent}"', {**options, "pcmk_host_list": node})
         constraints += f'<rsc_location id="not-by-{node}" rsc="off-{node}" node="{node}" score="-INFINITY"/>'

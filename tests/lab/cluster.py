@@ -46,8 +46,16 @@ def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
     folder = lab.config_path.parent
     (home / ".ssh").mkdir()
     (home / ".ssh/config").write_text(
-        f"Host {first}\n  HostName 10.99.0.11\nHost {second}\n  HostName 10.99.0.12\nHost {first} {second}\n  User root\n"
-        f"  IdentityFile {folder}/key\n  UserKnownHostsFile {folder}/known_hosts\n  ProxyCommand {folder}/proxy %h %p\n")
+        f"Host {first}\n"
+        "  HostName 10.99.0.11\n"
+        f"Host {second}\n"
+        "  HostName 10.99.0.12\n"
+        f"Host {first} {second}\n"
+        "  User root\n"
+        f"  IdentityFile {folder}/key\n"
+        f"  UserKnownHostsFile {folder}/known_hosts\n"
+        f"  ProxyCommand {folder}/proxy %h %p\n"
+    )
 
 
 @contextmanager
@@ -166,7 +174,13 @@ class Cluster:
         env = {**os.environ, "COLUMNS": "200"}
         argv = [*self.program, "-c", str(self.at or self.config()), *words]
         return subprocess.Popen(
-            argv, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True
+            argv,
+            env=env,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
         )
 
     def run(self, *words: str, timeout: float = 300) -> Said:
@@ -179,7 +193,8 @@ class Cluster:
                 out, err = process.communicate()
                 raise AssertionError(f"orchestrate {' '.join(words)} did not end:\n{out}\n{err}") from None
         assert isinstance(process.args, list)
-        named = f"orchestrate -c {process.args[len(self.program) + 1]!s} "  # test_advice.py holds that every suggested command has it
+        # test_advice.py holds that every suggested command has it
+        named = f"orchestrate -c {process.args[len(self.program) + 1]!s} "
         return Said(process.returncode, out.replace(named, "orchestrate "), err.replace(named, "orchestrate "))
 
     def up(self, *words: str, code: int = 0, timeout: float = 300) -> Said:
@@ -190,10 +205,14 @@ class Cluster:
 
     @contextmanager
     def supervisor(self, flaps: int = 3) -> Iterator[None]:
-        """`orchestrate supervise` watches meanwhile. Its log is a file, because a pipe would be full after some minutes."""
+        """`orchestrate supervise` watches meanwhile. Its log is a file, because a pipe would be full after some
+        minutes."""
         self.changes["[ssh]"] = f'[supervise]\nlisten = ""\nflaps = {flaps}\n\n[ssh]'
         argv = [*self.program, "-c", str(self.config()), "supervise"]
-        with (self.folder / "supervise.log").open("a") as log, subprocess.Popen(argv, stdout=log, stderr=log) as process:
+        with (
+            (self.folder / "supervise.log").open("a") as log,
+            subprocess.Popen(argv, stdout=log, stderr=log) as process,
+        ):
             try:
                 self.until(self.watched, "the supervisor watches")
                 yield

@@ -1,4 +1,5 @@
-"""One lab for all scenarios. In CI a lab that cannot start fails the run; elsewhere its scenarios are skipped, with the reason."""
+"""One lab for all scenarios. In CI a lab that cannot start fails the run; elsewhere its scenarios are skipped, with the
+reason."""
 
 from __future__ import annotations
 
@@ -60,7 +61,8 @@ def pair(cluster: Cluster) -> Cluster:
 
 @pytest.fixture(scope="session")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StackCluster]:
-    """Two nodes of the whole file server, blank at first: one lab for all its scenarios, for a boot and a first `up` take a minute."""
+    """Two nodes of the whole file server, blank at first: one lab for all its scenarios, for a boot and a first `up`
+    take a minute."""
     folder = tmp_path_factory.mktemp("stack")
     with booted(folder / "lab", SPEC) as lab:
         yield StackCluster(lab, folder)
@@ -75,8 +77,8 @@ def blank(nodes: StackCluster) -> StackCluster:
 
 @pytest.fixture
 def serving(nodes: StackCluster) -> StackCluster:
-    """The stack is up, as the lab's own cluster.toml has it; every cable is in. What a scenario that failed has left behind is
-    not the next one's fault: what does not come up from there has to come up after a power cut."""
+    """The stack is up, as the lab's own cluster.toml has it; every cable is in. What a scenario that failed has left
+    behind is not the next one's fault: what does not come up from there has to come up after a power cut."""
     nodes.changes = {}
     nodes.lab.heal()
     nodes.power_on()
@@ -99,15 +101,31 @@ def stopped(nodes: StackCluster) -> StackCluster:
 
 @pytest.fixture(scope="session")
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The program as a user has it: made by pip from a git URL, in an environment of its own that also has PyPI's `fixtures`."""
+    """The program as a user has it: made by pip from a git URL, in an environment of its own that also has PyPI's
+    `fixtures`."""
     folder = tmp_path_factory.mktemp("installed")
     (folder / "source").mkdir()
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
     for argv in (
-        ["sh", "-c", f"git ls-files -zco --exclude-standard | tar c --null --ignore-failed-read -T - | tar x -C {folder}/source"],
+        [
+            "sh",
+            "-c",
+            f"git ls-files -zco --exclude-standard | tar c --null --ignore-failed-read -T - | tar x -C {folder}/source",
+        ],
         ["git", "init", "-q", f"{folder}/source"],
         ["git", "-C", f"{folder}/source", "add", "-A"],
-        ["git", "-C", f"{folder}/source", "-c", "user.name=test", "-c", "user.email=test", "commit", "-qm", "as it is here"],
+        [
+            "git",
+            "-C",
+            f"{folder}/source",
+            "-c",
+            "user.name=test",
+            "-c",
+            "user.email=test",
+            "commit",
+            "-qm",
+            "as it is here",
+        ],
         [*pip, "wheel", "-q", "--no-deps", "-w", f"{folder}", f"git+file://{folder}/source"],
         [sys.executable, "-m", "venv", "--without-pip", f"{folder}/venv"],
     ):

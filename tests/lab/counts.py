@@ -1,4 +1,5 @@
-"""`make lab-counts`: `up` of the whole stack killed 20 times, and the replication network cut 20 times while both nodes write.
+"""`make lab-counts`: `up` of the whole stack killed 20 times, and the replication network cut 20 times while both nodes
+write.
 
     python -m tests.lab.counts --kills 20 --cuts 20
     python -m tests.lab.counts --state counts.jsonl --minutes 10     (again and again: it goes on where it was)
@@ -27,7 +28,8 @@ from tests.lab.survivor import Cut, cut_cable
 
 @frozen
 class Done:
-    """One kill or cut; `failed`: what was seen instead, "" if all was well. `log`: the survivor's kernel since the cut."""
+    """One kill or cut; `failed`: what was seen instead, "" if all was well. `log`: the survivor's kernel since the
+    cut."""
 
     kind: str
     number: int
@@ -68,19 +70,27 @@ def one(nodes: StackCluster, kind: str, number: int, changes: dict[str, str]) ->
 def table(done: list[Done], kills: int, cuts: int) -> str:
     """The counts, and the times of the cuts."""
     lines = []
-    for kind, wanted, what in (("kill", kills, "`up` killed at a random moment, and run again"), ("cut", cuts, "cable cut, both write")):
+    for kind, wanted, what in (
+        ("kill", kills, "`up` killed at a random moment, and run again"),
+        ("cut", cuts, "cable cut, both write"),
+    ):
         of_kind = [one for one in done if one.kind == kind]
         well = sum(not one.failed for one in of_kind)
         lines.append(f"{what + ':':48} {well} of {len(of_kind)} well ({wanted} wanted)")
     cut = [one for one in done if one.kind == "cut" and not one.failed]
     if cut:
         lines.append(f"{'seconds':28} {'least':>7} {'median':>7} {'most':>7}")
-        rows = {"victim without power": [one.off for one in cut], "survivor writes again": [one.again for one in cut],
-                "survivor's silence": [one.gap for one in cut]}
+        rows = {
+            "victim without power": [one.off for one in cut],
+            "survivor writes again": [one.again for one in cut],
+            "survivor's silence": [one.gap for one in cut],
+        }
         for name in dict.fromkeys(name for one in cut for name, _ in one.parts):
             rows[f"  until: {name}"] = [at for one in cut for part, at in one.parts if part == name]
         lines += [f"{name:28} {min(of):7.1f} {statistics.median(of):7.1f} {max(of):7.1f}" for name, of in rows.items()]
-        lines.append("survivors: " + ", ".join(f"{node} {sum(one.survivor == node for one in cut)} times" for node in (N1, N2)))
+        lines.append(
+            "survivors: " + ", ".join(f"{node} {sum(one.survivor == node for one in cut)} times" for node in (N1, N2))
+        )
     return "\n".join(lines)
 
 
@@ -98,10 +108,14 @@ def settings(token: int | None, ping_timeout: int | None) -> dict[str, str]:
 @click.option("--kills", type=int, default=20, show_default=True)
 @click.option("--cuts", type=int, default=20, show_default=True)
 @click.option("--minutes", type=float, default=0, help="Begin nothing new after so many minutes.")
-@click.option("--state", type=click.Path(path_type=Path), default=None, help="Kept after each; found, it is gone on from.")
+@click.option(
+    "--state", type=click.Path(path_type=Path), default=None, help="Kept after each; found, it is gone on from."
+)
 @click.option("--token", type=int, default=None, help="corosync's, milliseconds; else the lab's.")
 @click.option("--ping-timeout", type=int, default=None, help="DRBD's, tenths of a second; else the lab's.")
-def main(kills: int, cuts: int, minutes: float, state: Path | None, token: int | None, ping_timeout: int | None) -> None:
+def main(
+    kills: int, cuts: int, minutes: float, state: Path | None, token: int | None, ping_timeout: int | None
+) -> None:
     """Count."""
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="counts-") as scratch:
@@ -119,7 +133,10 @@ def main(kills: int, cuts: int, minutes: float, state: Path | None, token: int |
                         break
                     done.append(one(nodes, kind, number, settings(token, ping_timeout)))
                     keep(kept, done[-1])
-                    click.echo(f"{kind} {number}, {done[-1].seconds:.0f} s: {done[-1].failed or 'well'}; {done[-1].told}", err=True)
+                    click.echo(
+                        f"{kind} {number}, {done[-1].seconds:.0f} s: {done[-1].failed or 'well'}; {done[-1].told}",
+                        err=True,
+                    )
                     if done[-1].failed:
                         nodes.renew()
     click.echo(table(done, kills, cuts))

@@ -11,8 +11,8 @@ from tests.lab.stack_cluster import ONCE, StackCluster
 def killed_and_again(nodes: StackCluster, seed: int) -> str:
     """SIGKILL after a random number of lines told: even seeds from blank disks, odd ones after a power cut of both.
 
-    The last line told before it; "" if `up` ended first. Raises AssertionError: the second `up` does not bring it all up, or
-    something that may be made once was made twice.
+    The last line told before it; "" if `up` ended first. Raises AssertionError: the second `up` does not bring it all
+    up, or something that may be made once was made twice.
     """
     chance = random.Random(seed)
     if seed % 2:

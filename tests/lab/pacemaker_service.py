@@ -1,4 +1,5 @@
-"""The service of `service_pair` under Pacemaker, on the same nodes: the same disks, program, address and power switch."""
+"""The service of `service_pair` under Pacemaker, on the same nodes: the same disks, program, address and power
+switch."""
 
 from __future__ import annotations
 
@@ -11,13 +12,18 @@ from tests.lab.pacemaker_pair import COROSYNC
 from tests.lab.service_pair import ServicePair
 
 MOUNTED = {"device": "/dev/drbd1", "directory": WHERE, "fstype": "ext4"}
-GROUP = (cib.primitive("p_fs", f'{cib.HEARTBEAT}"Filesystem"', MOUNTED, 20)
-         + cib.primitive("p_unit", 'class="systemd" type="notes"', {}, 10)
-         + cib.primitive("p_ip", f'{cib.HEARTBEAT}"IPaddr2"', {"ip": ADDRESS, "cidr_netmask": "24"}, 10))
+GROUP = (
+    cib.primitive("p_fs", f'{cib.HEARTBEAT}"Filesystem"', MOUNTED, 20)
+    + cib.primitive("p_unit", 'class="systemd" type="notes"', {}, 10)
+    + cib.primitive("p_ip", f'{cib.HEARTBEAT}"IPaddr2"', {"ip": ADDRESS, "cidr_netmask": "24"}, 10)
+)
 """Monitors every 10 to 20 s, as in the examples of its documentation."""
 WITH_ITS_OWN_TOKEN = COROSYNC.replace("    token: 20000\n", "")
 MAKE = f"cat >/etc/corosync/corosync.conf <<'END'\n{WITH_ITS_OWN_TOKEN}\nEND" + cib.started_with(
-    {node: ("fence_lab", {"plug": node}) for node in (N1, N2)}, f'{cib.drbd(1)}<group id="notes">{GROUP}</group>', cib.on_drbd("notes"))
+    {node: ("fence_lab", {"plug": node}) for node in (N1, N2)},
+    f'{cib.drbd(1)}<group id="notes">{GROUP}</group>',
+    cib.on_drbd("notes"),
+)
 
 
 @define
@@ -31,8 +37,12 @@ class PacemakerService(ServicePair):
 
     def move(self, to: str) -> None:
         """What an administrator types. The constraint that this leaves is removed again."""
-        self.sh(to, f"crm_resource --resource ms_drbd --move --promoted --node {to} && crm_resource --wait && "
-                    "crm_resource --resource ms_drbd --clear", timeout=400)
+        self.sh(
+            to,
+            f"crm_resource --resource ms_drbd --move --promoted --node {to} && crm_resource --wait && "
+            "crm_resource --resource ms_drbd --clear",
+            timeout=400,
+        )
 
     def ready(self) -> bool:
         """Both nodes are members, each has its role, and Pacemaker has nothing left to do."""

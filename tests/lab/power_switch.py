@@ -10,8 +10,11 @@ from contextlib import contextmanager
 from fixtures.lab import Lab, relay
 
 HOST, PORT = "10.99.0.1", 7100
-ABOUT = ('<resource-agent name="fence_lab"><parameters><parameter name="plug"/></parameters><actions>'
-         + "".join(f'<action name="{name}"/>' for name in ("on", "off", "status", "monitor", "metadata")) + "</actions></resource-agent>")
+ABOUT = (
+    '<resource-agent name="fence_lab"><parameters><parameter name="plug"/></parameters><actions>'
+    + "".join(f'<action name="{name}"/>' for name in ("on", "off", "status", "monitor", "metadata"))
+    + "</actions></resource-agent>"
+)
 """What Pacemaker asks an agent for before it uses it."""
 AGENT = f"""\
 #!/usr/bin/perl
@@ -41,7 +44,9 @@ def power_switch(lab: Lab) -> Iterator[list[str]]:
     asked: list[str] = []
     with relay.open_socket(lab.layout.relay_socket, 5) as door:
         door.settimeout(None)
-        door.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # connections of an earlier test may not be forgotten yet
+        door.setsockopt(
+            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
+        )  # connections of an earlier test may not be forgotten yet
         door.bind((HOST, PORT))
         door.listen()
 

@@ -9,12 +9,12 @@ from typing import TypeVar
 
 import anyio
 
-from orchestrator.cli.common import reaching
+from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import load
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.restore import restore
-from orchestrator.recovery.save import SaveRequest
+from orchestrator.recovery.restore_image import restore_victim_image
+from orchestrator.recovery.save_blocks import SaveRequest
 from tests.lab.cluster import DISK, N1, N2, Cluster
 
 VICTIM, SURVIVOR = N2, N1
@@ -23,20 +23,30 @@ T = TypeVar("T")
 
 def gi(cluster: Cluster, node: str) -> str:
     """As the look has it: four words, no flags."""
-    script = "drbdsetup get-gi 1 2>/dev/null || /lib/drbd/drbdsetup-84 get-gi 1 2>/dev/null || drbdmeta - v08 /dev/ubdb internal get-gi"
+    script = (
+        "drbdsetup get-gi 1 2>/dev/null || /lib/drbd/drbdsetup-84 get-gi 1 2>/dev/null || drbdmeta - v08 /dev/ubdb "
+        "internal get-gi"
+    )
     return ":".join(cluster.sh(node, script).strip().split("\n")[-1].split(":")[:4])
 
 
 def split(cluster: Cluster, mebibytes: int = 24) -> None:
-    """Both Primaries cut off, each writes blocks of its own and one that both write; healed: StandAlone and StandAlone. `mebibytes`: what
-    the victim writes in one piece, besides."""
+    """Both Primaries cut off, each writes blocks of its own and one that both write; healed: StandAlone and StandAlone.
+    `mebibytes`: what the victim writes in one piece, besides."""
     cluster.lab.cut(N2, "repl")
     cluster.until(lambda: all("cs:Connected" not in cluster.proc(node) for node in (N1, N2)), "both notice", 40)
     seeks = {N1: (0, 5, 130, *range(300, 340)), N2: (5, 8, 63, 64, 777, *range(1000, 1100), *range(2000, 2090, 3))}
     for node, places in seeks.items():
-        cluster.sh(node, "head -c 4096 /dev/urandom >/run/one\n" + "\n".join(
-            f"{{ printf '%s {place} ' {node}; cat /run/one; }} | head -c 4096 |"
-            f" dd of=/dev/drbd1 bs=4096 seek={place} conv=notrunc,nocreat 2>/dev/null" for place in places) + "\nsync /dev/drbd1")
+        cluster.sh(
+            node,
+            "head -c 4096 /dev/urandom >/run/one\n"
+            + "\n".join(
+                f"{{ printf '%s {place} ' {node}; cat /run/one; }} | head -c 4096 |"
+                f" dd of=/dev/drbd1 bs=4096 seek={place} conv=notrunc,nocreat 2>/dev/null"
+                for place in places
+            )
+            + "\nsync /dev/drbd1",
+        )
     cluster.sh(N2, f"head -c {mebibytes}M /dev/urandom | dd of=/dev/drbd1 bs=1M seek=16 conv=fsync 2>/dev/null")
     cluster.lab.heal(N2)
     cluster.until(lambda: all("cs:StandAlone" in cluster.proc(node) for node in (N1, N2)), "both give up", 40)
@@ -59,7 +69,7 @@ def disk_now(cluster: Cluster, node: str, into: Path) -> Path:
 
 def has(archive: Path, disk: Path) -> bool:
     """The archive is of this very disk: of all its blocks, the saved ones and the rest."""
-    return not restore(Archive.open(archive), disk, lambda *_: None)
+    return not restore_victim_image(Archive.open(archive), disk, lambda *_: None)
 
 
 def copy_of(cluster: Cluster, node: str, device: str, into: Path) -> None:
@@ -68,10 +78,11 @@ def copy_of(cluster: Cluster, node: str, device: str, into: Path) -> None:
         subprocess.run([*argv, f"dd if={device} bs=1M iflag=direct 2>/dev/null"], stdout=file, check=True, timeout=120)
 
 
-def on(cluster: Cluster, call: Callable[[Remote], Awaitable[T]]) -> T:
+def on(cluster: Cluster, call: Callable[[NodeScriptRunner], Awaitable[T]]) -> T:
     """Run `call(remote)` against the lab's nodes."""
+
     async def inside() -> T:
-        async with reaching(load(cluster.config()), compare=False) as remote:
+        async with connect_to_nodes(load(cluster.config()), compare=False) as remote:
             return await call(remote)
 
     return anyio.run(inside)

@@ -1,4 +1,5 @@
-"""What can happen to the node that serves, while a client writes: no confirmed line may be lost, and never may both nodes serve."""
+"""What can happen to the node that serves, while a client writes: no confirmed line may be lost, and never may both
+nodes serve."""
 
 from __future__ import annotations
 
@@ -25,8 +26,8 @@ LONG = 300.0
 
 @frozen
 class Event:
-    """What happens to the node that serves. `lost`: it has no power afterwards. `moves`: the other node serves afterwards. `alone`: that
-    one is not needed, so nothing has to be mended before."""
+    """What happens to the node that serves. `lost`: it has no power afterwards. `moves`: the other node serves
+    afterwards. `alone`: that one is not needed, so nothing has to be mended before."""
 
     name: str
     happen: Callable[[Product, str], object]
@@ -37,8 +38,8 @@ class Event:
 
 @frozen
 class Product:
-    """A program that looks after the service. `move`: as an administrator types it. `ready`: it could have the other node take
-    over. `back`: what people type on a node that was off."""
+    """A program that looks after the service. `move`: as an administrator types it. `ready`: it could have the other
+    node take over. `back`: what people type on a node that was off."""
 
     name: str
     pair: ServicePair
@@ -94,13 +95,14 @@ def power_of(lab: Lab, node: str) -> Iterator[list[float]]:
 
 
 def changed(pair: ServicePair, node: str) -> float:
-    """When systemd last started or stopped the unit there, in seconds since the epoch. The nodes have this machine's clock. systemd itself
-    forgets this of a stopped unit, but its journal does not."""
+    """When systemd last started or stopped the unit there, in seconds since the epoch. The nodes have this machine's
+    clock. systemd itself forgets this of a stopped unit, but its journal does not."""
     return float(pair.sh(node, "journalctl -q -u notes -o short-unix _PID=1 | tail -n 1").split()[0])
 
 
 def happen(product: Product, event: Event) -> float:
-    """Let an event happen while a client writes. Returns its longest pause. Raises AssertionError if something is wrong."""
+    """Let an event happen while a client writes. Returns its longest pause. Raises AssertionError if something is
+    wrong."""
     pair, what = product.pair, f"{product.name}, {event.name}"
     if not event.alone:
         mend(product)
@@ -130,11 +132,14 @@ def mend(product: Product) -> None:
 
 
 def together(pair: ServicePair) -> bool:
-    """Both nodes have all the data. A node that was cut off and went on writing has to give up those changes first: people decide that."""
+    """Both nodes have all the data. A node that was cut off and went on writing has to give up those changes first:
+    people decide that."""
     if pair.whole():
         return True
     seen = pair.both("cat /proc/drbd").values()
-    if any("cs:StandAlone" in said for said in seen) and all(gi(pair, node).split(":")[1].strip("0") for node in (N1, N2)):
+    if any("cs:StandAlone" in said for said in seen) and all(
+        gi(pair, node).split(":")[1].strip("0") for node in (N1, N2)
+    ):
         there = other(pair.serving())
         pair.sh(there, "drbdadm disconnect r0; drbdadm connect --discard-my-data r0")
         pair.sh(other(there), "drbdadm connect r0")
@@ -144,6 +149,7 @@ def together(pair: ServicePair) -> bool:
 @contextmanager
 def supervised(pair: ServicePair) -> Iterator[Product]:
     """`orchestrate supervise`, and `orchestrate move`."""
+
     def move(to: str) -> None:
         said = pair.run("move", "notes", "--to", to)
         assert said.code == 0, said.err

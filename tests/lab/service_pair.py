@@ -18,7 +18,10 @@ ip -o addr show to {ADDRESS} | while read -r _ device _ address _; do ip addr de
 umount {WHERE}
 rm -rf /run/orchestrate /etc/orchestrate
 """
-ANYTHING = f"grep -q ' {WHERE} ' /proc/mounts || ip -o addr show | grep -q {ADDRESS} || systemctl -q is-active notes && echo yes"
+ANYTHING = (
+    f"grep -q ' {WHERE} ' /proc/mounts || ip -o addr show | grep -q {ADDRESS} || systemctl -q is-active notes && echo "
+    "yes"
+)
 FAIL_DISK = """
 cd /sys/module/drbd/parameters && echo 2 >fault_devs && echo 100 >fault_rate && echo 48 >enable_faults
 """
@@ -45,11 +48,18 @@ class ServicePair(Cluster):
     def both(self, script: str) -> dict[str, str]:
         """See Cluster; of a node without power it is ""."""
         with ThreadPoolExecutor(2) as pool:
-            return dict(zip((N1, N2), pool.map(lambda node: self.sh(node, script) if self.lab.is_on(node) else "", (N1, N2)), strict=True))
+            return dict(
+                zip(
+                    (N1, N2),
+                    pool.map(lambda node: self.sh(node, script) if self.lab.is_on(node) else "", (N1, N2)),
+                    strict=True,
+                )
+            )
 
     @contextmanager
     def supervised(self) -> Iterator[list[str]]:
-        """A supervisor that watches the whole pair, and a power switch that it can use. Yields what the switch was asked for."""
+        """A supervisor that watches the whole pair, and a power switch that it can use. Yields what the switch was
+        asked for."""
         self.both(INSTALL)
         self.changes["[resource.r0]"] = FENCE.format(name=N1) + FENCE.format(name=N2) + "\n[resource.r0]"
         self.up("--apply-config")
@@ -63,7 +73,9 @@ class ServicePair(Cluster):
 
     def whole(self) -> bool:
         """Both nodes have a disk with all the data."""
-        return all("cs:Connected" in said and "ds:UpToDate/UpToDate" in said for said in self.both("cat /proc/drbd").values())
+        return all(
+            "cs:Connected" in said and "ds:UpToDate/UpToDate" in said for said in self.both("cat /proc/drbd").values()
+        )
 
     def written(self, node: str) -> set[int]:
         """The lines in the file of the node that serves."""

@@ -1,4 +1,5 @@
-"""A client on this machine that writes a small file to a node's share, again and again. It is Samba's own `smbclient`."""
+"""A client on this machine that writes a small file to a node's share, again and again. It is Samba's own
+`smbclient`."""
 
 from __future__ import annotations
 
@@ -30,11 +31,25 @@ class SmbClient:
 
     def run(self) -> None:
         """Write until `over`, and connect again after each error."""
-        argv = [*self.lab.network.enter(), "stdbuf", "-oL", "smbclient", "-s", "/dev/null", "-U%", "-p", "445", "-t", str(PATIENCE_SECONDS),
-                f"//{self.address}/{self.share}"]
+        argv = [
+            *self.lab.network.enter(),
+            "stdbuf",
+            "-oL",
+            "smbclient",
+            "-s",
+            "/dev/null",
+            "-U%",
+            "-p",
+            "445",
+            "-t",
+            str(PATIENCE_SECONDS),
+            f"//{self.address}/{self.share}",
+        ]
         while not self.over.wait(2 * PACE_SECONDS):
             with (
-                subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0) as client,
+                subprocess.Popen(
+                    argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0
+                ) as client,
                 suppress(BrokenPipeError),  # it could not connect, and has ended
             ):
                 while self._written(client) and not self.over.wait(PACE_SECONDS):

@@ -17,11 +17,16 @@ from tests.lab.cluster import N1, N2, Cluster, Said
 SPEC = LabSpec(nodes=2, memory=700, disk=256, flavour="full")  # with CTDB, 400M are too few on Debian 13
 NAME = "share0"
 MOUNT, VG, DEVICE = f"/srv/{NAME}", f"vg_{NAME}", f"/dev/vg_{NAME}/{NAME}"
-ONCE = [(N1, "create-metadata"), (N1, "force-primary"), *((N1, f"{kind}-{NAME}") for kind in ("gfs2", "lv", "vg")), (N2, "create-metadata")]
+ONCE = [
+    (N1, "create-metadata"),
+    (N1, "force-primary"),
+    *((N1, f"{kind}-{NAME}") for kind in ("gfs2", "lv", "vg")),
+    (N2, "create-metadata"),
+]
 """What may be done once only, and on which node a blank pair has it done."""
 UNHURRIED = {"token = 5000": "token = 15000", "ping_timeout = 50": "ping_timeout = 100"}
-"""For a scenario in which nobody may be fenced because the machine is busy: with the lab's own times, twelve tasks to a processor
-were seen to be enough for that."""
+"""For a scenario in which nobody may be fenced because the machine is busy: with the lab's own times, twelve tasks to a
+processor were seen to be enough for that."""
 PATIENCE = 400.0
 """Seconds one run of the command line may take: two nodes on two busy cores start every service of the stack."""
 
@@ -147,7 +152,11 @@ class StackCluster(Cluster):
     def get(self, node: str, name: str) -> str:
         """Get a file through SMB; the checksum of what came."""
         said = self.smb(node, f"get {name} /tmp/got.{name}")
-        return self.sh(node, f"sha256sum </tmp/got.{name} && rm /tmp/got.{name}").split()[0] if "getting file" in said else said
+        return (
+            self.sh(node, f"sha256sum </tmp/got.{name} && rm /tmp/got.{name}").split()[0]
+            if "getting file" in said
+            else said
+        )
 
     def assert_small_files(self, node: str) -> None:
         """All 200, byte for byte."""
@@ -158,7 +167,9 @@ class StackCluster(Cluster):
         """DualPrimary, every layer Up on both nodes with storage, and each one's smbd shows the share."""
         self.assert_both_primary()
         seen: list[dict[str, Any]] = []
-        try:  # a tool on a busy node may not answer within a look's limit: its layer is then shown as Starting, "does not answer"
+        # a tool on a busy node may not answer within a look's limit: its layer is then shown as Starting, "does not
+        # answer"
+        try:
             self.until(lambda: self._all_up(seen), "every layer Up on both")
         except AssertionError:
             raise AssertionError(f"{seen[-1]['resources']}\n{seen[-1]['nodes']}\n{self.run('status').out}") from None
@@ -168,7 +179,9 @@ class StackCluster(Cluster):
     def _all_up(self, seen: list[dict[str, Any]]) -> bool:
         seen.append(self.run("status", "--json").json())
         nodes, pair = seen[-1]["nodes"], seen[-1]["resources"]["r0"]
-        return pair["state"] == "DualPrimary" and all(set(nodes[name]["layers"].values()) == {"Up"} for name in (N1, N2))
+        return pair["state"] == "DualPrimary" and all(
+            set(nodes[name]["layers"].values()) == {"Up"} for name in (N1, N2)
+        )
 
     def layers(self) -> dict[str, dict[str, str]]:
         """`orchestrate status --json`: each node's layers."""
@@ -176,8 +189,8 @@ class StackCluster(Cluster):
         return {name: node["layers"] for name, node in nodes.items()}
 
     def made_once(self) -> list[tuple[str, str]]:
-        """Claims of both nodes, with what each was for. Fails where one did not end well. What was turned away (code 76: the device was
-        busy just then) has done nothing, and came again."""
+        """Claims of both nodes, with what each was for. Fails where one did not end well. What was turned away (code
+        76: the device was busy just then) has done nothing, and came again."""
         script = (
             "for c in /var/lib/orchestrate/claims/*; do read s r _ <$c/intent &&"
             " printf '%s %s %s\\n' $s $r $(cat $c/outcome 2>/dev/null || echo open); done"

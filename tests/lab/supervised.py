@@ -1,4 +1,5 @@
-"""A supervisor beside the lab's file server: what it logs, what its metrics say, what it tells people, and what it has sent."""
+"""A supervisor beside the lab's file server: what it logs, what its metrics say, what it tells people, and what it has
+sent."""
 
 from __future__ import annotations
 
@@ -20,7 +21,7 @@ from attrs import define
 from prometheus_client.parser import text_string_to_metric_families
 
 from fixtures.lab.system import wait_until
-from orchestrator.run.journal import read
+from orchestrator.run.journal import read_records
 from tests.lab.cluster import N1, N2, Cluster
 
 PATIENCE = 400.0
@@ -44,7 +45,11 @@ class Supervised:
 
     def logged(self) -> list[dict[str, Any]]:
         """Its log so far; a line that is being written is not in it."""
-        return [json.loads(line) for line in (self.folder / "log").read_text().splitlines(keepends=True) if line.endswith("\n")]
+        return [
+            json.loads(line)
+            for line in (self.folder / "log").read_text().splitlines(keepends=True)
+            if line.endswith("\n")
+        ]
 
     def story(self) -> list[str]:
         """The log as lines without times: moves, alarms, and what it was about."""
@@ -66,7 +71,13 @@ class Supervised:
         with closing(HTTPConnection("127.0.0.1", self.port, timeout=10)) as server:
             server.request("GET", "/metrics")
             families = text_string_to_metric_families(server.getresponse().read().decode())
-        return [sample.labels for family in families if family.name == name for sample in family.samples if sample.value == 1]
+        return [
+            sample.labels
+            for family in families
+            if family.name == name
+            for sample in family.samples
+            if sample.value == 1
+        ]
 
     def measured(self) -> set[str]:
         """Alarms that stand, by its metrics."""
@@ -75,7 +86,11 @@ class Supervised:
     def alerts(self, key: str) -> list[str]:
         """What people were told of an alarm: raised, cleared."""
         path = self.folder / "alerts"
-        told = [alert for line in path.read_text().splitlines() for alert in json.loads(line)["alerts"]] if path.exists() else []
+        told = (
+            [alert for line in path.read_text().splitlines() for alert in json.loads(line)["alerts"]]
+            if path.exists()
+            else []
+        )
         return [one["status"] for one in told if f"{one['name']}:{one['about']}" == key and one["status"] != "repeated"]
 
     def told_over(self, key: str) -> bool:
@@ -101,11 +116,19 @@ class Supervised:
         states = {one["layer"] + " on " + one["node"]: one["state"] for one in self.samples("orchestrate_layer_state")}
         serves = all(states.get(f"samba on {node}") == "Up" for node in (N1, N2)) and set(states.values()) == {"Up"}
         paired = {one["state"] for one in self.samples("orchestrate_resource_state")} == {"DualPrimary"}
-        return serves and paired and not self.measured() and not self.standing() and not self.samples("orchestrate_working")
+        return (
+            serves
+            and paired
+            and not self.measured()
+            and not self.standing()
+            and not self.samples("orchestrate_working")
+        )
 
     def until(self, seen: Callable[[], bool], what: str, seconds: float) -> None:
         if not wait_until(seen, seconds, 0.3):
-            raise AssertionError(f"not seen within {seconds} s: {what}; it stands: {self.standing()}\n" + "\n".join(self.timed()))
+            raise AssertionError(
+                f"not seen within {seconds} s: {what}; it stands: {self.standing()}\n" + "\n".join(self.timed())
+            )
 
     # -- what came of it -----------------------------------------------------------------------------------------------
 
@@ -117,17 +140,26 @@ class Supervised:
         assert self.measured() == self.standing() == set()
 
     def assert_story(self, golden: Path) -> None:
-        """Every line of the golden is in the story, in this order; what a busy machine puts between them is not its business."""
+        """Every line of the golden is in the story, in this order; what a busy machine puts between them is not its
+        business."""
         lines = iter(self.story())
         for pattern in golden.read_text().splitlines():
-            assert any(fnmatch.fnmatchcase(line, pattern) for line in lines), f"not seen: {pattern}\n" + "\n".join(self.timed())
+            assert any(fnmatch.fnmatchcase(line, pattern) for line in lines), f"not seen: {pattern}\n" + "\n".join(
+                self.timed()
+            )
 
     def assert_harmless(self) -> None:
         """Nothing was sent that cannot be undone, nothing was claimed, nobody's data were ever in danger."""
-        sent = [one for one in list(read(self.nodes.folder / f"{self.nodes.machine}.jsonl"))[self.records:] if one["kind"] == "intent"]
+        sent = [
+            one
+            for one in list(read_records(self.nodes.folder / f"{self.nodes.machine}.jsonl"))[self.records :]
+            if one["kind"] == "intent"
+        ]
         assert [one["key"] for one in sent if one["effect"] == "destructive"] == []
         assert self.nodes.claims() == self.claims
-        assert not [line for line in self.story() if line.startswith("alarm ") and line.split()[1].partition(":")[0] in LOST]
+        assert not [
+            line for line in self.story() if line.startswith("alarm ") and line.split()[1].partition(":")[0] in LOST
+        ]
         assert self.process.poll() is None, "it has ended"
 
     def timed(self) -> list[str]:
@@ -165,7 +197,7 @@ def supervising(nodes: Cluster, folder: Path) -> Iterator[Supervised]:
     section = f'[supervise]\nlisten = "127.0.0.1:{port}"\n\n[supervise.alerts]\ncommand = {taker}\n\n'
     nodes.changes["[ssh]\n"] = f"{section}[ssh]\n"
     journal = nodes.folder / f"{nodes.machine}.jsonl"
-    before = len(list(read(journal))) if journal.exists() else 0
+    before = len(list(read_records(journal))) if journal.exists() else 0
     argv = [sys.executable, "-m", "orchestrator", "-c", str(nodes.config()), "supervise", "--log-format", "json"]
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stderr=log, start_new_session=True)

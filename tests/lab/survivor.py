@@ -22,7 +22,8 @@ from tests.lab.cluster import N1, N2
 from tests.lab.stack_cluster import MOUNT, StackCluster
 
 AGAIN = 90.0
-"""Seconds after which the survivor has to be writing again, at most: detection, fencing and recovery on a busy machine."""
+"""Seconds after which the survivor has to be writing again, at most: detection, fencing and recovery on a busy
+machine."""
 
 WRITER = """
 import os, sys, time
@@ -39,7 +40,8 @@ while True:
 
 @define
 class Writer:
-    """Appends numbers to a file of its own on one node; `acked`: when each number's fsync was known here, monotonic seconds.
+    """Appends numbers to a file of its own on one node; `acked`: when each number's fsync was known here, monotonic
+    seconds.
 
     `ahead`: this machine's clock less the node's, as the message that came quickest has it.
     """
@@ -55,7 +57,9 @@ class Writer:
         """Begin where the file ends."""
         nodes.sh(node, f"cat >/root/writer.py <<'END'\n{script}\nEND")
         argv = [*nodes.lab.ssh_argv(node), f"exec python3 /root/writer.py {MOUNT}/by-{node}"]
-        process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        process = subprocess.Popen(
+            argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+        )
         made = cls(node, process)
         made.thread = threading.Thread(target=made.listen)
         made.thread.start()
@@ -84,7 +88,8 @@ class Writer:
         return self.acked[-1][0] if self.acked else 0
 
     def longest(self, since: float, until: float) -> float:
-        """The longest silence in seconds between two moments, those before the first and after the last number among them."""
+        """The longest silence in seconds between two moments, those before the first and after the last number among
+        them."""
         times = [since, *(at for _, at in self.acked if since < at < until), until]
         return max(after - before for before, after in pairwise(times))
 
@@ -123,13 +128,13 @@ def assert_nothing_lost(nodes: StackCluster, acked: dict[str, int]) -> None:
 
 PARTS = (
     # what                  the first line of the survivor's kernel log that says so
-    ("DRBD notices",        r"PingAck did not arrive|Connected -> (?:NetworkFailure|Timeout|BrokenPipe)"),
-    ("DRBD asks to fence",  r"orchestrate-fence: DRBD \S+ asks to fence"),
-    ("dlm asks to fence",   r"orchestrate-fence: dlm asks to fence"),
-    ("it is known off",     r"orchestrate-fence: \S+ is off"),
-    ("DRBD goes on",        r"susp\( 1 -> 0 \)"),
-    ("locks go on",         r"dlm: \S+: dlm_recover \d+ generation \d+ done"),
-    ("journal replayed",    r"gfs2: .*recover generation \d+ done"),
+    ("DRBD notices", r"PingAck did not arrive|Connected -> (?:NetworkFailure|Timeout|BrokenPipe)"),
+    ("DRBD asks to fence", r"orchestrate-fence: DRBD \S+ asks to fence"),
+    ("dlm asks to fence", r"orchestrate-fence: dlm asks to fence"),
+    ("it is known off", r"orchestrate-fence: \S+ is off"),
+    ("DRBD goes on", r"susp\( 1 -> 0 \)"),
+    ("locks go on", r"dlm: \S+: dlm_recover \d+ generation \d+ done"),
+    ("journal replayed", r"gfs2: .*recover generation \d+ done"),
 )
 """What the silence is made of, in its usual order."""
 
@@ -140,23 +145,27 @@ class Cut:
 
     survivor: str
     victim: str
-    off: float                           # the victim had no power any more
-    gap: float                           # the survivor's longest silence
-    again: float                         # it wrote again
+    off: float  # the victim had no power any more
+    gap: float  # the survivor's longest silence
+    again: float  # it wrote again
     parts: tuple[tuple[str, float], ...]
-    log: str                             # the survivor's kernel log since the cut
+    log: str  # the survivor's kernel log since the cut
 
     def line(self) -> str:
         """For people."""
         parts = ", ".join(f"{name} {seconds:.1f}" for name, seconds in self.parts)
-        return (f"{self.victim} was switched off, {self.survivor} wrote again after {self.again:.1f} s (silent for {self.gap:.1f} s);"
-                f" seconds after the cut: {parts}, writes {self.again:.1f}")
+        return (
+            f"{self.victim} was switched off, {self.survivor} wrote again after {self.again:.1f} s (silent for "
+            f"{self.gap:.1f} s); seconds after the cut: {parts}, writes {self.again:.1f}"
+        )
 
 
 def cut_cable(nodes: StackCluster, at: str) -> Cut:
-    """Pull the replication cable of one node while both write; nodes, journals and files are whole again afterwards, and judged.
+    """Pull the replication cable of one node while both write; nodes, journals and files are whole again afterwards,
+    and judged.
 
-    Raises AssertionError: not exactly one was switched off, the other does not write, or something acknowledged is gone.
+    Raises AssertionError: not exactly one was switched off, the other does not write, or something acknowledged is
+    gone.
     """
     lab = nodes.lab
     with writing(nodes) as writers:

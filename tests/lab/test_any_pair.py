@@ -1,6 +1,7 @@
 """Pairs that somebody made by hand, in as many styles as DRBD's manuals and how-tos have, all of them serving.
 
-Two typed names are enough to see the truth, nothing changes on the nodes, and a split brain is ended as on a pair of our own.
+Two typed names are enough to see the truth, nothing changes on the nodes, and a split brain is ended as on a pair of
+our own.
 """
 
 from __future__ import annotations
@@ -55,9 +56,16 @@ APART = """resource apart {
 }"""
 COMMON = """global { usage-count no; }
 common { net { ping-timeout 20; max-buffers 4000; } disk { on-io-error detach; resync-rate 50M; } handlers { split-brain "/bin/true"; } }"""
-FILES = {"/etc/drbd.d/global_common.conf": COMMON, "/etc/drbd.d/fileserver.res": OLD, "/etc/drbd.d/n.res": NEW, "/etc/drbd.conf": MAIN,
-         "/etc/drbd.d/both.res": TOGETHER, "/etc/drbd.d/careless.res": DISCARDING, "/etc/drbd.d/two.res": TWO,
-         "/etc/drbd.d/apart.res": APART}
+FILES = {
+    "/etc/drbd.d/global_common.conf": COMMON,
+    "/etc/drbd.d/fileserver.res": OLD,
+    "/etc/drbd.d/n.res": NEW,
+    "/etc/drbd.conf": MAIN,
+    "/etc/drbd.d/both.res": TOGETHER,
+    "/etc/drbd.d/careless.res": DISCARDING,
+    "/etc/drbd.d/two.res": TWO,
+    "/etc/drbd.d/apart.res": APART,
+}
 RESOURCES = {"old": 1, "new": 2, "main": 3, "one": 4, "other": 5, "careless": 6, "two": 7, "apart": 9}
 """Each with the device that has its file system."""
 PATIENCE = 1200.0
@@ -66,7 +74,7 @@ pytestmark = pytest.mark.timeout(3 * PATIENCE)
 
 MAKE = f"""
 vgcreate -qy vg0 {DISK}
-for name in {' '.join(RESOURCES)} second md; do lvcreate -qy -Wn -Zn -L 4M -n $name vg0; done
+for name in {" ".join(RESOURCES)} second md; do lvcreate -qy -Wn -Zn -L 4M -n $name vg0; done
 modprobe drbd
 drbdadm create-md --force all
 drbdadm up all
@@ -105,7 +113,8 @@ def by_hand(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 
 def unmake(cluster: Cluster) -> None:
-    """Both nodes are as they were. A lab kernel may die while it takes eight resources down at once; it comes back with all of them."""
+    """Both nodes are as they were. A lab kernel may die while it takes eight resources down at once; it comes back with
+    all of them."""
     for node in (N1, N2):
         try:
             cluster.sh(node, UNMAKE)
@@ -146,7 +155,9 @@ def assert_known(by_hand: Cluster) -> None:
         assert after[node].splitlines() == before[node].splitlines()
 
 
-@pytest.mark.parametrize("names", [("apart",), pytest.param(tuple(RESOURCES), marks=pytest.mark.long)], ids=["one", "all"])
+@pytest.mark.parametrize(
+    "names", [("apart",), pytest.param(tuple(RESOURCES), marks=pytest.mark.long)], ids=["one", "all"]
+)
 def test_eight_styles(by_hand: Cluster, tmp_path: Path, names: tuple[str, ...]) -> None:
     """`names`: the resources that are split and recovered. The others only lose their connection for a while."""
     by_hand.at = tmp_path / "cluster.toml"
@@ -158,7 +169,9 @@ def test_eight_styles(by_hand: Cluster, tmp_path: Path, names: tuple[str, ...]) 
     write = "drbdadm primary {0}; mkdir -p /srv/{0}; mount /dev/drbd{1} /srv/{0}; echo second >/srv/{0}/second\n"
     by_hand.sh(N2, "".join(write.format(name, RESOURCES[name]) for name in names) + "sync; umount /srv/*")
     by_hand.lab.heal()
-    by_hand.until(lambda: not re.search("WFConnection|Sync", "".join(by_hand.both("cat /proc/drbd").values())), "they have met")
+    by_hand.until(
+        lambda: not re.search("WFConnection|Sync", "".join(by_hand.both("cat /proc/drbd").values())), "they have met"
+    )
     planned = by_hand.run("recover-splitbrain", "--all", "--plan", timeout=PATIENCE)
     assert planned.code == 10, planned
     said = by_hand.run("recover-splitbrain", "--all", "--victim", N2, timeout=PATIENCE)

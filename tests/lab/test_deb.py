@@ -36,10 +36,17 @@ def package() -> Path:
 @pytest.mark.parametrize("suite", SUITES)
 def test_installed_used_and_removed(package: Path, suite: str, tmp_path: Path) -> None:
     (tmp_path / "used").write_text(USED)
-    argv = ["mmdebstrap", "--variant=apt", "--hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount",
-            f"--include={package}", "--include=python3-fixtures,systemd,procps",
-            f'--customize-hook=chroot "$1" sh -exc "$(cat {tmp_path}/used)"',
-            suite, "/dev/null", "-"]
+    argv = [
+        "mmdebstrap",
+        "--variant=apt",
+        "--hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount",
+        f"--include={package}",
+        "--include=python3-fixtures,systemd,procps",
+        f'--customize-hook=chroot "$1" sh -exc "$(cat {tmp_path}/used)"',
+        suite,
+        "/dev/null",
+        "-",
+    ]
     done = subprocess.run(argv, input=sources(suite), capture_output=True, text=True, timeout=600)
     said = done.stdout + done.stderr
     assert done.returncode == 0, said

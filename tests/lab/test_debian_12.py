@@ -18,7 +18,7 @@ pytestmark = test_recover.pytestmark
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """As the other scenarios' lab, with the older release."""
     with booted(tmp_path_factory.mktemp("debian-12") / "lab", LabSpec(nodes=2, disk=48, suite="bookworm")) as made:
-        assert "VERSION_ID=\"12\"" in made.run(made.names()[0], "cat /etc/os-release", check=True).stdout
+        assert 'VERSION_ID="12"' in made.run(made.names()[0], "cat /etc/os-release", check=True).stdout
         yield made
 
 
@@ -27,5 +27,6 @@ test_blank_disks_to_two_primaries = test_up.test_blank_to_dual_primary_and_then_
 
 
 def test_a_split_brain_is_recovered(torn: Cluster, tmp_path: Path) -> None:
-    """On every run; the same on the default release is marked long, where a pair that was made by hand is recovered on every run."""
+    """On every run; the same on the default release is marked long, where a pair that was made by hand is recovered on
+    every run."""
     test_recover.test_evidence_consent_archive_and_the_pair_whole_again(torn, tmp_path)

@@ -1,7 +1,7 @@
 """Every way two real kernels come apart is named rightly by `orchestrate status`, and what it says to type helps.
 
-Told as few stories, each on one pair, for a pair takes longer to make than a cause to provoke. Unrelated data, a blocked port and
-settings put back in the file: `test_mismatch`.
+Told as few stories, each on one pair, for a pair takes longer to make than a cause to provoke. Unrelated data, a
+blocked port and settings put back in the file: `test_mismatch`.
 """
 
 from __future__ import annotations
@@ -62,7 +62,9 @@ def test_what_keeps_two_good_sides_apart(pair: Cluster) -> None:
     pair.sh(N1, "drbdadm connect r0")
     pair.until(lambda: connected(pair), "connected again")
 
-    pair.sh(N2, f"drbdadm disconnect r0; {CUT}; drbdadm connect r0")  # in this order: a disconnect waits for the peer's answer
+    pair.sh(
+        N2, f"drbdadm disconnect r0; {CUT}; drbdadm connect r0"
+    )  # in this order: a disconnect waits for the peer's answer
     pair.until(lambda: apart(pair), "both Connecting")
     is_seen(pair, "port blocked", f"the firewall of {N2}")
     pair.sh(N2, "iptables-legacy -F")
@@ -98,7 +100,9 @@ def test_what_drbd_refuses(pair: Cluster) -> None:
     """`drbdadm up` exits 0 in all of these. What is said to be typed mends each."""
     pair.both("drbdadm secondary r0")
     meet_otherwise(pair, "s/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/")
-    seen = is_seen(pair, "incompatible settings", "after-sb-0pri", f"{N1} has disconnect", f"{N2} has discard-zero-changes")
+    seen = is_seen(
+        pair, "incompatible settings", "after-sb-0pri", f"{N1} has disconnect", f"{N2} has discard-zero-changes"
+    )
     assert any("incompatible after-sb-0pri settings" in line and "ago" in line for line in seen["evidence"])
     as_told(pair, seen)
 
@@ -109,7 +113,9 @@ def test_what_drbd_refuses(pair: Cluster) -> None:
     as_told(pair, is_seen(pair, "wrong secret", "shared-secret"))
 
     pair.both("drbdadm down r0 2>&1; modprobe drbd")
-    pair.sh(N1, """sed -i 's/protocol C;/protocol C; shared-secret "hunter1"; cram-hmac-alg sha1;/' /etc/drbd.d/r0.res""")
+    pair.sh(
+        N1, """sed -i 's/protocol C;/protocol C; shared-secret "hunter1"; cram-hmac-alg sha1;/' /etc/drbd.d/r0.res"""
+    )
     meet_otherwise(pair, 's/protocol C;/protocol C; shared-secret "hunter2"; cram-hmac-alg sha1;/')
     seen = is_seen(pair, "wrong secret", "shared-secret")
     assert "hunter" not in str(seen) + pair.run("status", "--why").out, "a secret is shown"
@@ -131,7 +137,8 @@ def as_told(cluster: Cluster, seen: dict[str, Any]) -> None:
 
 @pytest.mark.long
 def test_a_real_split_brain(pair: Cluster) -> None:
-    """Seen before they meet again, after DRBD gave up, and with one node gone; what a policy would do is said, and is not done."""
+    """Seen before they meet again, after DRBD gave up, and with one node gone; what a policy would do is said, and is
+    not done."""
     pair.lab.cut(N2)
     pair.until(lambda: apart(pair), "both Connecting")
     for node, block in ((N1, 3), (N2, 5)):
@@ -143,8 +150,15 @@ def test_a_real_split_brain(pair: Cluster) -> None:
     seen = is_seen(pair, "split brain", f"{N1} has changed 4 KiB", f"{N2} has changed 4 KiB")
     assert pair.state()["state"] == "SplitBrain"
     lines = "\n".join(seen["evidence"])
-    for words in ("both went on from", "they parted", "last handshake", "uuid_compare()=100 by rule 90",
-                  "Split-Brain detected but unresolved", "no policy discards anything", f"{N1}: 4 KiB out of sync"):
+    for words in (
+        "both went on from",
+        "they parted",
+        "last handshake",
+        "uuid_compare()=100 by rule 90",
+        "Split-Brain detected but unresolved",
+        "no policy discards anything",
+        f"{N1}: 4 KiB out of sync",
+    ):
         assert words in lines, lines
     assert "split brain" in pair.run("status", "--why").out
 
@@ -154,7 +168,10 @@ def test_a_real_split_brain(pair: Cluster) -> None:
 
     pair.both("sed -i 's/after-sb-1pri disconnect/after-sb-1pri discard-secondary/' /etc/drbd.d/r0.res")
     lines = "\n".join(is_seen(pair, "split brain")["evidence"])
-    assert f"if {N2} is demoted, or rebooted and `drbdadm up` is typed: split brain, solved: {N2} LOSES its changes (4 KiB)" in lines, lines
+    assert (
+        f"if {N2} is demoted, or rebooted and `drbdadm up` is typed: split brain, solved: {N2} LOSES its changes (4 "
+        "KiB)" in lines
+    ), lines
 
     pair.lab.power_off(N2)
     is_seen(pair, "split brain", "recover-splitbrain r0 --plan")  # the kernel that is left knows it

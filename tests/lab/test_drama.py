@@ -22,7 +22,8 @@ UNFENCED = {
 }
 """The lab's cluster.toml without fencing; corosync is on the replication network, as it always is."""
 ONE_AGENT = {node.name: {text: new for text, new in UNFENCED.items() if text != _fence(node)} for node in SPEC.plan()}
-"""The same, but that node's power switch is known: one agent is no fencing, it serves `orchestrate fence` and a recovery."""
+"""The same, but that node's power switch is known: one agent is no fencing, it serves `orchestrate fence` and a
+recovery."""
 LONG = 900.0
 """Seconds one recovery may take: everything is read twice, and two nodes' stacks are stopped and started."""
 
@@ -125,7 +126,11 @@ def assert_saved(files: Files, archives: Path) -> None:
     out = archives.parent / "out"
     said = files.nodes.run("splitbrain", "extract", str(folder), "--all", "--to", str(out))
     assert said.code == 0, said
-    found = {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in (out / VG / NAME).iterdir() if path.is_file()}
+    found = {
+        path.name: hashlib.sha256(path.read_bytes()).hexdigest()
+        for path in (out / VG / NAME).iterdir()
+        if path.is_file()
+    }
     assert len(files.of_the_victim) == 6
     assert {name: found.get(name) for name in files.of_the_victim} == files.of_the_victim
     one = archives.parent / "one"
@@ -165,7 +170,8 @@ def recover(nodes: StackCluster, archives: Path, *words: str) -> Said:
 
 
 def test_recovered_while_the_cable_is_still_out(files: Files, tmp_path: Path) -> None:
-    """The victim is stopped, saved, and waits, flagged; the survivor serves all the while. With the cable back they meet."""
+    """The victim is stopped, saved, and waits, flagged; the survivor serves all the while. With the cable back they
+    meet."""
     nodes, archives = files.nodes, tmp_path / "archives"
     said = recover(nodes, archives, "--victim", files.victim, "--shown", planned(nodes))
     assert (said.code, "Connecting" in said.err) == (5, True), said
@@ -177,8 +183,8 @@ def test_recovered_while_the_cable_is_still_out(files: Files, tmp_path: Path) ->
 
 
 def test_a_long_cut_in_which_nobody_wrote(blank: StackCluster, tmp_path: Path) -> None:
-    """Each half replays the other's journal, so both have changed blocks, and no file. What differs is nothing a human would miss;
-    who gives way is still a human's to say, for only blocks that did not change prove that."""
+    """Each half replays the other's journal, so both have changed blocks, and no file. What differs is nothing a human
+    would miss; who gives way is still a human's to say, for only blocks that did not change prove that."""
     blank.changes = dict(UNFENCED)
     blank.resource('verify_alg = "crc32c"')
     blank.up("-q")
@@ -191,7 +197,7 @@ def test_a_long_cut_in_which_nobody_wrote(blank: StackCluster, tmp_path: Path) -
     assert (said.code, "both sides may have changes" in said.err) == (3, True), said
     (found,) = blank.run("recover-splitbrain", "r0", "--plan", "--json").json()
     assert found["files"]["changes"] == [], found["files"]
-    print(f"changed without a write: {({side['node']: side['changed_kib'] for side in found['sides']})} KiB")
+    print(f"changed without a write: { ({side['node']: side['changed_kib'] for side in found['sides']}) } KiB")
     archives = tmp_path / "archives"
     assert recover(blank, archives, "--victim", files.victim, "--shown", found["token"]).code == 5
     blank.lab.heal(N2)
@@ -203,8 +209,8 @@ def test_a_long_cut_in_which_nobody_wrote(blank: StackCluster, tmp_path: Path) -
 
 
 def test_a_blip_that_corosync_did_not_notice(blank: StackCluster, tmp_path: Path) -> None:
-    """Both serve, the cable is out for less than the token, and nobody writes: DRBD alone has parted. One cluster of locks stands on
-    two disks, and what differs is nothing that a human would miss."""
+    """Both serve, the cable is out for less than the token, and nobody writes: DRBD alone has parted. One cluster of
+    locks stands on two disks, and what differs is nothing that a human would miss."""
     blank.changes = {**UNFENCED, "token = 5000": "token = 40000"}
     blank.resource('verify_alg = "crc32c"')
     blank.up("-q")
@@ -230,8 +236,8 @@ def test_a_blip_that_corosync_did_not_notice(blank: StackCluster, tmp_path: Path
 
 
 def met_again(files: Files) -> None:
-    """The cable is back, the lock managers meet, and one throws the other out, whichever it is: that one hangs for ever, and is the
-    victim. The other one waits for a moment, and then serves on."""
+    """The cable is back, the lock managers meet, and one throws the other out, whichever it is: that one hangs for
+    ever, and is the victim. The other one waits for a moment, and then serves on."""
     nodes = files.nodes
     nodes.lab.heal(N2)
 
@@ -274,8 +280,8 @@ def test_a_victim_that_hangs_is_switched_off_and_on_by_the_command(files: Files,
 
 
 def planned_of_a_hung_one(files: Files, power: str) -> str:
-    """It says that the victim hangs and who has to switch it off and on, and names the split; its tree may be walked from what its
-    kernel remembers, or not at all, and that is said, too. The token."""
+    """It says that the victim hangs and who has to switch it off and on, and names the split; its tree may be walked
+    from what its kernel remembers, or not at all, and that is said, too. The token."""
     said = files.nodes.run("recover-splitbrain", "r0", "--plan", "--json", timeout=PATIENCE)
     assert said.code == 10, said
     (found,) = json.loads(said.out)
@@ -284,8 +290,12 @@ def planned_of_a_hung_one(files: Files, power: str) -> str:
     assert choice["power_cycle"] == power, choice
     assert f"mount {NAME}" in choice["hangs"], choice
     keys = [step["key"] for step in choice["steps"]]
-    assert (f"power-cycle:r0:{files.survivor}" in keys) is (power == "fence agent") is (choice["refused"] is None), choice
+    assert (f"power-cycle:r0:{files.survivor}" in keys) is (power == "fence agent") is (choice["refused"] is None), (
+        choice
+    )
     told, made = found["files"], "new_there" if files.victim == N2 else "new_here"
-    assert made in {one["path"] for one in told["changes"]} or any(files.victim in why for why in told["unmapped"]), told
+    assert made in {one["path"] for one in told["changes"]} or any(files.victim in why for why in told["unmapped"]), (
+        told
+    )
     token: str = found["token"]
     return token

@@ -1,5 +1,5 @@
-"""Only DRBD's own connection is cut: the cluster sees both nodes, so one set of locks stands on two disks. GFS2 notices, and withdraws on
-one node; who serves on is not ours to say. No fencing."""
+"""Only DRBD's own connection is cut: the cluster sees both nodes, so one set of locks stands on two disks. GFS2
+notices, and withdraws on one node; who serves on is not ours to say. No fencing."""
 
 from __future__ import annotations
 
@@ -49,7 +49,8 @@ def give_agent(nodes: StackCluster, victim: str) -> None:
 
 
 def test_one_writes_and_the_other_is_told_to(unfenced: StackCluster, tmp_path: Path) -> None:
-    """The other one finds a disk that is not as its locks say, and withdraws before it has written anything: nothing is lost."""
+    """The other one finds a disk that is not as its locks say, and withdraws before it has written anything: nothing is
+    lost."""
     files = Files(unfenced)
     files.put(N1, "same")
     files.of[N2] = dict(files.of[N1])
@@ -73,8 +74,8 @@ def test_one_writes_and_the_other_is_told_to(unfenced: StackCluster, tmp_path: P
 
 
 def test_both_write_on_until_one_withdraws(unfenced: StackCluster, tmp_path: Path) -> None:
-    """Each has locks on a file of its own, and room: both go on, until one needs new room. What that one has acknowledged until then is on
-    its own disk alone, and then in the archive."""
+    """Each has locks on a file of its own, and room: both go on, until one needs new room. What that one has
+    acknowledged until then is on its own disk alone, and then in the archive."""
     hung: set[str] = set()
 
     def one_has_withdrawn() -> bool:
@@ -91,8 +92,10 @@ def test_both_write_on_until_one_withdraws(unfenced: StackCluster, tmp_path: Pat
     acked = {node: writer.last for node, writer in writers.items()}
     give_agent(unfenced, victim)
     (found,) = unfenced.run("recover-splitbrain", "r0", "--plan", "--json").json()
-    print(f"\n{victim} withdrew after {acked[victim]} writes, {survivor} has {acked[survivor]}; "
-          f"{({side['node']: side['changed_kib'] for side in found['sides']})} KiB changed")
+    print(
+        f"\n{victim} withdrew after {acked[victim]} writes, {survivor} has {acked[survivor]}; "
+        f"{ ({side['node']: side['changed_kib'] for side in found['sides']}) } KiB changed"
+    )
     archives = tmp_path / "archives"
     said = recover(unfenced, archives, "--victim", victim, "--shown", found["token"])
     assert said.code == 0, said
@@ -100,7 +103,12 @@ def test_both_write_on_until_one_withdraws(unfenced: StackCluster, tmp_path: Pat
     for node in (N1, N2):
         assert numbers(unfenced.sh(node, f"cat /srv/{NAME}/by-{survivor}")) >= acked[survivor]
     (folder,) = (path for path in archives.iterdir() if path.is_dir())
-    assert unfenced.run("splitbrain", "extract", str(folder), "--file", f"by-{victim}", "--to", str(tmp_path / "lost")).code == 0
+    assert (
+        unfenced.run(
+            "splitbrain", "extract", str(folder), "--file", f"by-{victim}", "--to", str(tmp_path / "lost")
+        ).code
+        == 0
+    )
     assert numbers((tmp_path / "lost").read_text()) >= acked[victim]
     assert unfenced.run("down").code == 0
     checked = unfenced.sh(survivor, f"({CHECK}) 2>&1; echo fsck said $?")

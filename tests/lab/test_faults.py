@@ -1,4 +1,5 @@
-"""Power, links, reboots, and an orchestrator that is killed: the pair comes back, or `up` says why not and changes nothing."""
+"""Power, links, reboots, and an orchestrator that is killed: the pair comes back, or `up` says why not and changes
+nothing."""
 
 from __future__ import annotations
 
@@ -42,7 +43,9 @@ def test_killed_anywhere_and_run_again(cluster: Cluster, seed: int) -> None:
     assert cluster.claims() == [(N1, "create-metadata", "0"), (N1, "force-primary", "0"), (N2, "create-metadata", "0")]
     if not seed % 2:
         records = cluster.records()
-        destructive = [record["key"] for record in records if record["kind"] == "intent" and record["effect"] == "destructive"]
+        destructive = [
+            record["key"] for record in records if record["kind"] == "intent" and record["effect"] == "destructive"
+        ]
         assert len(destructive) == len(set(destructive)), "a DESTRUCTIVE step was sent twice"
 
 

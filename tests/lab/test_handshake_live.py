@@ -16,18 +16,22 @@ BATCH = 8
 
 
 TRIES = 3
-"""A case is wrong when the kernels disagree with it every time: on a busy machine the two nodes may miss each other, and
-a kernel that is taken down a hundred times may die of it (seen: idr_get_next below conn_try_outdate_peer)."""
+"""A case is wrong when the kernels disagree with it every time: on a busy machine the two nodes may miss each other,
+and a kernel that is taken down a hundred times may die of it (seen: idr_get_next below conn_try_outdate_peer)."""
 
 
 @pytest.mark.parametrize("first", first_of(range(0, len(CASES), BATCH), 1))
 @pytest.mark.timeout(1200)
 def test_the_kernels_decide_as_predicted(cluster: Cluster, first: int) -> None:
     """A batch of cases; together all of them."""
-    left = CASES[first:first + BATCH]
+    left = CASES[first : first + BATCH]
     wrong: dict[str, list[str]] = {}
     for _ in range(TRIES):
-        wrong = {case.name: found for case, logs in live.run(left, ssh_to(cluster)) if (found := live.differences(case, logs))}
+        wrong = {
+            case.name: found
+            for case, logs in live.run(left, ssh_to(cluster))
+            if (found := live.differences(case, logs))
+        }
         left = [case for case in left if case.name in wrong]
         if not left:
             break
@@ -37,6 +41,7 @@ def test_the_kernels_decide_as_predicted(cluster: Cluster, first: int) -> None:
 
 def ssh_to(cluster: Cluster) -> live.Ssh:
     """A shell on node 1 or 2. One that dies in the middle has said what it has said."""
+
     def ssh(node: int, script: str) -> str:
         return cluster.lab.run((N1, N2)[node - 1], "bash", stdin=script, timeout=800).stdout
 

@@ -19,7 +19,9 @@ print(json.dumps([[str(file) for file in files(name)] for name in ("drbd-orchest
 
 def test_fixtures_of_pypi_stays_whole(installed: Path, tmp_path: Path) -> None:
     """No file belongs to both, so each can be installed first, and removed without the other."""
-    done = subprocess.run([installed.with_name("python"), "-I", "-c", LOOK], cwd=tmp_path, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [installed.with_name("python"), "-I", "-c", LOOK], cwd=tmp_path, capture_output=True, text=True, timeout=60
+    )
     assert done.returncode == 0, done.stderr
     ours, theirs = json.loads(done.stdout)
     assert "fixtures/__init__.py" in theirs

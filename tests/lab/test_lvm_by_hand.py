@@ -1,5 +1,5 @@
-"""A plain volume group on a DRBD pair, without a stack in cluster.toml, activated on the disk below DRBD: `up` repairs nothing here,
-it refuses until a human has done what it says."""
+"""A plain volume group on a DRBD pair, without a stack in cluster.toml, activated on the disk below DRBD: `up` repairs
+nothing here, it refuses until a human has done what it says."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ def own(pair: Cluster) -> Iterator[Cluster]:
 
 
 @pytest.mark.parametrize("way", [activated, by_the_distribution])
-def test_a_plain_group_behind_drbd_is_refused_until_it_is_copied_anew(own: Cluster, way: Callable[[Cluster], None]) -> None:
+def test_a_plain_group_behind_drbd_is_refused_until_it_is_copied_anew(
+    own: Cluster, way: Callable[[Cluster], None]
+) -> None:
     way(own)
     written = own.sh(N2, f"{WRITE_BEHIND}; {HOLDERS}")
     assert "4+0 records out" in written, written

@@ -1,7 +1,8 @@
-"""LVM behind DRBD's back, in the three ways it happens, on real kernels: what `check` says of it, and what `up` makes of it.
+"""LVM behind DRBD's back, in the three ways it happens, on real kernels: what `check` says of it, and what `up` makes
+of it.
 
-The stack is up once and taken down; then the second node's volumes are activated on its backing disk. A way ends with the stack
-down and both disks the same, byte for byte, as far as DRBD replicates them.
+The stack is up once and taken down; then the second node's volumes are activated on its backing disk. A way ends with
+the stack down and both disks the same, byte for byte, as far as DRBD replicates them.
 """
 
 from __future__ import annotations
@@ -30,7 +31,9 @@ HANDS_OFF = f"""
 {{ umount /mnt; vgchange -an --config global/use_lvmlockd=0 {VG} || dmsetup remove {VG}-{NAME}; }} >/dev/null 2>&1
 printf 'held by: '; {HOLDERS}
 """
-WRITE_BEHIND = f"yes written behind | dd of={DEVICE} bs=64k count=4 seek=1024 conv=notrunc iflag=fullblock oflag=direct 2>&1"
+WRITE_BEHIND = (
+    f"yes written behind | dd of={DEVICE} bs=64k count=4 seek=1024 conv=notrunc iflag=fullblock oflag=direct 2>&1"
+)
 MOUNT_BEHIND = f"mount -t gfs2 -o lockproto=lock_nolock {DEVICE} /mnt && echo precious >/mnt/only-here && sync -f /mnt"
 KEPT_IT = "echo kept >/var/lib/orchestrate/touched/r0"
 KEPT = 7
@@ -46,14 +49,21 @@ def broken_open(nodes: StackCluster) -> None:
 def shared(nodes: StackCluster) -> None:
     """Way 2: the group is shared and its locks are there, but DRBD is not."""
     nodes.both("systemctl start corosync && systemctl start dlm")
-    nodes.until(lambda: all("quorate 1" in text for text in nodes.both("dlm_tool status").values()), "both are quorate", 60)
+    nodes.until(
+        lambda: all("quorate 1" in text for text in nodes.both("dlm_tool status").values()), "both are quorate", 60
+    )
     config = "--config global/use_lvmlockd=1"
-    said = nodes.sh(N2, f"{NO_FILTER}; systemctl start lvmlockd; vgchange --lock-start {config} {VG} && lvchange -asy {config} {VG}/{NAME}")
+    said = nodes.sh(
+        N2,
+        f"{NO_FILTER}; systemctl start lvmlockd; vgchange --lock-start {config} {VG} && lvchange -asy {config} "
+        f"{VG}/{NAME}",
+    )
     assert "failed" not in said.lower(), said
 
 
 def by_the_distribution(nodes: StackCluster) -> None:
-    """Way 3: the boot itself activates a group whose label is all it sees on the disk, as it is under external metadata."""
+    """Way 3: the boot itself activates a group whose label is all it sees on the disk, as it is under external
+    metadata."""
     said = nodes.sh(N2, f"{NO_FILTER}; {BREAK_OPEN}; sync /etc/lvm")
     assert "successfully changed" in said, said
     booted_by_the_distribution(nodes, VG)
@@ -90,10 +100,13 @@ def down(nodes: StackCluster) -> StackCluster:
 
 
 def checked(nodes: StackCluster) -> list[dict[str, Any]]:
-    """`check` finds something, and these of its findings say that somebody has, or had, the second node's backing disk."""
+    """`check` finds something, and these of its findings say that somebody has, or had, the second node's backing
+    disk."""
     said = nodes.run("check", "--json")
     assert said.code == 3, said
-    assert [one["where"] for one in said.json() if one["what"].startswith("LVM sees the disk below r0")] == [N2], said.out
+    assert [one["where"] for one in said.json() if one["what"].startswith("LVM sees the disk below r0")] == [N2], (
+        said.out
+    )
     return [one for one in said.json() if one["where"] == N2 and "behind DRBD's back" in one["what"]]
 
 

@@ -14,8 +14,10 @@ MARKS = "ls /var/lib/orchestrate/touched 2>/dev/null"
 @pytest.fixture
 def on_lvm(cluster: Cluster) -> Iterator[Cluster]:
     """r0 stands on a logical volume of 16 MiB."""
-    made = cluster.both(f"{{ vgcreate -y vg0 {DISK} && lvcreate -y -Wn -Zn -L 16M -n r0 vg0 && "
-                        "dd if=/dev/zero of=/dev/vg0/r0 bs=1M count=16; } 2>&1; echo code $?")
+    made = cluster.both(
+        f"{{ vgcreate -y vg0 {DISK} && lvcreate -y -Wn -Zn -L 16M -n r0 vg0 && "
+        "dd if=/dev/zero of=/dev/vg0/r0 bs=1M count=16; } 2>&1; echo code $?"
+    )
     assert all(said.endswith("code 0\n") for said in made.values()), made
     cluster.changes[f'disk = "{DISK}"'] = 'disk = "/dev/vg0/r0"'
     yield cluster
@@ -23,7 +25,8 @@ def on_lvm(cluster: Cluster) -> Iterator[Cluster]:
 
 
 def test_a_disk_that_was_enlarged_while_drbd_was_down(on_lvm: Cluster) -> None:
-    """`drbdmeta` finds nothing then; DRBD moves its metadata when it attaches the disk, and nothing is copied over the old data."""
+    """`drbdmeta` finds nothing then; DRBD moves its metadata when it attaches the disk, and nothing is copied over the
+    old data."""
     on_lvm.up()
     on_lvm.sh(N1, "printf kept | dd of=/dev/drbd1 bs=4096 seek=7 conv=fsync 2>/dev/null")
     assert on_lvm.run("down").code == 0
@@ -40,7 +43,8 @@ def test_a_disk_that_was_enlarged_while_drbd_was_down(on_lvm: Cluster) -> None:
 
 @pytest.mark.long
 def test_a_pair_that_runs_under_another_minor(pair: Cluster) -> None:
-    """DRBD itself has the disk: that is said, nothing is distrusted, and an earlier version's mark about it is cleared."""
+    """DRBD itself has the disk: that is said, nothing is distrusted, and an earlier version's mark about it is
+    cleared."""
     pair.changes["minor = 1\n"] = "minor = 6\n"
     for words in ("up", "down"):
         refused = pair.run(words)

@@ -20,12 +20,16 @@ exit $code
 
 DIFFERENCES = {
     # setting             sed on the other node's file                                         ours          theirs
-    "after-sb-0pri":      ("s/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/",   "disconnect", "discard-zero-changes"),
-    "after-sb-1pri":      ("s/after-sb-1pri disconnect/after-sb-1pri discard-secondary/",      "disconnect", "discard-secondary"),
-    "allow-two-primaries": ("s/allow-two-primaries yes/allow-two-primaries no/",               "yes",        "no"),
-    "verify-alg":         ("s/protocol C;/protocol C; verify-alg md5;/",                       "",           "md5"),
-    "shared-secret":      ('s/protocol C;/protocol C; shared-secret "x"; cram-hmac-alg sha1;/', "none",      "set"),
-    "protocol":           ("s/protocol C;/protocol A;/; s/allow-two-primaries yes/allow-two-primaries no/", "C", "A"),
+    "after-sb-0pri": (
+        "s/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/",
+        "disconnect",
+        "discard-zero-changes",
+    ),
+    "after-sb-1pri": ("s/after-sb-1pri disconnect/after-sb-1pri discard-secondary/", "disconnect", "discard-secondary"),
+    "allow-two-primaries": ("s/allow-two-primaries yes/allow-two-primaries no/", "yes", "no"),
+    "verify-alg": ("s/protocol C;/protocol C; verify-alg md5;/", "", "md5"),
+    "shared-secret": ('s/protocol C;/protocol C; shared-secret "x"; cram-hmac-alg sha1;/', "none", "set"),
+    "protocol": ("s/protocol C;/protocol A;/; s/allow-two-primaries yes/allow-two-primaries no/", "C", "A"),
 }
 
 
@@ -55,7 +59,11 @@ def test_what_one_kernel_runs_differs(cluster: Cluster) -> None:
 def test_what_one_file_says_differs(cluster: Cluster) -> None:
     """Drift is shown statement by statement, and mended only when asked to."""
     went_down(cluster)
-    cluster.sh(N2, "sed -i 's/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/' /etc/drbd.d/r0.res; sync /etc/drbd.d/r0.res")
+    cluster.sh(
+        N2,
+        "sed -i 's/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/' /etc/drbd.d/r0.res; sync "
+        "/etc/drbd.d/r0.res",
+    )
     said = cluster.up(code=3)
     for words in ("config-drift", "after-sb-0pri", "discard-zero-changes", "wants disconnect", "--apply-config"):
         assert words in said.err, said.err
@@ -100,20 +108,25 @@ def test_unrelated_data(cluster: Cluster) -> None:
     went_down(cluster)
     for node, identifier in ((N1, "1111111111111110"), (N2, "2222222222222220")):
         history = "3333333333333330:4444444444444440" if node == N1 else "5555555555555550:6666666666666660"
-        cluster.sh(node, f"drbdmeta --force 1 v08 {DISK} internal set-gi {identifier}:0000000000000000:{history}:1:1:0:0:0:0:0")
+        cluster.sh(
+            node, f"drbdmeta --force 1 v08 {DISK} internal set-gi {identifier}:0000000000000000:{history}:1:1:0:0:0:0:0"
+        )
     said = cluster.up(code=3)
     assert "Unrelated" in said.err
     assert [cluster.proc(node)[:13] for node in (N1, N2)] == ["cs:StandAlone", "cs:StandAlone"]
     assert cluster.state()["diagnosis"]["kind"] == "unrelated data"
     cluster.both("drbdadm connect r0")
-    said_so = "Unrelated data, aborting!"  # by whoever compares first: it hangs up, and the other may not come to compare at all
+    # by whoever compares first: it hangs up, and the other may not come to compare at all
+    said_so = "Unrelated data, aborting!"
     cluster.until(lambda: any(said_so in log for log in cluster.both("dmesg").values()), "a kernel refused")
     assert cluster.state()["diagnosis"]["kind"] == "unrelated data"
 
 
 @pytest.mark.long
 def test_the_port_is_opened_where_iptables_blocks_it(cluster: Cluster) -> None:
-    cluster.sh(N2, "iptables-legacy -A INPUT -p tcp --dport 22 -j ACCEPT; iptables-legacy -A INPUT -i vec1 -p tcp -j DROP")
+    cluster.sh(
+        N2, "iptables-legacy -A INPUT -p tcp --dport 22 -j ACCEPT; iptables-legacy -A INPUT -i vec1 -p tcp -j DROP"
+    )
     said = cluster.up()
     assert "let the peer in through the firewall" in said.err
     cluster.assert_dual_primary()
@@ -150,7 +163,9 @@ def test_a_volume_group_on_the_backing_disk(cluster: Cluster) -> None:
     cluster.sh(N2, "dmsetup remove grabbed")
     assert "no-lvm-under-drbd" in said.err
     assert "dm-0" in said.err
-    touched = cluster.up(code=3)  # it is gone, and what it did is not known: that side is not UpToDate, whatever DRBD says
+    touched = cluster.up(
+        code=3
+    )  # it is gone, and what it did is not known: that side is not UpToDate, whatever DRBD says
     assert "backing-touched" in touched.err
     cluster.sh(N2, "echo kept >/var/lib/orchestrate/touched/r0")
     cluster.up()

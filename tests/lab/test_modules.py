@@ -13,8 +13,8 @@ from tests.lab.cluster import booted
 
 
 def test_what_was_given_runs_on_the_first_boot(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The kernel's own DRBD under another version: which of the two runs can be seen. The kernel is the package's without some of its
-    modules, in a folder."""
+    """The kernel's own DRBD under another version: which of the two runs can be seen. The kernel is the package's
+    without some of its modules, in a folder."""
     image.cache_root().mkdir(parents=True, exist_ok=True)
     base, folder = image.provide(image.flavour("drbd")), tmp_path / "a kernel"
     folder.mkdir()
@@ -32,5 +32,6 @@ def test_what_was_given_runs_on_the_first_boot(tmp_path: Path, capfd: pytest.Cap
         (node,) = lab.status().nodes
         assert node.drbd == other.decode().removeprefix("version=")
         assert lab.run(node.name, "ls /usr/lib/modules/$(uname -r)/kernel", check=True).stdout.split() == sorted(
-            path.name for path in (modules / "kernel").iterdir())
+            path.name for path in (modules / "kernel").iterdir()
+        )
     assert f"{node.name} runs drbd {node.drbd}" in " ".join(capfd.readouterr().err.split())

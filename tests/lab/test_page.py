@@ -54,13 +54,20 @@ def test_a_cable_an_alarm_and_a_copy(pair: Cluster) -> None:
         assert late < SOON
         pair.lab.heal()
         typed = browser.until(COMMAND)
-        assert typed.startswith(f"orchestrate -c {pair.config()} recover-splitbrain r0 --victim "), "both can still write"
+        assert typed.startswith(f"orchestrate -c {pair.config()} recover-splitbrain r0 --victim "), (
+            "both can still write"
+        )
         assert pair.run("recover-splitbrain", "r0").code == 0
         browser.until(f"!({COMMAND}) && !!document.querySelector('.link.equal')")
 
-        pair.sh(N2, "drbdadm secondary r0; drbdsetup disk-options 1 --c-plan-ahead 0 --resync-rate 8M; drbdadm invalidate r0")
+        pair.sh(
+            N2,
+            "drbdadm secondary r0; drbdsetup disk-options 1 --c-plan-ahead 0 --resync-rate 8M; drbdadm invalidate r0",
+        )
         browser.until("seen.percents?.size > 2")
         browser.until("!document.querySelector('.progress') && !!document.querySelector('.link.equal')")
         assert browser.errors == []
-        print(f"the page showed the cut cable {late:.2f} s after the kernel; the alarm's command: {typed}; "
-              f"the copy's percents: {browser.run('[...seen.percents]')}")
+        print(
+            f"the page showed the cut cable {late:.2f} s after the kernel; the alarm's command: {typed}; "
+            f"the copy's percents: {browser.run('[...seen.percents]')}"
+        )

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.restore import restore
+from orchestrator.recovery.restore_image import restore_victim_image
 from tests.lab.cluster import DISK, N1, N2, Cluster
 from tests.lab.saved import copy_of, disk_now, gi, has, image_of
 
@@ -24,7 +24,8 @@ MOMENTS = ("discard changes", "save changes", "connect", "record consent", "demo
 KILLS = int(os.environ.get("RECOVER_KILLS", "1"))
 """So many of them."""
 LONG = 400.0
-"""Seconds a recovery may take before the test gives up: everything is read twice, on nodes that may share their cores with others."""
+"""Seconds a recovery may take before the test gives up: everything is read twice, on nodes that may share their cores
+with others."""
 
 
 WRITES = {
@@ -39,8 +40,13 @@ def split(cluster: Cluster) -> None:
     cluster.lab.cut(N2, "repl")
     cluster.until(lambda: all("cs:Connected" not in cluster.proc(node) for node in (N1, N2)), "both notice", 60)
     for node, runs in WRITES.items():
-        cluster.sh(node, "\n".join(f"dd if=/dev/urandom of=/dev/drbd1 bs=4096 count={count} seek={first} conv=notrunc,fsync 2>/dev/null"
-                                   for first, count in runs))
+        cluster.sh(
+            node,
+            "\n".join(
+                f"dd if=/dev/urandom of=/dev/drbd1 bs=4096 count={count} seek={first} conv=notrunc,fsync 2>/dev/null"
+                for first, count in runs
+            ),
+        )
     cluster.lab.heal(N2)
     cluster.until(lambda: all("cs:StandAlone" in cluster.proc(node) for node in (N1, N2)), "both give up", 60)
 
@@ -90,8 +96,11 @@ def test_evidence_consent_archive_and_the_pair_whole_again(torn: Cluster, tmp_pa
     assert torn.state()["state"] == "SplitBrain"
     refused = torn.run("up")
     assert (refused.code, "SplitBrain" in refused.err) == (3, True)
-    for words, why in (((), "both sides may have changes"), (("--victim", VICTIM), "you have not seen yet"),
-                       (("--victim", VICTIM, "--shown", "0123456789"), "changed since you looked")):
+    for words, why in (
+        ((), "both sides may have changes"),
+        (("--victim", VICTIM), "you have not seen yet"),
+        (("--victim", VICTIM, "--shown", "0123456789"), "changed since you looked"),
+    ):
         said = torn.run("recover-splitbrain", "r0", *words)
         assert (said.code, why in said.err) == (3, True), said
     assert torn.run("recover-splitbrain", "r0", "--victim", "nobody").code == 2
@@ -100,14 +109,24 @@ def test_evidence_consent_archive_and_the_pair_whole_again(torn: Cluster, tmp_pa
     kept, lost = (image_of(torn, node, size) for node in (SURVIVOR, VICTIM))
     base = tmp_path / "base.img"
     copy_of(torn, SURVIVOR, "/dev/drbd1", base)
-    said = torn.run("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", token, "--archive", str(tmp_path / "archives"), timeout=LONG)
+    said = torn.run(
+        "recover-splitbrain",
+        "r0",
+        "--victim",
+        VICTIM,
+        "--shown",
+        token,
+        "--archive",
+        str(tmp_path / "archives"),
+        timeout=LONG,
+    )
     assert said.code == 0, said.err
     torn.assert_dual_primary()
     assert same_disks(torn, size) == kept
     assert discards(torn) == [(VICTIM, "discard-changes", "0")]
     assert torn.sh(N1, "ls /var/lib/orchestrate/recovery") == "" == torn.sh(N2, "ls /var/lib/orchestrate/recovery")
     folder = archive_in(tmp_path)
-    assert restore(Archive.open(folder), base, lambda *_: None)
+    assert restore_victim_image(Archive.open(folder), base, lambda *_: None)
     assert hashlib.sha256(base.read_bytes()).hexdigest() == lost, "the victim's image, byte for byte"
     again = torn.run("recover-splitbrain", "r0")
     assert (again.code, "not split brain" in again.err) == (3, True)
@@ -136,8 +155,13 @@ def test_recovered_before_the_link_is_healed(pair: Cluster, tmp_path: Path) -> N
     pair.lab.cut(N2, "repl")
     pair.until(lambda: all("cs:Connected" not in pair.proc(node) for node in (N1, N2)), "both notice", 60)
     for node, runs in WRITES.items():
-        pair.sh(node, "\n".join(f"dd if=/dev/urandom of=/dev/drbd1 bs=4096 count={count} seek={first} conv=notrunc,fsync 2>/dev/null"
-                                for first, count in runs))
+        pair.sh(
+            node,
+            "\n".join(
+                f"dd if=/dev/urandom of=/dev/drbd1 bs=4096 count={count} seek={first} conv=notrunc,fsync 2>/dev/null"
+                for first, count in runs
+            ),
+        )
     size = int(pair.sh(N1, "cat /sys/class/block/drbd1/size")) * 512
     kept, lost = image_of(pair, SURVIVOR, size), disk_now(pair, VICTIM, tmp_path / "lost")
     token = shown(pair)
@@ -170,19 +194,29 @@ def test_a_victim_that_lost_its_power_is_saved_before_anything_connects_it(torn:
     assert torn.state()["state"] == "SplitBrain"
     assert image_of(torn, VICTIM, size) == lost
     token = shown(torn)
-    said = torn.run("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", token, "--archive", str(tmp_path / "archives"), timeout=LONG)
+    said = torn.run(
+        "recover-splitbrain",
+        "r0",
+        "--victim",
+        VICTIM,
+        "--shown",
+        token,
+        "--archive",
+        str(tmp_path / "archives"),
+        timeout=LONG,
+    )
     assert said.code == 0, said.err
     torn.assert_dual_primary()
     folder = archive_in(tmp_path)
     assert has(folder, disk)
     manifest = Archive.open(folder).manifest
-    print(f"own {manifest.victim.extents.kib} KiB, of which the activity log added {manifest.victim.inflated}")
+    print(f"own {manifest.victim.extents.size_kib} KiB, of which the activity log added {manifest.victim.inflated}")
 
 
 @pytest.mark.long
 def test_both_disks_are_only_consistent(torn: Cluster, tmp_path: Path) -> None:
-    """`fencing` with a handler that is not there stands in many a file: it prevents nothing, and after a boot DRBD calls no disk UpToDate,
-    for it cannot know whether its peer went on."""
+    """`fencing` with a handler that is not there stands in many a file: it prevents nothing, and after a boot DRBD
+    calls no disk UpToDate, for it cannot know whether its peer went on."""
     torn.both("sed -i 's/^.disk {/&\\n\\t\\tfencing resource-only;/' /etc/drbd.d/r0.res; sync /etc/drbd.d/r0.res")
     for node in (N1, N2):
         torn.lab.power_off(node)
@@ -191,7 +225,16 @@ def test_both_disks_are_only_consistent(torn: Cluster, tmp_path: Path) -> None:
     torn.both("drbdadm up r0")
     torn.until(lambda: all("cs:StandAlone" in torn.proc(node) for node in (N1, N2)), "both give up", 60)
     assert all("ds:Consistent/" in torn.proc(node) for node in (N1, N2))
-    agreed = ("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", shown(torn), "--archive", str(tmp_path / "archives"))
+    agreed = (
+        "recover-splitbrain",
+        "r0",
+        "--victim",
+        VICTIM,
+        "--shown",
+        shown(torn),
+        "--archive",
+        str(tmp_path / "archives"),
+    )
     said = torn.run(*agreed, timeout=LONG)
     assert said.code == 0, said.err
     torn.assert_dual_primary()
@@ -199,11 +242,25 @@ def test_both_disks_are_only_consistent(torn: Cluster, tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_somebody_looks_all_the_while(torn: Cluster, tmp_path: Path) -> None:
-    """drbdmeta has a detached disk to itself while it reads, so of a look and a save one comes second: it asks again."""
+    """drbdmeta has a detached disk to itself while it reads, so of a look and a save one comes second: it asks
+    again."""
     token = shown(torn)
-    torn.sh(VICTIM, ": >/run/looking\nsetsid sh -c 'while [ -e /run/looking ]; do"
-                    f" drbdmeta - v08 {DISK} internal get-gi; sleep 0.05; done' >/dev/null 2>&1 </dev/null &")
-    said = torn.run("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", token, "--archive", str(tmp_path / "archives"), timeout=LONG)
+    torn.sh(
+        VICTIM,
+        ": >/run/looking\nsetsid sh -c 'while [ -e /run/looking ]; do"
+        f" drbdmeta - v08 {DISK} internal get-gi; sleep 0.05; done' >/dev/null 2>&1 </dev/null &",
+    )
+    said = torn.run(
+        "recover-splitbrain",
+        "r0",
+        "--victim",
+        VICTIM,
+        "--shown",
+        token,
+        "--archive",
+        str(tmp_path / "archives"),
+        timeout=LONG,
+    )
     torn.sh(VICTIM, "rm /run/looking")
     assert said.code == 0, said.err
     torn.assert_dual_primary()
@@ -219,7 +276,9 @@ def test_two_terminals_that_agree_to_opposite_victims(torn: Cluster, tmp_path: P
     words = ("--shown", token, "--archive", str(tmp_path / "archives"))
     terminals = {victim: torn.start("recover-splitbrain", "r0", "--victim", victim, *words) for victim in (N1, N2)}
     with ThreadPoolExecutor(2) as pool:
-        said = dict(zip(terminals, pool.map(lambda one: one.communicate(timeout=LONG), terminals.values()), strict=True))
+        said = dict(
+            zip(terminals, pool.map(lambda one: one.communicate(timeout=LONG), terminals.values()), strict=True)
+        )
     codes = {victim: one.returncode for victim, one in terminals.items()}
     assert sorted(codes.values()) in ([0, 3], [0, 75]), (codes, said)
     (victim,) = [node for node, code in codes.items() if code == 0]
@@ -235,7 +294,9 @@ def test_what_was_shown_of_an_earlier_split_allows_nothing(torn: Cluster) -> Non
     token = shown(torn)
     torn.sh(VICTIM, "drbdadm secondary r0; drbdadm connect --discard-my-data r0")
     torn.sh(SURVIVOR, "drbdadm connect r0")
-    torn.until(lambda: "cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate" in torn.proc(VICTIM), "it is copied", 120)
+    torn.until(
+        lambda: "cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate" in torn.proc(VICTIM), "it is copied", 120
+    )
     torn.sh(VICTIM, "drbdadm primary r0")
     split(torn)
     before = [gi(torn, node) for node in (N1, N2)]
@@ -249,7 +310,9 @@ def test_what_was_shown_of_an_earlier_split_allows_nothing(torn: Cluster) -> Non
 @pytest.mark.long
 def test_the_only_good_copy_is_no_victim(pair: Cluster) -> None:
     """The other side was being copied anew when the link went: it is half old, half new."""
-    pair.sh(N2, "drbdadm secondary r0; drbdsetup disk-options 1 --c-plan-ahead 0 --resync-rate 1M; drbdadm invalidate r0")
+    pair.sh(
+        N2, "drbdadm secondary r0; drbdsetup disk-options 1 --c-plan-ahead 0 --resync-rate 1M; drbdadm invalidate r0"
+    )
     pair.until(lambda: "cs:SyncTarget" in pair.proc(N2), "it is copied")
     pair.both("drbdadm disconnect r0")
     assert "Inconsistent" in pair.proc(N2)
@@ -288,5 +351,7 @@ def test_killed_at_a_step_it_goes_on(torn: Cluster, tmp_path: Path, moment: str)
     torn.assert_dual_primary()
     assert same_disks(torn, size) == kept
     assert len(discards(torn)) == 1, discards(torn)
-    found = [path for path in (tmp_path / "archives").iterdir() if path.is_dir() and not re.search(r"\.partial$", path.name)]
+    found = [
+        path for path in (tmp_path / "archives").iterdir() if path.is_dir() and not re.search(r"\.partial$", path.name)
+    ]
     assert [has(path, lost) for path in found] == [True]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.recovery.restore import restore
+from orchestrator.recovery.restore_image import restore_victim_image
 from orchestrator.recovery.volume_archives import VolumeArchives
 from tests.lab.cluster import DISK, N1, N2, Cluster
 from tests.lab.saved import copy_of
@@ -52,8 +52,11 @@ def by_hand(cluster: Cluster) -> Iterator[Cluster]:
     """One node serves: ext4 on volume 0, and on volume 1 what no file system explains."""
     assert cluster.both(MAKE) == {N1: "", N2: ""}
     cluster.until(lambda: all(said.startswith("cs:Connected") for said in states(cluster, N1)), "they connect")
-    cluster.sh(N1, "for volume in 0 1; do drbdadm new-current-uuid --clear-bitmap r0/$volume; done; drbdadm primary r0;"
-                   " mkfs.ext4 -q /dev/drbd1; mkdir -p /srv/x; mount /dev/drbd1 /srv/x; echo both >/srv/x/common; sync")
+    cluster.sh(
+        N1,
+        "for volume in 0 1; do drbdadm new-current-uuid --clear-bitmap r0/$volume; done; drbdadm primary r0;"
+        " mkfs.ext4 -q /dev/drbd1; mkdir -p /srv/x; mount /dev/drbd1 /srv/x; echo both >/srv/x/common; sync",
+    )
     assert all("ro:Primary/Secondary ds:UpToDate/UpToDate" in said for said in states(cluster, N1)), states(cluster, N1)
     cluster.changes |= {f'disk = "{DISK}"': 'disk = "/dev/vg0/data"', "minor = 1\n": CONFIG}
     yield cluster
@@ -66,8 +69,11 @@ def split(cluster: Cluster) -> None:
     cluster.until(lambda: all("cs:WFConnection" in said for said in states(cluster, VICTIM)), "the link is lost", 60)
     write = "head -c 8192 /dev/urandom | dd of=/dev/drbd2 bs=4096 conv=fsync seek="
     cluster.sh(SURVIVOR, f"echo survivor >/srv/x/common; sync; {write}10")
-    cluster.sh(VICTIM, "drbdadm primary r0; mkdir -p /srv/x; mount /dev/drbd1 /srv/x; echo victim >/srv/x/common;"
-                       f" echo mine >/srv/x/only; umount /srv/x; {write}11; drbdadm secondary r0")
+    cluster.sh(
+        VICTIM,
+        "drbdadm primary r0; mkdir -p /srv/x; mount /dev/drbd1 /srv/x; echo victim >/srv/x/common;"
+        f" echo mine >/srv/x/only; umount /srv/x; {write}11; drbdadm secondary r0",
+    )
     cluster.lab.heal(VICTIM)
     for node in (N1, N2):
         cluster.until(lambda node=node: all("cs:StandAlone" in said for said in states(cluster, node)), "it gives up")
@@ -75,8 +81,13 @@ def split(cluster: Cluster) -> None:
 
 def sums(cluster: Cluster, node: str, sizes: list[int]) -> list[str]:
     """sha256 of each volume's data, read off the disks below DRBD."""
-    said = cluster.sh(node, "".join(f"dd if={disk} bs=1M iflag=direct 2>/dev/null | head -c {size} | sha256sum\n"
-                                    for disk, size in zip(DISKS, sizes, strict=True)))
+    said = cluster.sh(
+        node,
+        "".join(
+            f"dd if={disk} bs=1M iflag=direct 2>/dev/null | head -c {size} | sha256sum\n"
+            for disk, size in zip(DISKS, sizes, strict=True)
+        ),
+    )
     return [line.split()[0] for line in said.splitlines()]
 
 
@@ -105,11 +116,11 @@ def test_both_volumes_are_saved_discarded_and_brought_back(by_hand: Cluster, tmp
         assert all("cs:Connected" in text and "ds:UpToDate/UpToDate" in text for text in now), now
     assert sums(by_hand, VICTIM, sizes) == kept
     (place,) = (path for path in folder.iterdir() if path.is_dir())
-    several = VolumeArchives.read(place)
+    several = VolumeArchives.from_folder(place)
     assert several is not None
     assert (several.saved, several.unchanged) == ((0, 1), ())
-    whole = [one.manifest.whole for one in several.archives]
+    whole = [one.manifest.covers_whole_disk for one in several.opened_archives]
     assert whole == [False, True], "what no file system explains is saved whole"
-    for archive, copy, size, wanted in zip(several.archives, copies, sizes, lost, strict=True):
-        assert restore(archive, copy, lambda *_: None)
+    for archive, copy, size, wanted in zip(several.opened_archives, copies, sizes, lost, strict=True):
+        assert restore_victim_image(archive, copy, lambda *_: None)
         assert hashlib.sha256(copy.read_bytes()[:size]).hexdigest() == wanted, "the victim's volume, byte for byte"

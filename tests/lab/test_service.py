@@ -1,4 +1,5 @@
-"""One node serves, on real kernels, while a client writes through the moving address: it is told of no line that is lost.
+"""One node serves, on real kernels, while a client writes through the moving address: it is told of no line that is
+lost.
 
 The longest pause of each event is printed: `pytest -s`.
 """
@@ -64,8 +65,11 @@ def test_nothing_is_stopped_while_somebody_uses_the_file_system(pair):
 
 @pytest.mark.long
 def test_a_service_that_cannot_start_there_is_started_where_it_was(pair):
-    pair.sh(N2, "rm /usr/local/lib/notes.pl; sed -i 's/^ExecStart=/ExecStartPre=\\/bin\\/false\\n&/' /etc/systemd/system/notes.service; "
-                "systemctl daemon-reload")
+    pair.sh(
+        N2,
+        "rm /usr/local/lib/notes.pl; sed -i 's/^ExecStart=/ExecStartPre=\\/bin\\/false\\n&/' "
+        "/etc/systemd/system/notes.service; systemctl daemon-reload",
+    )
     with writing(pair.lab) as writer:
         said = pair.run("move", "notes")
     assert said.code == 4

@@ -1,4 +1,5 @@
-"""An NFS server on logical volumes above DRBD, made by hand as docs/services.md says: `init` finds it, and it moves with its locks."""
+"""An NFS server on logical volumes above DRBD, made by hand as docs/services.md says: `init` finds it, and it moves
+with its locks."""
 
 from __future__ import annotations
 
@@ -56,6 +57,8 @@ def test_it_is_found_and_moves_with_the_locks_of_its_clients(tmp_path, monkeypat
         assert said.code == 0, said.err
         assert pair.sh(N1, "dmsetup ls").strip() == "No devices found"
         assert "/srv/mail" in pair.sh(N2, "cat /proc/mounts; echo >/run/moved")
-        pair.until(lambda: "written" in pair.sh(N2, "ls /run"), "it writes long before the grace period of 90 s is over")
+        pair.until(
+            lambda: "written" in pair.sh(N2, "ls /run"), "it writes long before the grace period of 90 s is over"
+        )
         assert pair.sh(N2, "cat /srv/files/public/file") == "before\nafter\n"
         assert "POSIX" in pair.sh(N2, "cat /proc/locks")

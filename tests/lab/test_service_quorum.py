@@ -1,4 +1,5 @@
-"""A service with a tie-breaker on a real DRBD 9, without any fence agent. The longest pause of each event is printed: `pytest -s`."""
+"""A service with a tie-breaker on a real DRBD 9, without any fence agent. The longest pause of each event is printed:
+`pytest -s`."""
 
 from __future__ import annotations
 
@@ -27,7 +28,9 @@ def test_the_other_node_takes_over_and_the_first_one_catches_up(drbd_9, tmp_path
         print(f"\n{event.__name__}: the client waited for {writer.longest:.1f} s at most")
         drbd_9.heal()
         drbd_9.power_on(N1)
-        assert wait_until(lambda: pair.sh(N1, "drbdadm status").count("disk:UpToDate") == 2, 180, 2), pair.run("status").out
+        assert wait_until(lambda: pair.sh(N1, "drbdadm status").count("disk:UpToDate") == 2, 180, 2), pair.run(
+            "status"
+        ).out
         pair.until(lambda: set(three.peers(N1).values()) == {"Connected"}, "it has its tie-breaker again")
     assert pair.serves() == [N2]
     assert writer.answered.keys() <= pair.written(N2)

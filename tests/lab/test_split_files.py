@@ -1,4 +1,5 @@
-"""Which files a split changed, against real kernels: GFS2 on LVM and ext4 on DRBD, changed on both sides while the cable is cut.
+"""Which files a split changed, against real kernels: GFS2 on LVM and ext4 on DRBD, changed on both sides while the
+cable is cut.
 
 The second side takes over a file system that was not unmounted: its journal's replay marks what nobody changed.
 """
@@ -15,14 +16,14 @@ from attrs import define, frozen
 
 from fixtures.lab import LabSpec
 from fixtures.lab.config import FILE_SERVER, _fence
-from orchestrator.cli.common import reaching
+from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import load
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.dump_md import read_dump
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.compare_files import approximate_file_report, exact_file_report, remove_disk_views
+from orchestrator.recovery.dump_md import parse_metadata_dump
 from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.file_report import approximate, clear_views, report
-from orchestrator.recovery.files import Change, FileReport
-from orchestrator.recovery.saved_files import SavedFiles, save_files, take_all
+from orchestrator.recovery.file_changes import FileChangeKind, FileReport
+from orchestrator.recovery.saved_files import SavedFiles, extract_all_files, save_changed_files
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
@@ -38,9 +39,16 @@ mkfs.gfs2 -q -O -p lock_nolock -j 2 -J 8 /dev/vg-a/files
 """A volume in two pieces, the second before the first."""
 
 KINDS = {
-    "gfs2": (GFS2, f"mkdir -p {M}; vgchange -q -ay vg-a && mount -t gfs2 -o noatime /dev/vg-a/files {M}",
-             f"umount {M} && vgchange -q -an vg-a"),
-    "ext4": ("mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 /dev/drbd1", f"mkdir -p {M}; mount -o noatime /dev/drbd1 {M}", f"umount {M}"),
+    "gfs2": (
+        GFS2,
+        f"mkdir -p {M}; vgchange -q -ay vg-a && mount -t gfs2 -o noatime /dev/vg-a/files {M}",
+        f"umount {M} && vgchange -q -an vg-a",
+    ),
+    "ext4": (
+        "mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 /dev/drbd1",
+        f"mkdir -p {M}; mount -o noatime /dev/drbd1 {M}",
+        f"umount {M}",
+    ),
 }
 BEFORE = f"""
 cd {M} && mkdir folder many || exit
@@ -60,19 +68,30 @@ chmod 600 ch_s; mv ren_s ren_s2; rm del_s; echo tiny >tiny_s; sync
 """
 ODD = "odd\nname ü"
 EXPECTED = {
-    ("both", Change.BOTH, "", ""),
-    *((name, Change.CHANGED, N2, "") for name in ("base3", ODD, "many/s17")),
-    *((name, Change.CREATED, N2, "") for name in ("new_v", "tiny_v", "hard_v")),
-    ("ren_v2", Change.RENAMED, N2, "ren_v"), *((f"folder2/{name}", Change.RENAMED, N2, f"folder/{name}") for name in ("x1", "x2")),
-    ("del_v", Change.DELETED, N2, ""),
-    ("base1", Change.CHANGED, N1, ""), *((name, Change.CREATED, N1, "") for name in ("new_s", "tiny_s")),
-    ("ren_s2", Change.RENAMED, N1, "ren_s"), ("del_s", Change.DELETED, N1, ""),
+    ("both", FileChangeKind.BOTH, "", ""),
+    *((name, FileChangeKind.CHANGED, N2, "") for name in ("base3", ODD, "many/s17")),
+    *((name, FileChangeKind.CREATED, N2, "") for name in ("new_v", "tiny_v", "hard_v")),
+    ("ren_v2", FileChangeKind.RENAMED, N2, "ren_v"),
+    *((f"folder2/{name}", FileChangeKind.RENAMED, N2, f"folder/{name}") for name in ("x1", "x2")),
+    ("del_v", FileChangeKind.DELETED, N2, ""),
+    ("base1", FileChangeKind.CHANGED, N1, ""),
+    *((name, FileChangeKind.CREATED, N1, "") for name in ("new_s", "tiny_s")),
+    ("ren_s2", FileChangeKind.RENAMED, N1, "ren_s"),
+    ("del_s", FileChangeKind.DELETED, N1, ""),
 }
 MOVED = {"folder2/x1", "folder2/x2"}
 """The survivor has them as they are, under another name: they are not saved."""
 INODES = {  # changed in nothing but their inode
-    "gfs2": {("ch_v", Change.CHANGED, N2, ""), ("base4", Change.CHANGED, N2, ""), ("ch_s", Change.CHANGED, N1, "")},
-    "ext4": {("ch_v", Change.DIFFERS, N2, ""), ("base4", Change.DIFFERS, N2, ""), ("ch_s", Change.DIFFERS, N1, "")},
+    "gfs2": {
+        ("ch_v", FileChangeKind.CHANGED, N2, ""),
+        ("base4", FileChangeKind.CHANGED, N2, ""),
+        ("ch_s", FileChangeKind.CHANGED, N1, ""),
+    },
+    "ext4": {
+        ("ch_v", FileChangeKind.DIFFERS, N2, ""),
+        ("base4", FileChangeKind.DIFFERS, N2, ""),
+        ("ch_s", FileChangeKind.DIFFERS, N1, ""),
+    },
 }
 NOTHING_OF_OURS = """
 for dm in /sys/block/dm-*; do [ -r $dm/dm/name ] && grep orchestrate $dm/dm/name; done; losetup -a
@@ -82,15 +101,17 @@ grep orchestrate /proc/mounts; ls -d /run/orchestrate/view* 2>/dev/null; :
 
 SPEC = LabSpec(nodes=2, memory=400, disk=256, flavour="full")
 DRBD_ONLY = {
-    'name = "NASCluster"\n': 'name = "NASCluster"\naccept_no_fencing = true\n', FILE_SERVER.format(number=0): "",
+    'name = "NASCluster"\n': 'name = "NASCluster"\naccept_no_fencing = true\n',
+    FILE_SERVER.format(number=0): "",
     **{_fence(node): "" for node in SPEC.plan()},
 }
-"""The lab's cluster.toml without what stands on DRBD: GFS2 is mounted by hand, without a lock manager, and nobody is shot."""
+"""The lab's cluster.toml without what stands on DRBD: GFS2 is mounted by hand, without a lock manager, and nobody is
+shot."""
 
 
 @frozen
 class Request:
-    """See orchestrator.recovery.site."""
+    """See orchestrator.recovery.node_disk."""
 
     resource: str = "r0"
     victim: str = N2
@@ -131,26 +152,32 @@ class Split(Cluster):
     def victim_extents(self) -> Extents:
         """The victim's DRBD taken down, its bitmap."""
         self.sh(N2, "cd /; drbdadm secondary r0; drbdadm disconnect r0; drbdadm down r0; drbdadm apply-al r0")
-        return read_dump(self.sh(N2, "drbdmeta 1 v08 /dev/ubdb internal dump-md 2>/dev/null")).extents
+        return parse_metadata_dump(self.sh(N2, "drbdmeta 1 v08 /dev/ubdb internal dump-md 2>/dev/null")).extents
 
     def survivor_extents(self) -> Extents:
         """The survivor's bitmap, written down while its file system stands still."""
         flush = "for word in disconnect connect disconnect; do drbdadm $word r0 >/dev/null 2>&1; done"
-        return read_dump(self.sh(N1, f"fsfreeze -f {M}; {flush};"
-                                     f" drbdmeta --force 1 v08 /dev/ubdb internal dump-md 2>/dev/null; fsfreeze -u {M}")).extents
+        return parse_metadata_dump(
+            self.sh(
+                N1,
+                f"fsfreeze -f {M}; {flush};"
+                f" drbdmeta --force 1 v08 /dev/ubdb internal dump-md 2>/dev/null; fsfreeze -u {M}",
+            )
+        ).extents
 
     def asked(self, *calls: object) -> list[object]:
         """Async functions of (remote, request, ...), each as a tuple with its further arguments."""
+
         async def run() -> list[object]:
-            async with reaching(load(self.config())) as remote:
-                assert isinstance(remote, Remote)
+            async with connect_to_nodes(load(self.config())) as remote:
+                assert isinstance(remote, NodeScriptRunner)
                 return [await call[0](remote, Request(), *call[1:]) for call in calls]  # type: ignore[index]  # (function, arguments)
 
         return anyio.run(run)
 
     def report(self, mine: Extents, theirs: Extents) -> FileReport:
         """`report`, and no view is left."""
-        (found,) = self.asked((report, mine, theirs))
+        (found,) = self.asked((exact_file_report, mine, theirs))
         assert isinstance(found, FileReport)
         assert self.both(NOTHING_OF_OURS) == {N1: "", N2: ""}
         return found
@@ -177,14 +204,14 @@ def split(request: pytest.FixtureRequest, labs: Cluster, tmp_path: Path) -> Iter
         made.both(f"cd /; {KINDS[made.kind][2]}")
 
 
-def files(found: FileReport) -> set[tuple[str, Change, str, str]]:
+def files(found: FileReport) -> set[tuple[str, FileChangeKind, str, str]]:
     """Every file of a report."""
-    return {(one.path, one.change, one.node, one.was) for one in found.changes if one.kind == "f"}
+    return {(one.path, one.change, one.node, one.was) for one in found.changes if one.file_type == "f"}
 
 
 def test_exactly_the_changed_files(split: Split, tmp_path: Path) -> None:
     """Before anything is stopped; after the victim was unmounted and taken down; and its files saved."""
-    (early,) = split.asked((approximate,))
+    (early,) = split.asked((approximate_file_report,))
     assert isinstance(early, FileReport)
     assert early.approximate
     assert not early.unmapped
@@ -194,11 +221,14 @@ def test_exactly_the_changed_files(split: Split, tmp_path: Path) -> None:
     found = split.report(mine, theirs)
     assert not found.unmapped
     assert files(found) == EXPECTED | INODES[split.kind]
-    wanted = {path for path, change, node, _ in files(found)
-              if change is Change.DIFFERS or (node != N1 and change is not Change.DELETED)}
-    assert {one.path for one in found.to_save() if one.kind == "f"} == wanted - MOVED
-    split.asked((save_files, found, tmp_path))
-    take_all(SavedFiles.read(tmp_path), tmp_path / "out")
+    wanted = {
+        path
+        for path, change, node, _ in files(found)
+        if change is FileChangeKind.DIFFERS or (node != N1 and change is not FileChangeKind.DELETED)
+    }
+    assert {one.path for one in found.changes_to_save() if one.file_type == "f"} == wanted - MOVED
+    split.asked((save_changed_files, found, tmp_path))
+    extract_all_files(SavedFiles.from_folder(tmp_path), tmp_path / "out")
     folder = tmp_path / "out" / ("vg-a/files" if split.kind == "gfs2" else "r0")
     assert (folder / "tiny_v").read_text() == "tiny\n"
     assert (folder / ODD).stat().st_size == 50005
@@ -208,18 +238,23 @@ def test_exactly_the_changed_files(split: Split, tmp_path: Path) -> None:
 
 
 def test_after_a_power_cut_nothing_of_the_victims_is_missing(split: Split) -> None:
-    """The victim's journal is not empty: what only it has counts; and a view that was left standing is taken down first."""
+    """The victim's journal is not empty: what only it has counts; and a view that was left standing is taken down
+    first."""
     split.must(N2, f"cd {M} && chmod 640 base2 && echo late >late_v && sync")
     split.lab.power_off(N2)
     split.lab.power_on(N2)
     split.must(N2, "modprobe drbd; modprobe gfs2; ! grep 1: /proc/drbd")
     theirs, mine = split.survivor_extents(), split.victim_extents()
-    assert mine.blocks > 1024, "a power cut marks whole extents of 4 MiB"
+    assert mine.block_count > 1024, "a power cut marks whole extents of 4 MiB"
     found = split.report(mine, theirs)
     assert not found.unmapped
-    saved = {one.path for one in found.to_save() if one.kind == "f"}
-    assert {path for path, change, node, _ in EXPECTED | INODES[split.kind] if node != N1 and change is not Change.DELETED} - MOVED <= saved
+    saved = {one.path for one in found.changes_to_save() if one.file_type == "f"}
+    assert {
+        path
+        for path, change, node, _ in EXPECTED | INODES[split.kind]
+        if node != N1 and change is not FileChangeKind.DELETED
+    } - MOVED <= saved
     assert {"base2", "late_v"} <= saved
     assert len([path for path in saved if path.startswith("many/")]) == 1, "files that nobody changed"
-    assert ("del_s", Change.DELETED, N1, "") in files(found)
-    split.asked((clear_views,))
+    assert ("del_s", FileChangeKind.DELETED, N1, "") in files(found)
+    split.asked((remove_disk_views,))

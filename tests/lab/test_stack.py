@@ -1,4 +1,5 @@
-"""The whole file server, from blank disks to SMB and back: power cuts, a killed orchestrator, and what may be wrong on a node.
+"""The whole file server, from blank disks to SMB and back: power cuts, a killed orchestrator, and what may be wrong on
+a node.
 
 In the order of this file; each scenario begins with what the one before left, or makes it so.
 """
@@ -22,7 +23,9 @@ KILLS = int(os.environ.get("STACK_KILLS", "1"))
 def test_blank_disks_to_shares_and_then_silence(blank: StackCluster) -> None:
     planned = blank.run("plan", "--json")
     assert planned.code == 10, planned.err
-    destructive = sorted((item["node"], item["key"].split(":")) for item in planned.json()["items"] if item["destructive"])
+    destructive = sorted(
+        (item["node"], item["key"].split(":")) for item in planned.json()["items"] if item["destructive"]
+    )
     assert [(node, words[1] if words[0] == "start-layer" else words[0]) for node, words in destructive] == ONCE
 
     blank.up()
@@ -31,12 +34,19 @@ def test_blank_disks_to_shares_and_then_silence(blank: StackCluster) -> None:
     surprises = [record for record in blank.records() if record.get("surprise")]
     assert not surprises, surprises
 
-    before = blank.both("ls -lR --time-style=full-iso /etc/drbd.d /etc/corosync /etc/dlm /etc/lvm /etc/samba /etc/orchestrate")
+    before = blank.both(
+        "ls -lR --time-style=full-iso /etc/drbd.d /etc/corosync /etc/dlm /etc/lvm /etc/samba /etc/orchestrate"
+    )
     sent = len([record for record in blank.records() if record["kind"] == "intent"])
     assert blank.up("--json").json()["steps_sent"] == 0
     assert "Nothing to do" in blank.up().out
     assert len([record for record in blank.records() if record["kind"] == "intent"]) == sent
-    assert blank.both("ls -lR --time-style=full-iso /etc/drbd.d /etc/corosync /etc/dlm /etc/lvm /etc/samba /etc/orchestrate") == before
+    assert (
+        blank.both(
+            "ls -lR --time-style=full-iso /etc/drbd.d /etc/corosync /etc/dlm /etc/lvm /etc/samba /etc/orchestrate"
+        )
+        == before
+    )
     assert blank.run("plan").code == 0
 
 
@@ -66,7 +76,11 @@ def test_power_cut_of_both_and_nothing_touches_the_backing_disk(serving: StackCl
 
 @pytest.mark.long
 def test_smb_conf_that_samba_does_not_understand(serving: StackCluster) -> None:
-    serving.sh(N2, "systemctl stop smbd; cd /etc/samba; cp -p smb.conf /root; printf '[global]\\n\\tguest ok = perhaps\\n' >>smb.conf")
+    serving.sh(
+        N2,
+        "systemctl stop smbd; cd /etc/samba; cp -p smb.conf /root; printf '[global]\\n\\tguest ok = perhaps\\n' "
+        ">>smb.conf",
+    )
     try:
         said = serving.up(code=4)
         assert "perhaps" in said.err

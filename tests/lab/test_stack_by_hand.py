@@ -1,7 +1,7 @@
 """Where a human is the fence: nothing goes on before somebody has said that the other node is off, and then at once.
 
-By choice (`method = "manual"`), or because a node's management controller died with it. And what a node that was away may not
-do: serve what it has left, when the other one went on without it.
+By choice (`method = "manual"`), or because a node's management controller died with it. And what a node that was away
+may not do: serve what it has left, when the other one went on without it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 FROZEN = 90.0
 """Seconds after which a loss must have been noticed, at most."""
 STATUS = 30.0
-"""Seconds after which `status` must have answered, whatever hangs: half of what a look is given. Who waits for a lock never does."""
+"""Seconds after which `status` must have answered, whatever hangs: half of what a look is given. Who waits for a lock
+never does."""
 BY_HAND = {'agent = "fence_ipmilan"': 'method = "manual"'}
 
 
@@ -34,7 +35,8 @@ def by_hand(serving: StackCluster) -> StackCluster:
 
 
 def freezes(nodes: StackCluster, writers: dict[str, Writer], *words: str) -> str:
-    """Wait until `status` says that what these writers are on hangs, since when, and these words; meanwhile nobody writes."""
+    """Wait until `status` says that what these writers are on hangs, since when, and these words; meanwhile nobody
+    writes."""
     said = ""
     last: dict[str, int] = {}
     seen: dict[str, int] = {}
@@ -70,8 +72,10 @@ def acknowledged(nodes: StackCluster, survivor: Writer, victim: str) -> None:
     until(lambda: survivor.last > held + 20, "the survivor goes on writing", FROZEN)
     _, again = survivor.resumed(began)
     heard = at + stamps(nodes, survivor.node, f"{victim} is off .a human says so", clock)[0] - clock
-    print(f"\nfence-ack: took {told - began:.1f} s; {survivor.node} heard it after {heard - began:.1f} s,"
-          f" and wrote again {again - heard:.1f} s later")
+    print(
+        f"\nfence-ack: took {told - began:.1f} s; {survivor.node} heard it after {heard - began:.1f} s,"
+        f" and wrote again {again - heard:.1f} s later"
+    )
     assert again - heard < 10
 
 

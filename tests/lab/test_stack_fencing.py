@@ -56,7 +56,10 @@ def test_a_node_without_power_and_the_survivor_serves(serving: StackCluster) -> 
         held = writers[N1].last
         until(lambda: writers[N1].last > held + 20, "the survivor goes on writing", AGAIN)
         _, again = writers[N1].resumed(began)
-        print(f"\npower off: {N1} wrote again after {again - began:.1f} s, a file through SMB was there after {seconds:.1f} s")
+        print(
+            f"\npower off: {N1} wrote again after {again - began:.1f} s, a file through SMB was there after "
+            f"{seconds:.1f} s"
+        )
         assert max(seconds, again - began) < AGAIN
         assert serving.lab.is_on(N1)
     acked = {node: writer.last for node, writer in writers.items()}

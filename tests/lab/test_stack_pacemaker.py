@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from states.consent import token_of
-from states.identifiers import Identifiers
+from states.model.discard_consent import hash_identifiers
+from states.model.generation_identifiers import Identifiers
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.pacemaker_pair import BUSY, MOUNT, SPEC, PacemakerPair
 from tests.lab.saved import gi
@@ -38,11 +38,14 @@ def split(pair: PacemakerPair) -> str:
     pair.lab.cut(VICTIM, "repl")
     pair.until(lambda: all("cs:Connected" not in pair.proc(node) for node in (N1, N2)), "both notice", BUSY)
     pair.sh(SURVIVOR, f"echo kept >{MOUNT}/kept; sync {MOUNT}/kept")
-    pair.sh(VICTIM, f"drbdadm primary r0 && mount /dev/drbd1 {MOUNT} && echo '{LOST}' >{MOUNT}/lost\n"
-                    f"umount {MOUNT}; drbdadm secondary r0")
+    pair.sh(
+        VICTIM,
+        f"drbdadm primary r0 && mount /dev/drbd1 {MOUNT} && echo '{LOST}' >{MOUNT}/lost\n"
+        f"umount {MOUNT}; drbdadm secondary r0",
+    )
     pair.lab.heal(VICTIM)
     pair.until(lambda: all("cs:StandAlone" in pair.proc(node) for node in (N1, N2)), "both give up", BUSY)
-    return token_of("r0", tuple((node, Identifiers.bare(gi(pair, node))) for node in (N1, N2)))
+    return hash_identifiers("r0", tuple((node, Identifiers.parse_without_flags(gi(pair, node))) for node in (N1, N2)))
 
 
 def assert_in_charge(pair: PacemakerPair) -> None:
@@ -59,8 +62,18 @@ def assert_in_charge(pair: PacemakerPair) -> None:
 def test_saved_recovered_and_given_back(managed: PacemakerPair, tmp_path: Path) -> None:
     """The file system is served all the while. `--no-image`, because only the saved file is asked for."""
     token, archives = split(managed), tmp_path / "archives"
-    said = managed.run("recover-splitbrain", "r0", "--victim", VICTIM, "--shown", token, "--archive", str(archives),
-                       "--no-image", timeout=LONG)
+    said = managed.run(
+        "recover-splitbrain",
+        "r0",
+        "--victim",
+        VICTIM,
+        "--shown",
+        token,
+        "--archive",
+        str(archives),
+        "--no-image",
+        timeout=LONG,
+    )
     assert said.code == 0, said.err
     assert_in_charge(managed)
     assert managed.actions() == {"monitor", "cancel"}

@@ -1,4 +1,5 @@
-"""What happens to a file server that is in use: its nodes are restarted one by one, and a cable is cut while it comes up."""
+"""What happens to a file server that is in use: its nodes are restarted one by one, and a cable is cut while it comes
+up."""
 
 from __future__ import annotations
 
@@ -14,10 +15,11 @@ from tests.lab.writers import POLITE_WRITER
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 GIVEN_UP = 120.0
-"""Seconds after which `up` must have given up on a node it cannot reach any more: what its peer is doing is waited for."""
+"""Seconds after which `up` must have given up on a node it cannot reach any more: what its peer is doing is waited
+for."""
 GAP = 40.0
-"""Seconds the peer's writer may be silent at most while a node leaves and comes back: the locks are recovered both times. Both
-limits are for a machine that is busy with other things; what it took is printed."""
+"""Seconds the peer's writer may be silent at most while a node leaves and comes back: the locks are recovered both
+times. Both limits are for a machine that is busy with other things; what it took is printed."""
 
 
 def test_the_management_network_is_cut_while_it_comes_up(serving: StackCluster) -> None:
@@ -66,18 +68,23 @@ def test_one_node_after_the_other_and_its_peer_serves(serving: StackCluster, wor
     process.communicate()
     assert process.returncode == 0, "".join(lines)
     gaps = {N2: writers[N2].longest(turn[N1], turn[N2]), N1: writers[N1].longest(turn[N2], ended)}
-    print(f"\nfirst turn {turn[N2] - turn[N1]:.0f} s, second {ended - turn[N2]:.0f} s; the peer's longest gap: "
-          + ", ".join(f"{node} {gap:.1f} s" for node, gap in gaps.items()))
+    print(
+        f"\nfirst turn {turn[N2] - turn[N1]:.0f} s, second {ended - turn[N2]:.0f} s; the peer's longest gap: "
+        + ", ".join(f"{node} {gap:.1f} s" for node, gap in gaps.items())
+    )
     assert max(gaps.values()) < GAP
     assert_one_at_a_time(serving, before)
     serving.assert_serving()
     assert_nothing_lost(serving, {node: writer.last for node, writer in writers.items()})
-    rebooted = {node for node, boot in serving.both("cat /proc/sys/kernel/random/boot_id").items() if boot != boots[node]}
+    rebooted = {
+        node for node, boot in serving.both("cat /proc/sys/kernel/random/boot_id").items() if boot != boots[node]
+    }
     assert rebooted == ({N1, N2} if words else set())
 
 
 def assert_one_at_a_time(nodes: StackCluster, since: int) -> None:
-    """By the journal: no layer of the second is stopped before the first has everything back, and both sides are UpToDate."""
+    """By the journal: no layer of the second is stopped before the first has everything back, and both sides are
+    UpToDate."""
     records = nodes.records()[since:]
     stops = [n for n, one in enumerate(records) if one["kind"] == "intent" and one["key"].startswith("stop-layer:")]
     second = next(n for n in stops if records[n]["node"] == N2)
@@ -106,7 +113,10 @@ def test_ctdb_is_healthy_on_both_and_files_go_across(serving: StackCluster) -> N
         serving.run("down")
 
 
-CLOSED = "iptables-legacy -A INPUT -i lo -j ACCEPT; iptables-legacy -A INPUT -i vec0 -j ACCEPT; iptables-legacy -P INPUT DROP"
+CLOSED = (
+    "iptables-legacy -A INPUT -i lo -j ACCEPT; iptables-legacy -A INPUT -i vec0 -j ACCEPT; iptables-legacy -P INPUT "
+    "DROP"
+)
 """Only this machine and the management network are let in."""
 
 

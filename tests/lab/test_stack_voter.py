@@ -35,9 +35,15 @@ def whole(nodes: StackCluster) -> None:
 
 def writes(nodes: StackCluster, node: str, name: str) -> bool:
     """A write is there within a few seconds; what hangs is left behind."""
-    nodes.sh(node, f"(echo {name} >{MOUNT}/{name} && sync {MOUNT}/{name} && echo done >/run/wrote.{name}) >/dev/null 2>&1 </dev/null &")
+    nodes.sh(
+        node,
+        f"(echo {name} >{MOUNT}/{name} && sync {MOUNT}/{name} && echo done >/run/wrote.{name}) >/dev/null 2>&1 "
+        "</dev/null &",
+    )
     try:
-        nodes.until(lambda: "done" in nodes.sh(node, f"cat /run/wrote.{name} 2>/dev/null"), f"{name} is written on {node}", 60)
+        nodes.until(
+            lambda: "done" in nodes.sh(node, f"cat /run/wrote.{name} 2>/dev/null"), f"{name} is written on {node}", 60
+        )
     except AssertionError:
         return False
     return True
@@ -49,14 +55,18 @@ def test_three_votes_and_two_copies(nodes: StackCluster) -> None:
     assert "Expected votes:   3" in said, said
     assert "Total votes:      3" in said, said
     assert "2Node" not in said, said
-    assert nodes.sh(N3, "ls /etc/drbd.d/*.res 2>/dev/null; grep cs: /proc/drbd 2>/dev/null; :") == ""  # its module may be loaded
+    assert (
+        nodes.sh(N3, "ls /etc/drbd.d/*.res 2>/dev/null; grep cs: /proc/drbd 2>/dev/null; :") == ""
+    )  # its module may be loaded
     assert nodes.run("status").code == 0
     assert N3 not in "".join(line for line in nodes.run("check").out.splitlines() if "PROBLEM" in line.upper())
 
 
 def test_the_third_may_go_and_nobody_waits(nodes: StackCluster) -> None:
     nodes.lab.power_off(N3)
-    nodes.until(lambda: "Total votes:      2" in nodes.sh(N1, "corosync-quorumtool -s"), "corosync has lost the third", 60)
+    nodes.until(
+        lambda: "Total votes:      2" in nodes.sh(N1, "corosync-quorumtool -s"), "corosync has lost the third", 60
+    )
     for node in (N1, N2):
         assert writes(nodes, node, f"without-{node}"), node
     said = nodes.up(code=6)

@@ -1,4 +1,5 @@
-"""On real kernels: a share that is unmounted by hand is noticed, and a standby supervisor takes over from one that has vanished."""
+"""On real kernels: a share that is unmounted by hand is noticed, and a standby supervisor takes over from one that has
+vanished."""
 
 from __future__ import annotations
 
@@ -38,13 +39,17 @@ def test_an_unmounted_share_and_a_supervisor_that_vanishes_with_the_serving_node
         pair.until(lambda: '"first_seen"' in first_log(), "it watches")
         pair.sh(N1, f"umount -l {WHERE}")
         began = time.monotonic()
-        pair.until(lambda: any('"moved"' in line and "mount notes" in line for line in first_log().splitlines()),
-                   "it sees that the mount is gone")
+        pair.until(
+            lambda: any('"moved"' in line and "mount notes" in line for line in first_log().splitlines()),
+            "it sees that the mount is gone",
+        )
         print(f"\nthe missing mount was seen after {time.monotonic() - began:.1f} s")
         pair.until(lambda: pair.serves() == [N1] and pair.idle(), "it is mounted again")
         with standby(pair, "second") as (_, second_log), writing(pair.lab) as writer:
             pair.until(lambda: "standing_by" in second_log(), "the second one stands by")
-            first.send_signal(signal.SIGSTOP)  # its connections stay open and silent, as those of a machine without power
+            first.send_signal(
+                signal.SIGSTOP
+            )  # its connections stay open and silent, as those of a machine without power
             began = time.monotonic()
             pair.lab.power_off(N1)
             pair.until(lambda: "taking_over" in second_log(), "the second one takes over")

@@ -1,7 +1,8 @@
-"""`orchestrate supervise` on real kernels: a fault, what it sees, decides and brings about, what it tells meanwhile; nothing is lost.
+"""`orchestrate supervise` on real kernels: a fault, what it sees, decides and brings about, what it tells meanwhile;
+nothing is lost.
 
-The same faults on simulated nodes, with every line of their stories: tests/sim/test_supervise.py. Here the order of what a busy
-machine does is not its own, so a golden has the lines that have to come, in their order.
+The same faults on simulated nodes, with every line of their stories: tests/sim/test_supervise.py. Here the order of
+what a busy machine does is not its own, so a golden has the lines that have to come, in their order.
 """
 
 from __future__ import annotations
@@ -84,7 +85,8 @@ def test_the_management_network_cut(watched: Watched) -> None:
     assert not [line for line in watched.supervisor.story() if line.startswith("doing: repairing")]
 
 
-# -- faults that cost a node its power: its peer serves, it is said to be off, and a human switches it on ------------------
+# -- faults that cost a node its power: its peer serves, it is said to be off, and a human switches it on --------------
+
 
 def test_a_power_cut(watched: Watched) -> None:
     watched.nodes.lab.power_off(N2)

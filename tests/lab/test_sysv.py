@@ -1,6 +1,8 @@
-"""The how-to's pair on nodes with run levels: from blank disks to serving, through a boot, down, and what the how-to's own boot does.
+"""The how-to's pair on nodes with run levels: from blank disks to serving, through a boot, down, and what the how-to's
+own boot does.
 
-Real are the kernels' DRBD, DLM and GFS2, the order of the boot and the places of its scripts; docs/lab.md says what stands in.
+Real are the kernels' DRBD, DLM and GFS2, the order of the boot and the places of its scripts; docs/lab.md says what
+stands in.
 """
 
 from __future__ import annotations
@@ -55,7 +57,9 @@ class OldCluster(Cluster):
     def put(self, node: str, name: str, seed: int) -> str:
         """Through the node's own smbd; its checksum."""
         text = random.Random(seed).randbytes(50_000).hex()
-        said = self.sh(node, f"cat >/tmp/{name} <<'END'\n{text}\nEND\nsmbclient -N //localhost/{SHARE} -c 'put /tmp/{name} {name}'")
+        said = self.sh(
+            node, f"cat >/tmp/{name} <<'END'\n{text}\nEND\nsmbclient -N //localhost/{SHARE} -c 'put /tmp/{name} {name}'"
+        )
         assert "putting file" in said, said
         return hashlib.sha256(f"{text}\n".encode()).hexdigest()
 
@@ -65,8 +69,8 @@ class OldCluster(Cluster):
         return self.sh(node, "sha256sum </tmp/got; rm /tmp/got").split()[0] if "getting file" in said else said
 
     def reboot(self) -> None:
-        """Both, in an orderly way, by their run levels. Where cman is in the boot, the first that is up has the other one shot, if that
-        boots more slowly: it is switched on again."""
+        """Both, in an orderly way, by their run levels. Where cman is in the boot, the first that is up has the other
+        one shot, if that boots more slowly: it is switched on again."""
         with ThreadPoolExecutor(2) as pool:
             list(pool.map(self._reboot, (N1, N2)))
 
@@ -109,8 +113,12 @@ def test_the_how_to_s_own_boot_takes_the_disk_from_drbd(old: OldCluster) -> None
     old.reboot()
     assert all("ubdb is held" in left for left in old.both(LEFT).values())
     said = old.run("check")
-    for word in ("uses the backing disk of r0 behind DRBD's back", "clvmd starts before DRBD", "LVM sees the disk below r0",
-                 "drbd S70 K08 (right: S20 K80)"):
+    for word in (
+        "uses the backing disk of r0 behind DRBD's back",
+        "clvmd starts before DRBD",
+        "LVM sees the disk below r0",
+        "drbd S70 K08 (right: S20 K80)",
+    ):
         assert word in said.out, word
     said = old.run("up")
     assert (said.code, "while DRBD was down there" in said.err) == (3, True), said

@@ -1,4 +1,5 @@
-"""Three nodes on a real DRBD 9. Any side of a split brain can lose, and what it had comes back from its archive byte for byte."""
+"""Three nodes on a real DRBD 9. Any side of a split brain can lose, and what it had comes back from its archive byte
+for byte."""
 
 from __future__ import annotations
 

@@ -36,10 +36,15 @@ def seed(lab: Lab) -> str:
     """The how-to's cluster.toml, with the way to the lab's nodes."""
     layout = lab.layout
     proxy = f"{shlex.quote(str(layout.proxy))} %h %p"
-    changes = {'key = "~/.ssh/id_rsa"': f'key = "{layout.key}"\nknown_hosts = "{layout.known_hosts}"\nproxy_command = {json.dumps(proxy)}',
-               'profile = "rhcs"\n': 'profile = "rhcs"\njournal = "journal.jsonl"\n', '"/dev/vda3"': f'"{ubd_name(1)}"'}
+    changes = {
+        'key = "~/.ssh/id_rsa"': f'key = "{layout.key}"\nknown_hosts = "{layout.known_hosts}"\nproxy_command = {json.dumps(proxy)}',
+        'profile = "rhcs"\n': 'profile = "rhcs"\njournal = "journal.jsonl"\n',
+        '"/dev/vda3"': f'"{ubd_name(1)}"',
+    }
     for number, node in zip((18, 19), SPEC.plan(), strict=True):
-        changes[f'address = "192.168.0.{number}"'] = f'address = "{node.address}"\nreplication_address = "{node.replication_address}"'
+        changes[f'address = "192.168.0.{number}"'] = (
+            f'address = "{node.address}"\nreplication_address = "{node.replication_address}"'
+        )
     text = SEED.read_text()
     for old, new in changes.items():
         assert text.count(old) == 1, old
@@ -53,9 +58,21 @@ def type_it(lab: Lab, folder: Path, typed: Typed) -> str:
     for there, here in names().items():
         text = text.replace(there, here)
     if typed.prompt == "$":
-        env = os.environ | {"PATH": f"{folder}:{os.environ['PATH']}", "COLUMNS": "140", "LC_ALL": "C.UTF-8", "PYTHONPATH": str(ROOT)}
-        done = subprocess.run(("bash", "-c", f"exec 2>&1; {text}"), check=False, cwd=folder, env=env, capture_output=True,
-                              text=True, timeout=900)
+        env = os.environ | {
+            "PATH": f"{folder}:{os.environ['PATH']}",
+            "COLUMNS": "140",
+            "LC_ALL": "C.UTF-8",
+            "PYTHONPATH": str(ROOT),
+        }
+        done = subprocess.run(
+            ("bash", "-c", f"exec 2>&1; {text}"),
+            check=False,
+            cwd=folder,
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=900,
+        )
     else:
         done = lab.run(typed.prompt.rstrip("#"), "sh", timeout=120, stdin=text)
     out = done.stdout + done.stderr

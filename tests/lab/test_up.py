@@ -10,7 +10,15 @@ from tests.lab.cluster import DISK, N1, N2, Cluster
 def test_blank_to_dual_primary_and_then_silence(cluster: Cluster) -> None:
     planned = cluster.run("plan")
     assert planned.code == 10, planned.err
-    for words in ("create metadata", "attach", "connect", "force primary", "promote", "(cannot be undone)", "connecting discards nothing"):
+    for words in (
+        "create metadata",
+        "attach",
+        "connect",
+        "force primary",
+        "promote",
+        "(cannot be undone)",
+        "connecting discards nothing",
+    ):
         assert words in planned.out
 
     first = cluster.up()
@@ -24,7 +32,10 @@ def test_blank_to_dual_primary_and_then_silence(cluster: Cluster) -> None:
     again = cluster.up()
     assert "Nothing to do" in again.out
     assert len([record for record in cluster.records() if record["kind"] == "intent"]) == len(first_intents(cluster))
-    assert cluster.both("dmesg | tail -n 1; ls -l --time-style=full-iso /etc/drbd.d; ls /var/lib/orchestrate/claims") == before
+    assert (
+        cluster.both("dmesg | tail -n 1; ls -l --time-style=full-iso /etc/drbd.d; ls /var/lib/orchestrate/claims")
+        == before
+    )
 
     nothing = cluster.run("plan")
     assert (nothing.code, "nothing to do" in nothing.out) == (0, True)
@@ -88,7 +99,10 @@ def test_starts_from_every_half_way(cluster: Cluster) -> None:
     halves = {
         "metadata on one": {N1: "drbdadm create-md --force r0"},
         "one side up": {N1: "drbdadm create-md --force r0; drbdadm up r0", N2: "drbdadm create-md --force r0"},
-        "both up": {N1: "drbdadm create-md --force r0; drbdadm up r0", N2: "drbdadm create-md --force r0; drbdadm up r0"},
+        "both up": {
+            N1: "drbdadm create-md --force r0; drbdadm up r0",
+            N2: "drbdadm create-md --force r0; drbdadm up r0",
+        },
     }
     for name, typed in halves.items():
         cluster.reset()
@@ -96,7 +110,9 @@ def test_starts_from_every_half_way(cluster: Cluster) -> None:
             cluster.sh(node, f"modprobe drbd; cat > /etc/drbd.d/r0.res <<'END'\n{file}\nEND\n{typed.get(node, '')}")
         cluster.up()
         cluster.assert_dual_primary()
-        assert [claim for claim in cluster.claims() if claim[1] == "force-primary"] == [(N1, "force-primary", "0")], name
+        assert [claim for claim in cluster.claims() if claim[1] == "force-primary"] == [(N1, "force-primary", "0")], (
+            name
+        )
 
 
 def test_a_file_system_is_never_written_over(cluster: Cluster) -> None:

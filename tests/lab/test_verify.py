@@ -1,4 +1,5 @@
-"""`orchestrate verify` on real kernels: what differs behind DRBD's back is found, and nothing is repaired unless told to."""
+"""`orchestrate verify` on real kernels: what differs behind DRBD's back is found, and nothing is repaired unless told
+to."""
 
 from __future__ import annotations
 
@@ -33,7 +34,9 @@ def behind(cluster: Cluster) -> None:
     """Both down, and blocks of one disk are written; DRBD cannot know, and connects them as equal."""
     assert cluster.run("down").code == 0
     for first, count in WRONG.items():
-        cluster.sh(N2, f"yes wrong | head -c {count * 4096} | dd of={DISK} bs=4096 seek={first} conv=notrunc,fsync 2>/dev/null")
+        cluster.sh(
+            N2, f"yes wrong | head -c {count * 4096} | dd of={DISK} bs=4096 seek={first} conv=notrunc,fsync 2>/dev/null"
+        )
     cluster.up()
     cluster.assert_dual_primary()
 
@@ -44,8 +47,10 @@ def repair(cluster: Cluster) -> None:
     assert (said.code, said.json()["blocks"], said.json()["out_of_sync_kib"]) == (0, 0, 0), said
     cluster.assert_dual_primary()
     (blocks,) = (cluster.folder / "archives").glob("r0-linux-nas02-*.blocks")
-    assert blocks.read_bytes() == b"".join((b"wrong\n" * 4096)[:count * 4096] for count in WRONG.values())
-    assert json.loads(blocks.with_name(f"{blocks.name}.json").read_text())["runs"] == [[first, count] for first, count in WRONG.items()]
+    assert blocks.read_bytes() == b"".join((b"wrong\n" * 4096)[: count * 4096] for count in WRONG.values())
+    assert json.loads(blocks.with_name(f"{blocks.name}.json").read_text())["runs"] == [
+        [first, count] for first, count in WRONG.items()
+    ]
     for first, count in WRONG.items():
         read = f"dd if={DISK} bs=4096 skip={first} count={count} iflag=direct 2>/dev/null | sha256sum"
         sums = cluster.both(read)

@@ -35,7 +35,7 @@ def by_hand(cluster: Cluster) -> Iterator[Cluster]:
     cluster.sh(N1, "drbdadm primary --force r0")
     cluster.until(lambda: copied(cluster) == 2, "both volumes are copied")
     text = cluster.lab.config_path.read_text()
-    cluster.changes[text[text.index("[resource.r0]"):]] = "[resource.r0]\nprimaries = 1\n"
+    cluster.changes[text[text.index("[resource.r0]") :]] = "[resource.r0]\nprimaries = 1\n"
     yield cluster
     cluster.both("drbdadm secondary r0; drbdadm down r0; vgremove -ff -y vg0")
 

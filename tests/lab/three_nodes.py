@@ -1,4 +1,5 @@
-"""Three nodes with a real DRBD 9. Debian has no such module: ORCHESTRATE_DRBD9 names a folder with one (docs/lab.md)."""
+"""Three nodes with a real DRBD 9. Debian has no such module: ORCHESTRATE_DRBD9 names a folder with one
+(docs/lab.md)."""
 
 from __future__ import annotations
 
@@ -21,7 +22,7 @@ rm -rf /var/lib/orchestrate /run/orchestrate /etc/drbd.d/r0.res*; blkdiscard -z 
 
 def digest(disk: Path) -> str:
     """Without DRBD's metadata at the end. pytest would take minutes to show how two disks differ."""
-    return hashlib.sha256(disk.read_bytes()[:-(1 << 20)]).hexdigest()
+    return hashlib.sha256(disk.read_bytes()[: -(1 << 20)]).hexdigest()
 
 
 @define
@@ -66,7 +67,9 @@ class Three(Cluster):
 
     def split(self) -> None:
         """The first node has written alone, and the second one together with the third."""
-        self.do(N1, "mkfs.ext4 -q -E nodiscard /dev/drbd1 4M")  # else all of a victim is saved, whatever the bitmaps say
+        self.do(
+            N1, "mkfs.ext4 -q -E nodiscard /dev/drbd1 4M"
+        )  # else all of a victim is saved, whatever the bitmaps say
         self.force_alone(N1)
         self.write(N1, 2, "minority")
         self.until(lambda: all(self.peers(node)[N1] != "Connected" for node in (N2, N3)), "the others have lost it")
@@ -83,7 +86,9 @@ class Three(Cluster):
         shown = self.run("recover-splitbrain", "r0", "--plan", "--json").json()
         tokens = {frozenset(side["node"] for side in one["sides"]): one["token"] for one in shown if one["split_brain"]}
         assert {victim, survivor} in list(tokens), shown
-        said = self.run("recover-splitbrain", "r0", "--victim", victim, "--shown", tokens[frozenset((victim, survivor))])
+        said = self.run(
+            "recover-splitbrain", "r0", "--victim", victim, "--shown", tokens[frozenset((victim, survivor))]
+        )
         assert said.code == code, said.err
 
     def restored(self, victim: str, survivor: str) -> str:

@@ -26,7 +26,7 @@ def test_the_whole_group_is_ended_and_nobody_else(tmp_path: Path) -> None:
     assert group_members(group.pid) == []
     assert other.alive()
     other.end_group()
-    other.end_group()       # what is gone stays gone
+    other.end_group()  # what is gone stays gone
 
 
 def test_what_hangs_goes_on_where_it_stood_and_can_be_ended(tmp_path: Path) -> None:
@@ -39,7 +39,7 @@ def test_what_hangs_goes_on_where_it_stood_and_can_be_ended(tmp_path: Path) -> N
     process.hold()
     process.end_group()
     assert not process.alive()
-    process.resume()        # what is gone stays gone
+    process.resume()  # what is gone stays gone
 
 
 def _state(pid: int) -> str:
@@ -189,13 +189,17 @@ def test_a_killed_image_build_leaves_no_mount_no_process_and_its_log(tmp_path: P
     program.chmod(0o755)
     work, log = tmp_path / "cache" / ".build-x", tmp_path / "cache" / "build.log"
     work.mkdir(parents=True)
-    script = "from pathlib import Path; from fixtures.lab import image\n" \
-             f"image._bootstrap(image.flavour('drbd'), Path({str(work / 'root')!r}), lambda text: None)"
+    script = (
+        "from pathlib import Path; from fixtures.lab import image\n"
+        f"image._bootstrap(image.flavour('drbd'), Path({str(work / 'root')!r}), lambda text: None)"
+    )
     env = os.environ | {"PATH": f"{program.parent}:{os.environ['PATH']}"}
     with subprocess.Popen([sys.executable, "-c", script], env=env) as build:
         assert wait_until(lambda: log.exists() and "mounted" in log.read_text(), 30), "the log has each line at once"
         assert "lab-test-mount" not in Path("/proc/self/mounts").read_text()
-        running = [int(one.name) for one in Path("/proc").glob("[0-9]*") if _argv(int(one.name)) == ["sleep", "600.184"]]
+        running = [
+            int(one.name) for one in Path("/proc").glob("[0-9]*") if _argv(int(one.name)) == ["sleep", "600.184"]
+        ]
         assert running
         build.kill()
     assert wait_until(lambda: not any(_argv(pid) == ["sleep", "600.184"] for pid in running), 10)

@@ -31,8 +31,18 @@ def test_what_is_no_size_is_refused(text: str) -> None:
         parse_size(text)
 
 
-@pytest.mark.parametrize("spec", [LabSpec(nodes=0), LabSpec(nodes=17), LabSpec(disks=0), LabSpec(disks=15),
-                                  LabSpec(memory=64), LabSpec(disk=1), LabSpec(suite="sid")])
+@pytest.mark.parametrize(
+    "spec",
+    [
+        LabSpec(nodes=0),
+        LabSpec(nodes=17),
+        LabSpec(disks=0),
+        LabSpec(disks=15),
+        LabSpec(memory=64),
+        LabSpec(disk=1),
+        LabSpec(suite="sid"),
+    ],
+)
 def test_impossible_labs_are_refused(spec: LabSpec) -> None:
     with pytest.raises(LabError):
         spec.check()
@@ -40,11 +50,16 @@ def test_impossible_labs_are_refused(spec: LabSpec) -> None:
 
 def test_nothing_of_two_nodes_is_the_same() -> None:
     nodes = LabSpec(nodes=16).plan()
-    for names in ([it.name for it in nodes], [it.address for it in nodes], [it.replication_address for it in nodes],
-                  [it.bmc_port for it in nodes], [it.tap(net) for it in nodes for net in ("mgmt", "repl")],
-                  [it.mac(net) for it in nodes for net in ("mgmt", "repl")]):
+    for names in (
+        [it.name for it in nodes],
+        [it.address for it in nodes],
+        [it.replication_address for it in nodes],
+        [it.bmc_port for it in nodes],
+        [it.tap(net) for it in nodes for net in ("mgmt", "repl")],
+        [it.mac(net) for it in nodes for net in ("mgmt", "repl")],
+    ):
         assert len(set(names)) == len(names)
-    assert all(len(it.tap("mgmt")) < 16 for it in nodes)        # the kernel's limit for interface names
+    assert all(len(it.tap("mgmt")) < 16 for it in nodes)  # the kernel's limit for interface names
 
 
 def test_two_folders_are_two_labs(tmp_path: Path) -> None:
@@ -82,7 +97,7 @@ def test_with_drbd_9_a_third_node_votes(tmp_path: Path, version: bytes, nodes: i
     (tmp_path / "cluster.toml").write_text(text)
     read = load(tmp_path / "cluster.toml")
     assert (len(read.node), read.resource["r0"].primaries) == (nodes, 4 - nodes)
-    assert bool(read.tie_breaker("r0")) is (nodes == 3)
+    assert bool(read.tie_breaker_node("r0")) is (nodes == 3)
 
 
 def test_known_hosts_names_the_addresses_of_cluster_toml(tmp_path: Path) -> None:
@@ -143,7 +158,9 @@ def test_a_kernel_gets_its_repairs_in_a_folder_with_a_blank(tmp_path: Path, monk
     for name in ("base.img", "seed.tar"):
         (node.folder / name).touch()
     assert node.power_on(tmp_path)
-    (preload,) = (word.removeprefix("LD_PRELOAD=") for word in spawn.call_args.args[0] if word.startswith("LD_PRELOAD="))
+    (preload,) = (
+        word.removeprefix("LD_PRELOAD=") for word in spawn.call_args.args[0] if word.startswith("LD_PRELOAD=")
+    )
     assert not set(" :") & set(preload)
     assert (spawn.call_args.kwargs["cwd"] / preload).resolve() == layout.shim.resolve()
 
@@ -200,9 +217,12 @@ def test_deb822_sources_keep_debian_only(tmp_path: Path) -> None:
 
 
 def test_one_line_sources(tmp_path: Path) -> None:
-    found = _apt(tmp_path, lines="deb [arch=amd64 signed-by=/k.gpg] http://mirror.example/debian bookworm main # x\n"
-                                 "# deb http://off.example/debian bookworm main\n"
-                                 "deb-src http://src.example/debian bookworm main\n")
+    found = _apt(
+        tmp_path,
+        lines="deb [arch=amd64 signed-by=/k.gpg] http://mirror.example/debian bookworm main # x\n"
+        "# deb http://off.example/debian bookworm main\n"
+        "deb-src http://src.example/debian bookworm main\n",
+    )
     assert "URIs: http://mirror.example/debian" in found
     assert "Signed-By: /k.gpg" in found
     assert "off.example" not in found
@@ -210,17 +230,25 @@ def test_one_line_sources(tmp_path: Path) -> None:
 
 
 def test_a_mirror_of_another_release_is_used_for_this_one(tmp_path: Path) -> None:
-    found = _apt(tmp_path, deb822=DEB822, suite="trixie",
-                 lines="deb [signed-by=/usr/share/keyrings/vendor.gpg] http://vendor.example/debian bookworm main\n")
+    found = _apt(
+        tmp_path,
+        deb822=DEB822,
+        suite="trixie",
+        lines="deb [signed-by=/usr/share/keyrings/vendor.gpg] http://vendor.example/debian bookworm main\n",
+    )
     assert [line for line in found.splitlines() if line.startswith(("URIs", "Suites"))] == [
-        "URIs: http://mirror.example/debian", "Suites: trixie trixie-updates"]
+        "URIs: http://mirror.example/debian",
+        "Suites: trixie trixie-updates",
+    ]
     both = _apt(tmp_path / "both", deb822=DEB822, suite="trixie", lines="deb http://near.example/debian trixie main\n")
     assert "near.example" in both
     assert "mirror.example" not in both, "its own release comes first"
 
 
-@pytest.mark.parametrize("lines", ["", "deb http://mirror.example/ubuntu noble main\n",
-                                   "deb http://mirror.example/debian bookworm-updates main\n"])
+@pytest.mark.parametrize(
+    "lines",
+    ["", "deb http://mirror.example/ubuntu noble main\n", "deb http://mirror.example/debian bookworm-updates main\n"],
+)
 @pytest.mark.parametrize("suite", apt.SUITES)
 def test_without_a_mirror_the_public_servers_are_used(tmp_path: Path, lines: str, suite: str) -> None:
     found = _apt(tmp_path, lines=lines, suite=suite)
@@ -245,7 +273,10 @@ def test_the_image_key_follows_its_content() -> None:
 
 
 def test_a_package_has_the_name_of_its_release() -> None:
-    found = {suite: [name for name in image.flavour("full", suite).packages if name.startswith("fence-agents")] for suite in apt.SUITES}
+    found = {
+        suite: [name for name in image.flavour("full", suite).packages if name.startswith("fence-agents")]
+        for suite in apt.SUITES
+    }
     assert found == {"trixie": ["fence-agents-ipmilan"], "bookworm": ["fence-agents"]}
 
 
@@ -270,7 +301,7 @@ def test_the_state_survives_writing_and_reading(tmp_path: Path) -> None:
     state.save(layout)
     assert State.load(layout) == state
     written = json.loads(layout.state.read_text())
-    for since in ("suite", "kernel"):       # a lab of release 0.1.0 has neither
+    for since in ("suite", "kernel"):  # a lab of release 0.1.0 has neither
         del written["spec"][since]
     layout.state.write_text(json.dumps(written))
     assert State.load(layout) == state

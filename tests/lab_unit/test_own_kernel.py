@@ -17,12 +17,16 @@ CONFIG = "".join(f"CONFIG_{name}=y\n" for name in kernel.NEEDED)
 NO_IMAGE = Path("/nowhere/base.img")
 
 
-def _folder(place: Path, *, program: str = "linux", version: str = "6.9.1", config: str = CONFIG, code: int = 0) -> Path:
+def _folder(
+    place: Path, *, program: str = "linux", version: str = "6.9.1", config: str = CONFIG, code: int = 0
+) -> Path:
     """A program that answers as User-Mode Linux does, and its modules."""
     file = place / program
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(f"#!/bin/sh\ncase $1 in --version) echo {version} ;; --showconfig) printf '%s' '{config}' ;; esac\n"
-                    f"[ {code} = 0 ] || echo 'needs a newer C library' >&2\nexit {code}\n")
+    file.write_text(
+        f"#!/bin/sh\ncase $1 in --version) echo {version} ;; --showconfig) printf '%s' '{config}' ;; esac\n"
+        f"[ {code} = 0 ] || echo 'needs a newer C library' >&2\nexit {code}\n"
+    )
     file.chmod(0o755)
     return place
 
@@ -54,7 +58,9 @@ def test_a_debian_package(tmp_path: Path) -> None:
     tree = _folder(tmp_path / "tree", program="usr/bin/linux.uml")
     _modules(tree / "usr/lib/uml/modules/6.9.1")
     (tree / "DEBIAN").mkdir()
-    (tree / "DEBIAN/control").write_text("Package: uml-next\nVersion: 1\nArchitecture: amd64\nMaintainer: a\nDescription: a\n")
+    (tree / "DEBIAN/control").write_text(
+        "Package: uml-next\nVersion: 1\nArchitecture: amd64\nMaintainer: a\nDescription: a\n"
+    )
     package = tmp_path / "uml-next.deb"
     subprocess.run(["dpkg-deb", "--root-owner-group", "-b", tree, package], check=True, capture_output=True)
     with kernel.chosen(NO_IMAGE, package) as found:
@@ -63,14 +69,16 @@ def test_a_debian_package(tmp_path: Path) -> None:
 
 
 def test_a_kernel_that_needs_a_newer_c_library_gets_that_of_the_image(tmp_path: Path) -> None:
-    """The image has this machine's C library, and the kernel asks for a version of it that only a copy with other names has."""
+    """The image has this machine's C library, and the kernel asks for a version of it that only a copy with other names
+    has."""
     root, folder, here = tmp_path / "root", tmp_path / "image", Path("/usr/lib/x86_64-linux-gnu")
     for place in (folder, root / "usr/bin", root / "usr/lib/uml/modules/6.9.1", root / here.relative_to("/")):
         place.mkdir(parents=True)
     source = '#include <stdio.h>\nint main(void) { return puts("6.9.1") < 0; }'
     subprocess.run(["gcc", "-xc", "-o", tmp_path / "built", "-"], input=source, text=True, check=True)
     files = {root / "usr/bin/linux.uml": tmp_path / "built"} | {
-        root / here.relative_to("/") / Path(name).name: here / Path(name).name for name in kernel.BORROWED}
+        root / here.relative_to("/") / Path(name).name: here / Path(name).name for name in kernel.BORROWED
+    }
     for target, file in files.items():
         target.write_bytes(file.read_bytes().replace(b"GLIBC_2.34\0", b"GLIBC_9.99\0"))
         target.chmod(0o755)
@@ -104,4 +112,7 @@ def test_its_modules_replace_the_images_on_the_seed_disk(tmp_path: Path) -> None
     with tarfile.open(fileobj=io.BytesIO(seed.archive(seed.entries(layout, spec, node, "6.9.1", modules)))) as tar:
         found = [info for info in tar if "modules" in info.name]
     assert [(info.name, info.isdir()) for info in found] == [
-        ("usr/lib/modules/6.9.1", True), ("usr/lib/modules/6.9.1/dm.ko", False), ("usr/lib/modules/6.9.1/modules.dep", False)]
+        ("usr/lib/modules/6.9.1", True),
+        ("usr/lib/modules/6.9.1/dm.ko", False),
+        ("usr/lib/modules/6.9.1/modules.dep", False),
+    ]

@@ -8,10 +8,10 @@ from typing import Any
 from attrs import evolve
 
 from orchestrator.config import Config
-from states.facts import ClusterFacts
-from states.goal import Direction
-from states.vocabulary import Layer
-from states.watch.picture import Picture
+from states.model.facts import ClusterFacts
+from states.model.goal import Direction
+from states.model.state_enums import Layer
+from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.unit.stack_cluster import FENCED, ONE, OTHER, facts_of, loaded, with_layer
 
 NAME = "nas.example.org"
@@ -32,11 +32,13 @@ def configured(folder: Path, *lines: str) -> Config:
     return loaded(folder, FENCED + SECTION.format(more="\n".join(lines)))
 
 
-def picture(config: Config, facts: ClusterFacts | None = None, **more: Any) -> Picture:
+def picture(config: Config, facts: ClusterFacts | None = None, **more: Any) -> ClusterSnapshot:
     """The cluster, healthy if nothing else is said."""
-    return evolve(Picture(config.cluster.name, 0.0, config.goal(Direction.UP), facts or facts_of(config)), **more)
+    return evolve(
+        ClusterSnapshot(config.cluster.name, 0.0, config.build_goal(Direction.UP), facts or facts_of(config)), **more
+    )
 
 
-def without(config: Config, *nodes: str, layer: str = "samba") -> Picture:
+def without(config: Config, *nodes: str, layer: str = "samba") -> ClusterSnapshot:
     """The same with a layer that has ended on some nodes."""
     return picture(config, with_layer(facts_of(config), layer, Layer.DOWN, nodes=nodes))

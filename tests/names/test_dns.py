@@ -1,4 +1,5 @@
-"""Records in a real DNS server's zone: added, taken away, and everybody else's left alone; every way it can fail, said."""
+"""Records in a real DNS server's zone: added, taken away, and everybody else's left alone; every way it can fail,
+said."""
 
 from __future__ import annotations
 
@@ -13,10 +14,10 @@ from attrs import evolve
 
 from fixtures.bind import KEY_NAME, SECRET, ZONE, Bind
 from fixtures.sshd import LOCALHOST, free_port
-from orchestrator.cli.check import published
+from orchestrator.cli.check import stray_dns_address_findings
 from orchestrator.config.supervise import ALGORITHMS, NamesSection
-from orchestrator.names import Address, NotPublishedError, Records
-from orchestrator.names.dns import DnsBackEnd, secret_of
+from orchestrator.names import Address, AddressRecordUpdate, NamePublishError
+from orchestrator.names.dns_update import DnsUpdateBackEnd, parse_tsig_secret
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured
 from tests.unit.stack_cluster import PLAIN, loaded
 
@@ -31,61 +32,66 @@ def ips(*texts: str) -> frozenset[Address]:
 ALL = ips(FIRST, SECOND, SECOND6)
 
 
-def at(bind: Bind, **changes: Any) -> DnsBackEnd:
+def at(bind: Bind, **changes: Any) -> DnsUpdateBackEnd:
     section = NamesSection("dns", NAME, ZONE, LOCALHOST, bind.port, KEY_NAME, str(bind.key_file), ttl=7)
-    return DnsBackEnd(evolve(section, **changes), bind.key_file)
+    return DnsUpdateBackEnd(evolve(section, **changes), bind.key_file)
 
 
-def records(*wanted: str) -> Records:
-    return Records(NAME, 7, ips(*wanted), ALL - ips(*wanted))
+def records(*wanted: str) -> AddressRecordUpdate:
+    return AddressRecordUpdate(NAME, 7, ips(*wanted), ALL - ips(*wanted))
 
 
 async def test_what_is_wanted_is_there_and_what_is_not_is_gone(bind: Bind) -> None:
     server = at(bind)
-    assert await server.read() == frozenset()
-    await server.write(records(FIRST, SECOND, SECOND6))
+    assert await server.read_addresses() == frozenset()
+    await server.publish_records(records(FIRST, SECOND, SECOND6))
     assert bind.addresses(NAME) == {FIRST, SECOND, SECOND6}
     assert bind.ttl(NAME) == 7
-    await server.write(records(FIRST))
+    await server.publish_records(records(FIRST))
     assert bind.addresses(NAME) == {FIRST}
-    assert await server.read() == ips(FIRST)
-    await server.write(records())
+    assert await server.read_addresses() == ips(FIRST)
+    await server.publish_records(records())
     assert bind.addresses(NAME) == set()
 
 
 async def test_records_of_others_stay(new_bind: Callable[..., Bind]) -> None:
     bind = new_bind(f"nas 60 A {FOREIGN}", f"nas 60 A {SECOND}", 'nas 60 TXT "hands off"')
     server = at(bind)
-    await server.write(records(FIRST))
+    await server.publish_records(records(FIRST))
     assert bind.addresses(NAME) == {FIRST, FOREIGN}
-    assert await server.read() == ips(FIRST, FOREIGN)
-    await server.write(records())
+    assert await server.read_addresses() == ips(FIRST, FOREIGN)
+    await server.publish_records(records())
     assert bind.addresses(NAME) == {FOREIGN}
 
 
 async def test_the_same_once_more_changes_nothing(bind: Bind) -> None:
     server = at(bind)
-    await server.write(records(FIRST))
+    await server.publish_records(records(FIRST))
     before = bind.serial()
-    await server.write(records(FIRST))
+    await server.publish_records(records(FIRST))
     assert bind.serial() == before
-    await server.write(records(SECOND))
+    await server.publish_records(records(SECOND))
     assert bind.serial() > before
 
 
-async def failing(server: DnsBackEnd, what: Records | None = None) -> tuple[str, str]:
-    with pytest.raises(NotPublishedError) as caught:
-        await server.write(what or records(FIRST))
+async def failing(server: DnsUpdateBackEnd, what: AddressRecordUpdate | None = None) -> tuple[str, str]:
+    with pytest.raises(NamePublishError) as caught:
+        await server.publish_records(what or records(FIRST))
     return str(caught.value), caught.value.remedy
 
 
-@pytest.mark.parametrize(("changes", "text", "said"), [
-    ({"key_name": "somebody"}, SECRET, "it does not know the key somebody"),
-    ({}, "d3Jvbmc=", "the signature by orchestrate is wrong"),
-    ({}, "not base64!", "holds no key"),
-    ({"zone": "example.net", "name": "nas.example.net"}, SECRET, "refuses nas.example.net: NOTAUTH"),
-])
-async def test_a_key_or_a_zone_that_the_server_does_not_take_is_said(bind: Bind, changes: dict[str, str], text: str, said: str) -> None:
+@pytest.mark.parametrize(
+    ("changes", "text", "said"),
+    [
+        ({"key_name": "somebody"}, SECRET, "it does not know the key somebody"),
+        ({}, "d3Jvbmc=", "the signature by orchestrate is wrong"),
+        ({}, "not base64!", "holds no key"),
+        ({"zone": "example.net", "name": "nas.example.net"}, SECRET, "refuses nas.example.net: NOTAUTH"),
+    ],
+)
+async def test_a_key_or_a_zone_that_the_server_does_not_take_is_said(
+    bind: Bind, changes: dict[str, str], text: str, said: str
+) -> None:
     bind.key_file.write_text(text)
     seen, remedy = await failing(at(bind, **changes))
     assert said in seen
@@ -95,15 +101,15 @@ async def test_a_key_or_a_zone_that_the_server_does_not_take_is_said(bind: Bind,
 
 @pytest.mark.parametrize("algorithm", ALGORITHMS)
 async def test_every_algorithm_that_cluster_toml_may_name_works(bind: Bind, algorithm: str) -> None:
-    await at(bind, key_name=f"by-{algorithm}", key_algorithm=algorithm).write(records(FIRST))
+    await at(bind, key_name=f"by-{algorithm}", key_algorithm=algorithm).publish_records(records(FIRST))
     assert bind.addresses(NAME) == {FIRST}
 
 
 async def test_without_a_key_the_server_refuses(bind: Bind) -> None:
-    server = DnsBackEnd(at(bind, key_name="", key_file="").names)
+    server = DnsUpdateBackEnd(at(bind, key_name="", key_file="").names)
     seen, _ = await failing(server)
     assert "refuses nas.example.org: REFUSED" in seen
-    assert await server.read() == frozenset()
+    assert await server.read_addresses() == frozenset()
 
 
 async def test_a_key_file_that_is_not_there_is_said_and_read_again_when_it_is(bind: Bind) -> None:
@@ -111,7 +117,7 @@ async def test_a_key_file_that_is_not_there_is_said_and_read_again_when_it_is(bi
     bind.key_file.unlink()
     assert "cannot be read: No such file" in (await failing(at(bind)))[0]
     bind.key_file.write_text(text)
-    await at(bind).write(records(FIRST))
+    await at(bind).publish_records(records(FIRST))
     assert bind.addresses(NAME) == {FIRST}
 
 
@@ -153,21 +159,33 @@ async def test_an_alias_ignores_addresses_and_that_is_seen(new_bind: Callable[..
     assert "CNAME" in remedy
 
 
-@pytest.mark.parametrize("text", [
-    SECRET, f"{SECRET}\n", f'key "orchestrate" {{\n\talgorithm hmac-sha256;\n\tsecret "{SECRET}";\n}};\n',
-    f"key:\n- id: orchestrate\n  algorithm: hmac-sha256\n  secret: {SECRET}\n",
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        SECRET,
+        f"{SECRET}\n",
+        f'key "orchestrate" {{\n\talgorithm hmac-sha256;\n\tsecret "{SECRET}";\n}};\n',
+        f"key:\n- id: orchestrate\n  algorithm: hmac-sha256\n  secret: {SECRET}\n",
+    ],
+)
 async def test_key_files_of_several_tools_are_read(text: str, tmp_path: Path) -> None:
-    assert secret_of(text) == SECRET
+    assert parse_tsig_secret(text) == SECRET
 
 
 # -- what `check` says -------------------------------------------------------------------------------------------------
 
+
 async def test_check_names_addresses_that_are_no_node_s(new_bind: Callable[..., Bind], tmp_path: Path) -> None:
     bind = new_bind(f"nas 60 A {FOREIGN}", f"nas 60 A {SECOND}")
-    lines = (f'zone = "{ZONE}"', f'server = "{LOCALHOST}"', f'key_name = "{KEY_NAME}"', f'key_file = "{bind.key_file}"', 'backend = "dns"')
-    (found,) = await published(configured(tmp_path, *lines, f"port = {bind.port}"))
+    lines = (
+        f'zone = "{ZONE}"',
+        f'server = "{LOCALHOST}"',
+        f'key_name = "{KEY_NAME}"',
+        f'key_file = "{bind.key_file}"',
+        'backend = "dns"',
+    )
+    (found,) = await stray_dns_address_findings(configured(tmp_path, *lines, f"port = {bind.port}"))
     assert (found.evidence, found.where) == (FOREIGN, "names")
-    (unread,) = await published(configured(tmp_path, *lines, f"port = {free_port()}"))
+    (unread,) = await stray_dns_address_findings(configured(tmp_path, *lines, f"port = {free_port()}"))
     assert "cannot be reached" in unread.evidence
-    assert await published(loaded(tmp_path, PLAIN)) == ()
+    assert await stray_dns_address_findings(loaded(tmp_path, PLAIN)) == ()

@@ -1,7 +1,8 @@
-"""Two copies of one tree that are changed apart, and what each side's bitmap would have of it: the truth that `join` is held to.
+"""Two copies of one tree that are changed apart, and what each side's bitmap would have of it: the truth that `join` is
+held to.
 
-As on GFS2: an inode has a block of its own, its number is that block's, and both sides take the same free blocks for new files.
-A rename touches the inode that is renamed and not what lies below it. A deletion marks nothing.
+As on GFS2: an inode has a block of its own, its number is that block's, and both sides take the same free blocks for
+new files. A rename touches the inode that is renamed and not what lies below it. A deletion marks nothing.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from attrs import define, evolve, field, frozen
 from hypothesis import strategies as st
 
 from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.files import Entry, Side
+from orchestrator.recovery.file_changes import FileEntry, NodeFileTree
 
 NAMES = ("a", "b", "c", "d", "e")
 FOLDERS = ("x", "y", "z")
@@ -36,7 +37,7 @@ class Copy:
     files: dict[str, File] = field(factory=dict)
     folders: dict[str, File] = field(factory=dict)
     written: set[int] = field(factory=set)
-    deleted: set[str] = field(factory=set)   # origins
+    deleted: set[str] = field(factory=set)  # origins
     free: int = 1000
 
     def do(self, what: str, path: str, other: str) -> None:
@@ -72,21 +73,28 @@ class Copy:
         for old in [name for name in self.files if name.startswith(f"{path}/")]:
             self.files[f"{other}{old.removeprefix(path)}"] = self.files.pop(old)
 
-    def side(self) -> Side:
+    def side(self) -> NodeFileTree:
         """What would be seen of it."""
-        tree = [Entry("", "d", 1, 0, 1, 1, "755", "0:0", 1)]
-        tree += [Entry(path, "d", one.inode, 0, one.mtime, one.ctime, "755", "0:0", one.inode)
-                 for path, one in self.folders.items() if path]
-        tree += [Entry(path, "f", one.inode, 1, one.mtime, one.ctime, one.mode, "0:0", one.inode, ((one.inode + 1, 1),))
-                 for path, one in self.files.items()]
-        return Side(self.node, tree, Extents.of((block, 1) for block in self.written))
+        tree = [FileEntry("", "d", 1, 0, 1, 1, "755", "0:0", 1)]
+        tree += [
+            FileEntry(path, "d", one.inode, 0, one.mtime, one.ctime, "755", "0:0", one.inode)
+            for path, one in self.folders.items()
+            if path
+        ]
+        tree += [
+            FileEntry(path, "f", one.inode, 1, one.mtime, one.ctime, one.mode, "0:0", one.inode, ((one.inode + 1, 1),))
+            for path, one in self.files.items()
+        ]
+        return NodeFileTree(self.node, tree, Extents.from_runs((block, 1) for block in self.written))
 
 
 def apart(operations: list[tuple[int, str, str, str]]) -> tuple[Copy, Copy]:
     """Both sides after operations (side, what, path, other), from one tree of nine files in three folders."""
     both = Copy("victim", 1000), Copy("survivor", 1005)
     for one in both:
-        one.folders.update({"": File(1, "/"), **{name: File(10 + at, f"/{name}") for at, name in enumerate(FOLDERS[:2])}})
+        one.folders.update(
+            {"": File(1, "/"), **{name: File(10 + at, f"/{name}") for at, name in enumerate(FOLDERS[:2])}}
+        )
         paths = [f"{folder}/{name}".lstrip("/") for folder in ("", *FOLDERS[:2]) for name in NAMES[:3]]
         one.files.update({path: File(100 + 2 * at, path, at + 2, at + 2) for at, path in enumerate(paths)})
     for side, what, path, other in operations:
@@ -94,7 +102,9 @@ def apart(operations: list[tuple[int, str, str, str]]) -> tuple[Copy, Copy]:
     return both
 
 
-paths = st.builds(lambda folder, name: f"{folder}/{name}".lstrip("/"), st.sampled_from(("", *FOLDERS)), st.sampled_from(NAMES))
+paths = st.builds(
+    lambda folder, name: f"{folder}/{name}".lstrip("/"), st.sampled_from(("", *FOLDERS)), st.sampled_from(NAMES)
+)
 folders = st.sampled_from(FOLDERS)
 operations = st.lists(
     st.tuples(st.integers(0, 1), st.sampled_from(("create", "write", "chmod", "delete", "rename")), paths, paths)

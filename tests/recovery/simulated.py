@@ -1,4 +1,5 @@
-"""`recover-splitbrain` as somebody types it, on simulated nodes. The assessment, the rules, the steps and the engine are the real ones."""
+"""`recover-splitbrain` as somebody types it, on simulated nodes. The assessment, the rules, the steps and the engine
+are the real ones."""
 
 import random
 
@@ -12,11 +13,11 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.truth import Truth
 from fixtures.sim.world import Tempo, World
 from fixtures.situations.simulated import furnish, make
-from orchestrator.cli.common import look_at_all
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.consents import OperatorChoice, consents_for
-from states.goal import Direction
-from states.planning.assessment import assess, on_its_own
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents
+from states.model.goal import Direction
+from states.planning.split_brain_assessment import assess_split_brain, goal_for_single_resource
 
 
 @define
@@ -30,16 +31,18 @@ class Scene:
 
     async def facts(self):
         """What a look sees."""
-        return await look_at_all(Remote(self.world.config, SimTransport(self.world, "looks"), self.world.now))
+        return await look_at_all_nodes(
+            NodeScriptRunner(self.world.config, SimTransport(self.world, "looks"), self.world.now)
+        )
 
     async def goal(self, resource, facts):
         """What a command for this resource alone wants."""
-        return on_its_own(self.world.config.goal(Direction.UP), facts, resource)
+        return goal_for_single_resource(self.world.config.build_goal(Direction.UP), facts, resource)
 
     async def plan(self, resource):
         """`recover-splitbrain RESOURCE --plan`."""
         facts = await self.facts()
-        found = assess(await self.goal(resource, facts), facts, resource)
+        found = assess_split_brain(await self.goal(resource, facts), facts, resource)
         self.shown[resource] = found.token
         return found
 
@@ -48,7 +51,7 @@ class Scene:
         facts = await self.facts()
         goal = await self.goal(resource, facts)
         said = OperatorChoice("somebody", victim, told=self.shown)
-        consents = consents_for(goal, facts, (assess(goal, facts, resource),), said, one=True)
+        consents = decide_consents(goal, facts, (assess_split_brain(goal, facts, resource),), said, one=True)
         return await self.operator.go(evolve(goal, consents=consents))
 
     def pair(self, resource):
@@ -57,7 +60,11 @@ class Scene:
 
     def records(self):
         """Where a node still has a record of a recovery."""
-        return [machine.name for machine in self.world.machines for name in machine.files.names("/var/lib/orchestrate/recovery")]
+        return [
+            machine.name
+            for machine in self.world.machines
+            for name in machine.files.names("/var/lib/orchestrate/recovery")
+        ]
 
     async def until(self, condition, within=600.0):
         """Let the world go on until that is so."""

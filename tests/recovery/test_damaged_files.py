@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 
 from orchestrator.errors import OrchestrateError
 from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.file_table import _when
-from orchestrator.recovery.saved_files import SavedFiles, take_all
+from orchestrator.recovery.print_file_report import _format_timestamp
+from orchestrator.recovery.saved_files import SavedFiles, extract_all_files
 from orchestrator.recovery.volume_archives import VolumeArchives
-from orchestrator.run.journal import Journal, open_intents, read
+from orchestrator.run.journal import Journal, intents_without_outcome, read_records
 from tests.unit.damage import damaged
 from tests.unit.strategies import STEADY
 
@@ -26,25 +26,31 @@ ARCHIVE = "archives/r0-linux-nas02-cfe0d2b3b1"
 
 def use_journal(folder: Path) -> None:
     with Journal(folder / "journal.jsonl", lambda: 1.0) as opened:
-        open_intents(opened.past)
+        intents_without_outcome(opened.past)
         opened.write({"kind": "end"})
-    assert [one["kind"] for one in read(folder / "journal.jsonl")][-1] == "end"
+    assert [one["kind"] for one in read_records(folder / "journal.jsonl")][-1] == "end"
 
 
 def use_blocks(folder: Path) -> None:
-    if VolumeArchives.read(folder / ARCHIVE) is None:
+    if VolumeArchives.from_folder(folder / ARCHIVE) is None:
         Archive.open(folder / ARCHIVE).verify(lambda _: None)
 
 
 def use_files(folder: Path) -> None:
     with TemporaryDirectory() as place:
-        take_all(SavedFiles.read(folder / ARCHIVE), Path(place))
+        extract_all_files(SavedFiles.from_folder(folder / ARCHIVE), Path(place))
 
 
-@pytest.mark.parametrize(("name", "use"), [
-    ("journal.jsonl", use_journal), (f"{ARCHIVE}/manifest.json", use_blocks), (f"{ARCHIVE}/blocks/000000.z", use_blocks),
-    (f"{ARCHIVE}/files.json", use_files), (f"{ARCHIVE}/files.tar.gz", use_files),
-])
+@pytest.mark.parametrize(
+    ("name", "use"),
+    [
+        ("journal.jsonl", use_journal),
+        (f"{ARCHIVE}/manifest.json", use_blocks),
+        (f"{ARCHIVE}/blocks/000000.z", use_blocks),
+        (f"{ARCHIVE}/files.json", use_files),
+        (f"{ARCHIVE}/files.tar.gz", use_files),
+    ],
+)
 def test_it_is_used_or_refused(tmp_path: Path, name: str, use: Callable[[Path], None]) -> None:
     shutil.copytree(STORED, tmp_path, dirs_exist_ok=True)
     path = tmp_path / name
@@ -63,9 +69,14 @@ def test_it_is_used_or_refused(tmp_path: Path, name: str, use: Callable[[Path], 
     check()
 
 
-@pytest.mark.parametrize(("seconds", "shown"), [
-    (0, "1970-01-01 00:00:00"), (253402300799, "9999-12-31 23:59:59"), (253402300800, "253402300800 s after 1970"),
-    (-(2**62), "after 1970"),
-])
+@pytest.mark.parametrize(
+    ("seconds", "shown"),
+    [
+        (0, "1970-01-01 00:00:00"),
+        (253402300799, "9999-12-31 23:59:59"),
+        (253402300800, "253402300800 s after 1970"),
+        (-(2**62), "after 1970"),
+    ],
+)
 def test_a_file_may_be_from_any_year(seconds: int, shown: str) -> None:
-    assert shown in _when(seconds * 10**9, exact=False)
+    assert shown in _format_timestamp(seconds * 10**9, exact=False)

@@ -9,13 +9,13 @@ from attrs import evolve
 from fixtures.situations import WANTED
 from fixtures.situations.stacked import read_stack
 from orchestrator.cli import recover
-from orchestrator.cli.busy import saying
+from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.errors import StepFailedError
-from orchestrator.recovery import site
-from orchestrator.run.journal import Journal, close_open, open_intents, read
-from states.goal import Direction, Goal
-from states.planning.assessment import assess
-from states.vocabulary import ConnectionState, Role
+from orchestrator.recovery import node_disk
+from orchestrator.run.journal import Journal, close_unfinished_steps, intents_without_outcome, read_records
+from states.model.goal import Direction, Goal
+from states.model.state_enums import ConnectionState, Role
+from states.planning.split_brain_assessment import assess_split_brain
 from tests.unit.test_recovery_rules import NAMES, hung
 
 GOAL = Goal(Direction.UP, (WANTED,), stack=read_stack({}, NAMES))
@@ -26,7 +26,7 @@ def torn(*nodes):
     facts = hung(*nodes)
     for name in NAMES:
         side = evolve(facts.node(name).side("r0"), role=Role.PRIMARY, connection=ConnectionState.STAND_ALONE)
-        facts = facts.replace(evolve(facts.node(name).with_side("r0", side), recoveries=()))
+        facts = facts.with_node(evolve(facts.node(name).with_side("r0", side), recoveries=()))
     return facts
 
 
@@ -41,14 +41,14 @@ def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
         async def __aexit__(self, *_):
             return None
 
-    monkeypatch.setattr(recover, "approximate", nobody)
-    monkeypatch.setattr(recover, "reaching", lambda *_, **__: Reached())
+    monkeypatch.setattr(recover, "approximate_file_report", nobody)
+    monkeypatch.setattr(recover, "connect_to_nodes", lambda *_, **__: Reached())
     facts = torn(NAMES[1])
-    found = assess(GOAL, facts, "r0")
+    found = assess_split_brain(GOAL, facts, "r0")
     assert found.split
 
     async def files(seen):
-        return await recover._files(None, GOAL, seen, (found,), quiet=True)
+        return await recover._list_differing_files(None, GOAL, seen, (found,), quiet=True)
 
     reports = anyio.run(files, facts)
     (why,) = reports[found.token].unmapped
@@ -61,7 +61,7 @@ def test_a_walk_that_still_hangs_is_not_joined_by_another(tmp_path):
     stuck = subprocess.Popen(["sleep", "100"], start_new_session=True)
     try:
         (tmp_path / "view-r0.hangs").write_text(f"{stuck.pid}\n")
-        script = f"{site.SCRIPT}\nROOM={tmp_path}\nwalk r0 tree0 {tmp_path} 5"
+        script = f"{node_disk.SCRIPT}\nROOM={tmp_path}\nwalk r0 tree0 {tmp_path} 5"
         again = subprocess.run(["sh", "-c", script], capture_output=True, check=True, timeout=30)
         assert again.stdout == b"hung\n"
     finally:
@@ -77,7 +77,7 @@ def test_what_takes_longer_than_a_second_is_said(lasts, lines, capsys):
         await anyio.sleep(lasts)
         return 7
 
-    assert anyio.run(saying, "comparing", work) == 7
+    assert anyio.run(run_with_busy_notice, "comparing", work) == 7
     assert capsys.readouterr().err == lines
 
 
@@ -86,16 +86,25 @@ def test_its_error_comes_out_as_it_is():
         raise StepFailedError("no")
 
     with pytest.raises(StepFailedError):
-        anyio.run(saying, "comparing", work)
+        anyio.run(run_with_busy_notice, "comparing", work)
 
 
 def test_an_interrupted_step_is_told_once(tmp_path):
     path = tmp_path / "journal.jsonl"
     with Journal(path, lambda: 1.0) as journal:
-        journal.write({"kind": "intent", "op": "1", "key": "save-changes:r0:a", "node": "a", "effect": "idempotent", "because": "so"})
+        journal.write(
+            {
+                "kind": "intent",
+                "op": "1",
+                "key": "save-changes:r0:a",
+                "node": "a",
+                "effect": "idempotent",
+                "because": "so",
+            }
+        )
     told = []
     for _ in range(2):
         with Journal(path, lambda: 2.0) as journal:
-            told.append([intent.key for intent in close_open(journal)])
+            told.append([intent.key for intent in close_unfinished_steps(journal)])
     assert told == [["save-changes:r0:a"], []]
-    assert open_intents(read(path)) == ()
+    assert intents_without_outcome(read_records(path)) == ()

@@ -14,15 +14,21 @@ from click.testing import CliRunner
 from orchestrator.cli.journal import journal
 from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
-from orchestrator.definitions.definition import Told, read_definition
-from orchestrator.drbd.files import resource_file
-from orchestrator.recovery.account import name_of, unreported
+from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.files import render_resource_file
 from orchestrator.recovery.archive import Archive
 from orchestrator.recovery.manifest import DamagedArchiveError
-from orchestrator.run.journal import Journal, JournalError, newest, open_intents, read
-from states.consent import Record
-from states.facts import Generation
-from states.vocabulary import Layer
+from orchestrator.recovery.report import archive_name, unreported_recovery
+from orchestrator.run.journal import (
+    Journal,
+    JournalError,
+    intents_without_outcome,
+    last_known_identifiers,
+    read_records,
+)
+from states.model.discard_consent import RecoveryRecord
+from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 
 STORED = Path(__file__).parent / "released"
 ARCHIVE = STORED / "archives/r0-linux-nas02-cfe0d2b3b1"
@@ -51,7 +57,11 @@ def test_its_files_come_out_as_they_were(tmp_path):
     typed(splitbrain, "extract", ARCHIVE, "--all", "--to", tmp_path / "all")
     for there in (tmp_path / "f3", tmp_path / "all/r0/common/f3.txt"):
         assert there.stat().st_mode & 0o777 == 0o600
-    sums = {path.name: hashlib.sha256(path.read_bytes()).hexdigest()[:8] for path in (tmp_path / "all").rglob("*") if path.is_file()}
+    sums = {
+        path.name: hashlib.sha256(path.read_bytes()).hexdigest()[:8]
+        for path in (tmp_path / "all").rglob("*")
+        if path.is_file()
+    }
     assert sums == {"f1.txt": "2a84b05a", "f2.txt": "3524df70", "f3.txt": "ab141282", "only nas02 ä.txt": "5fdb0990"}
 
 
@@ -78,20 +88,21 @@ def test_the_journal_is_read_to_its_end(copied):
     assert "agreed r0: linux-nas02 loses its changes (token cfe0d2b3b1)" in said
     assert "outcome not known" not in said
     with Journal(copied / "journal.jsonl", lambda: 1.0) as opened:
-        assert open_intents(opened.past) == ()
-        assert {(resource, node) for resource, node, _ in newest(opened.past)} == {
-            (resource, node) for resource in ("r0", "r1") for node in ("linux-nas01", "linux-nas02")}
+        assert intents_without_outcome(opened.past) == ()
+        assert {(resource, node) for resource, node, _ in last_known_identifiers(opened.past)} == {
+            (resource, node) for resource in ("r0", "r1") for node in ("linux-nas01", "linux-nas02")
+        }
         opened.write({"kind": "assessed", "resource": "r0", "token": "abc", "split": False})
-    assert list(read(copied / "journal.jsonl"))[-1]["resource"] == "r0"
+    assert list(read_records(copied / "journal.jsonl"))[-1]["resource"] == "r0"
 
 
 def test_the_report_that_is_missing_can_be_written(copied):
     """That release wrote none for r0, because r1 was still split."""
-    records = tuple(read(copied / "journal.jsonl"))
-    consent = unreported(records, "r0", copied / "archives")
+    records = tuple(read_records(copied / "journal.jsonl"))
+    consent = unreported_recovery(records, "r0", copied / "archives")
     assert consent is not None
-    assert name_of(consent) == ARCHIVE.name
-    assert unreported(records, "r1", copied / "archives") is None, "it has one"
+    assert archive_name(consent) == ARCHIVE.name
+    assert unreported_recovery(records, "r1", copied / "archives") is None, "it has one"
 
 
 def on_node(node, path):
@@ -103,12 +114,12 @@ def on_node(node, path):
 @pytest.mark.parametrize("node", ["linux-nas01", "linux-nas02"])
 def test_a_nodes_record_of_a_recovery_is_read(node):
     lines = {name: on_node(node, f"var/lib/orchestrate/recovered/{name}") for name in ("r0", "r1")}
-    found = {name: Record.parse(name, line) for name, line in lines.items()}
-    assert (found["r0"].consent.victim, found["r0"].consent.token) == ("linux-nas02", "cfe0d2b3b1")
+    found = {name: RecoveryRecord.parse(name, line) for name, line in lines.items()}
+    assert (found["r0"].consent.victim, found["r0"].consent.identifiers_token) == ("linux-nas02", "cfe0d2b3b1")
     assert found["r0"].saved == "vm:archives/r0-linux-nas02-cfe0d2b3b1"
     assert (found["r1"].consent.by, found["r1"].saved) == ("zero-change", "")
     for name, record in found.items():
-        assert record.text() == lines[name].strip(), name
+        assert record.to_line() == lines[name].strip(), name
 
 
 @pytest.mark.parametrize("node", ["linux-nas01", "linux-nas02"])
@@ -117,12 +128,13 @@ def test_cluster_toml_means_what_it_meant(node):
     config = load(STORED / "cluster.toml")
     for name in ("r0", "r1"):
         told = on_node(node, f"etc/drbd.d/{name}.res")
-        wanted, given = resource_file(config, name, Generation.V84), config.given[name]
-        found = read_definition(node, name, Told(told, "", told, {}), wanted, given)
+        wanted, given = render_resource_file(config, name, DrbdGeneration.V84), config.given[name]
+        found = compare_definition(node, name, DefinitionTexts(told, "", told, {}), wanted, given)
         assert found.defined.state is Layer.UP, (name, found.defined.detail)
 
 
 # -- what a newer release stored is refused, and not changed -----------------------------------------------------------
+
 
 def test_a_journal_of_a_newer_release_is_refused(copied):
     path = copied / "journal.jsonl"

@@ -1,4 +1,5 @@
-"""What the second release stored (DRBD 8.4.11: a resource of two volumes, a service, a supervisor) opens, and gives what it gave then."""
+"""What the second release stored (DRBD 8.4.11: a resource of two volumes, a service, a supervisor) opens, and gives
+what it gave then."""
 
 import gzip
 import hashlib
@@ -14,19 +15,21 @@ import structlog
 from orchestrator.cli.journal import journal
 from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
-from orchestrator.definitions.definition import Told, read_definition
-from orchestrator.drbd.files import resource_file
-from orchestrator.run.journal import Journal, open_intents
-from orchestrator.supervisor.tell.alerts import recalled
-from states.consent import Record
-from states.facts import Generation
-from states.vocabulary import Layer
+from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.files import render_resource_file
+from orchestrator.run.journal import Journal, intents_without_outcome
+from orchestrator.supervisor.listeners.alerts import load_alert_state
+from states.model.discard_consent import RecoveryRecord
+from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 from tests.recovery.test_released import typed
 
 STORED = Path(__file__).parent / "released_volumes"
 ARCHIVE = STORED / "archives/r0-linux-nas02-38130c1231"
-VICTIM = {0: "763625609c8c8c631461b5cb86e669624a6d71f7cf00c2e51417b6a011d9fed6",
-          1: "7d64240f67ac6907dd32c4a1653f3dabb207f74d2e7d36703400ebe5c3e5378d"}
+VICTIM = {
+    0: "763625609c8c8c631461b5cb86e669624a6d71f7cf00c2e51417b6a011d9fed6",
+    1: "7d64240f67ac6907dd32c4a1653f3dabb207f74d2e7d36703400ebe5c3e5378d",
+}
 """sha256 of its volumes before the recovery."""
 NODES = ["linux-nas01", "linux-nas02"]
 
@@ -65,27 +68,41 @@ def test_the_journal_is_read_to_its_end(tmp_path):
         shutil.copy(STORED / name, tmp_path)
     assert "outcome not known" not in typed(journal, obj={"config": tmp_path / "cluster.toml"})
     with Journal(tmp_path / "journal.jsonl", lambda: 1.0) as opened:
-        assert (len(opened.past), open_intents(opened.past)) == (291, ())
+        assert (len(opened.past), intents_without_outcome(opened.past)) == (291, ())
 
 
 def test_the_alarm_that_was_sent_is_remembered():
     memory = STORED / "journal.alarms.json"
-    (standing,), _ = recalled(memory, 1798236500.0, structlog.get_logger())
+    (standing,), _ = load_alert_state(memory, 1798236500.0, structlog.get_logger())
     (stored,) = json.loads(memory.read_text())["standing"]
-    assert (standing.alarm.key, standing.alarm.remedy, standing.since) == ("split-brain:r0", stored["remedy"], stored["since"])
+    assert (standing.alarm.key, standing.alarm.remedy, standing.since) == (
+        "split-brain:r0",
+        stored["remedy"],
+        stored["since"],
+    )
 
 
 @pytest.mark.parametrize("node", NODES)
 def test_a_nodes_record_of_the_recovery_is_read(node):
     line = on_node(node, "var/lib/orchestrate/recovered/r0")
-    found = Record.parse("r0", line)
-    assert (found.consent.victim, found.consent.token, found.text()) == ("linux-nas02", "38130c1231", line.strip())
+    found = RecoveryRecord.parse("r0", line)
+    assert (found.consent.victim, found.consent.identifiers_token, found.to_line()) == (
+        "linux-nas02",
+        "38130c1231",
+        line.strip(),
+    )
 
 
 @pytest.mark.parametrize("node", NODES)
 @pytest.mark.parametrize(("name", "volumes"), [("r0", {"0", "1"}), ("r1", {"0"})])
 def test_the_definitions_that_it_wrote_need_no_change(node, name, volumes):
     config, told = load(STORED / "cluster.toml"), on_node(node, f"etc/drbd.d/{name}.res")
-    found = read_definition(node, name, Told(told, "", told, {}), resource_file(config, name, Generation.V84), config.given[name],
-                            frozenset(volumes))
+    found = compare_definition(
+        node,
+        name,
+        DefinitionTexts(told, "", told, {}),
+        render_resource_file(config, name, DrbdGeneration.V84),
+        config.given[name],
+        frozenset(volumes),
+    )
     assert found.defined.state is Layer.UP, found.defined.detail

@@ -9,30 +9,30 @@ from attrs import evolve
 from fixtures.search.crash import play
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import make
-from states.facts import ClusterFacts, Generation
-from states.goal import Refused
-from states.identifiers import Flag, Identifiers
-from states.machines import recovery
-from states.planning.assessment import assess
+from states.machines import split_brain_recovery
+from states.model.facts import ClusterFacts, DrbdGeneration
+from states.model.generation_identifiers import Identifiers, MetadataFlag
+from states.model.goal import Refused
+from states.model.state_enums import DiskState, Role
 from states.planning.decide import decide
-from states.rules import recovery as recovery_rules
-from states.vocabulary import DiskState, Role
+from states.planning.split_brain_assessment import assess_split_brain
+from states.rules import split_brain_recovery as recovery_rules
 
 ONE, OTHER = NAMES
 
 
 def first_refusal(name):
     """Follow the plan's steps until a rule refuses one; the steps that it let through."""
-    from states.planning.plan import plan
+    from states.planning.plan import build_plan
 
     case = load(HERE / name)
-    found = plan(case.goal, case.facts, case.ledger)
+    found = build_plan(case.goal, case.facts, case.ledger)
     return found.refused, [item.step.do.value for item in found.items if item.step is not None]
 
 
 def test_a_planner_that_takes_every_side_for_unchanged_is_refused(monkeypatch):
-    monkeypatch.setattr(recovery, "unchanged", lambda *_: True)
-    monkeypatch.setattr(recovery, "common_ancestor", lambda *_: True)
+    monkeypatch.setattr(split_brain_recovery, "has_no_changed_blocks", lambda *_: True)
+    monkeypatch.setattr(split_brain_recovery, "has_common_ancestor", lambda *_: True)
     refused, sent = first_refusal("recover-both-wrote")
     assert isinstance(refused, Refused)
     assert refused.rule == "save-before-discard"
@@ -43,8 +43,8 @@ def test_a_planner_that_takes_every_side_for_unchanged_is_refused(monkeypatch):
 
 @pytest.mark.parametrize("name", ["recover-both-wrote", "recover-victim-crashed"])
 def test_in_the_simulated_world_nothing_is_lost_by_such_a_planner(name, monkeypatch, tmp_path):
-    monkeypatch.setattr(recovery, "unchanged", lambda *_: True)
-    monkeypatch.setattr(recovery, "common_ancestor", lambda *_: True)
+    monkeypatch.setattr(split_brain_recovery, "has_no_changed_blocks", lambda *_: True)
+    monkeypatch.setattr(split_brain_recovery, "has_common_ancestor", lambda *_: True)
     case = load(HERE / name)
     ran = play(case, make(case), None, tmp_path)
     assert ran.harms == ()
@@ -58,11 +58,11 @@ def test_a_planner_that_believes_in_an_earlier_discard_connects_nothing(monkeypa
     victim = case.facts.node(OTHER)
     waits = evolve(victim.side("r0"), role=Role.SECONDARY, connection=type(victim.side("r0").connection)("Connecting"))
     record = recovery_rules.Consent("r0", OTHER, case.goal.consents[0].shown, "an operator")
-    nodes = tuple(evolve(node, recoveries=(recovery.Record(record),)) for node in case.facts.nodes)
+    nodes = tuple(evolve(node, recoveries=(split_brain_recovery.RecoveryRecord(record),)) for node in case.facts.nodes)
     facts = ClusterFacts(nodes)
-    facts = facts.replace(facts.node(OTHER).with_side("r0", waits))
-    monkeypatch.setattr(recovery, "flagged_once", lambda *_: True)
-    monkeypatch.setattr(recovery, "unchanged", lambda *_: True)
+    facts = facts.with_node(facts.node(OTHER).with_side("r0", waits))
+    monkeypatch.setattr(split_brain_recovery, "was_discard_step_run", lambda *_: True)
+    monkeypatch.setattr(split_brain_recovery, "has_no_changed_blocks", lambda *_: True)
     answer = decide(evolve(case.goal, consents=(record,)), facts, case.ledger)
     assert isinstance(answer, Refused)
     assert answer.rule == "look-before-connect"
@@ -71,14 +71,22 @@ def test_a_planner_that_believes_in_an_earlier_discard_connects_nothing(monkeypa
 def test_the_rules_import_nothing_from_the_planner():
     tree = ast.parse(Path(recovery_rules.__file__).read_text())
     modules = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
-    names = {alias.name for node in ast.walk(tree) if isinstance(node, ast.ImportFrom | ast.Import) for alias in node.names}
-    assert not modules & {"states.machines.recovery", "states.planning.recover", "states.planning.assessment"}
+    names = {
+        alias.name for node in ast.walk(tree) if isinstance(node, ast.ImportFrom | ast.Import) for alias in node.names
+    }
+    assert not modules & {
+        "states.machines.split_brain_recovery",
+        "states.planning.split_brain_recovery",
+        "states.planning.split_brain_assessment",
+    }
     assert "recovery" not in names
 
 
-# -- DRBD 9 marks every running Primary as 8.4 marks one that crashed ------------------------------------------------------
+# -- DRBD 9 marks every running Primary as 8.4 marks one that crashed --------------------------------------------------
 
-RUNNING_9 = "{}:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:1:1:0:0:0:0:0:0:0:1"  # flags as recorded on 9.2.18
+RUNNING_9 = (
+    "{}:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:1:1:0:0:0:0:0:0:0:1"  # flags as recorded on 9.2.18
+)
 
 
 def on_nine(changed):
@@ -87,24 +95,24 @@ def on_nine(changed):
     nodes = []
     for node, current, marked in zip(case.facts.nodes, ("1" * 16, "2" * 15 + "1"), (100, changed), strict=True):
         side = evolve(node.side("r0"), identifiers=Identifiers.parse(RUNNING_9.format(current)), out_of_sync=marked)
-        nodes.append(evolve(node.with_side("r0", side), generation=Generation.V9, version="9.2.18"))
+        nodes.append(evolve(node.with_side("r0", side), generation=DrbdGeneration.V9, version="9.2.18"))
     return evolve(case.goal, consents=()), ClusterFacts(tuple(nodes))
 
 
 def test_a_running_primary_of_drbd_9_can_be_seen_to_have_changed_nothing():
-    found = assess(*on_nine(0), "r0")
+    found = assess_split_brain(*on_nine(0), "r0")
     assert found.harmless == OTHER
     assert not any(side.inflated for side in found.sides)
-    assert found.choices[1].refused is None
+    assert found.choices[1].refusal is None
 
 
 def test_one_that_wrote_is_no_victim_without_a_word():
-    assert assess(*on_nine(4), "r0").harmless is None
+    assert assess_split_brain(*on_nine(4), "r0").harmless is None
 
 
 def test_a_side_of_drbd_9_that_crashed_as_primary_is_told_from_a_running_one():
     goal, facts = on_nine(4096)
     back = evolve(facts.node(OTHER).side("r0"), role=Role.SECONDARY, disk=DiskState.UP_TO_DATE)
-    assert Flag.UNCLEAN_PRIMARY in back.identifiers.flags
-    found = assess(goal, facts.replace(facts.node(OTHER).with_side("r0", back)), "r0")
+    assert MetadataFlag.UNCLEAN_PRIMARY in back.identifiers.flags
+    found = assess_split_brain(goal, facts.with_node(facts.node(OTHER).with_side("r0", back)), "r0")
     assert [side.inflated for side in found.sides] == [False, True]

@@ -16,17 +16,35 @@ from click.testing import CliRunner
 
 from orchestrator.cli.extract import extract
 from orchestrator.errors import StepFailedError
-from orchestrator.recovery import saved_files, site
-from orchestrator.recovery.saved_files import LIST, TAR, NoSuchFileError, SavedFiles, take_all, take_one
-from orchestrator.recovery.tree import unpack
+from orchestrator.recovery import node_disk, saved_files
+from orchestrator.recovery.file_tree_parser import gunzip
+from orchestrator.recovery.saved_files import (
+    FILE_LIST_NAME,
+    TAR,
+    NoSuchFileError,
+    SavedFiles,
+    extract_all_files,
+    extract_one_file,
+)
 
-NAMES = ("vg/lv/a b", "vg/lv/new\nline", "vg/lv/back\\slash\\n", "vg/lv/-n", "vg/lv/ü", os.fsdecode(b"vg/lv/\xff"), "vg/lv/sub/empty",
-         "vg/lv/sparse", "vg/lv/hard", "vg/other/a b", "vg/other/only")
+NAMES = (
+    "vg/lv/a b",
+    "vg/lv/new\nline",
+    "vg/lv/back\\slash\\n",
+    "vg/lv/-n",
+    "vg/lv/ü",
+    os.fsdecode(b"vg/lv/\xff"),
+    "vg/lv/sub/empty",
+    "vg/lv/sparse",
+    "vg/lv/hard",
+    "vg/other/a b",
+    "vg/other/only",
+)
 
 
 def far(room: Path, call: str, stdin: bytes = b"") -> bytes:
     """A function of `files.sh`, here."""
-    script = f"{site.SCRIPT}\nROOM={room}\n{call}"
+    script = f"{node_disk.SCRIPT}\nROOM={room}\n{call}"
     return subprocess.run(["sh", "-c", script], input=stdin, stdout=subprocess.PIPE, check=True, timeout=60).stdout
 
 
@@ -50,43 +68,51 @@ def folder(tmp_path: Path) -> Path:
         far(tmp_path / "room", "keep_names r0", b"".join(os.fsencode(f"./{name}") + b"\0" for name in names))
 
     keep(list(NAMES))
-    sums = dict(zip(NAMES, unpack(far(tmp_path / "room", "sums r0 30")).decode().split(), strict=True))
+    sums = dict(zip(NAMES, gunzip(far(tmp_path / "room", "sums r0 30")).decode().split(), strict=True))
     keep(everything)
     archive = tmp_path / "archive"
     archive.mkdir()
     (archive / TAR).write_bytes(far(tmp_path / "room", "pack r0"))
-    (archive / LIST).write_text(json.dumps({"names": everything, "sha256": sums, "report": {"unmapped": []}}))
+    (archive / FILE_LIST_NAME).write_text(json.dumps({"names": everything, "sha256": sums, "report": {"unmapped": []}}))
     return archive
 
 
 def test_what_arrives_is_what_was_there(folder: Path) -> None:
-    saved = SavedFiles.read(folder)
-    assert saved_files._sums_of(saved.tar) == saved.sums
+    saved = SavedFiles.from_folder(folder)
+    assert saved_files._hash_tar_members(saved.tar) == saved.sums
     assert len(saved.sums) == len(NAMES)
 
 
 def test_everything_comes_out(folder: Path, tmp_path: Path) -> None:
     to = tmp_path / "out"
-    assert take_all(SavedFiles.read(folder), to) == len(NAMES) + 3
+    assert extract_all_files(SavedFiles.from_folder(folder), to) == len(NAMES) + 3
     source = tmp_path / "room" / "view-r0" / "mnt"
     for name in NAMES:
         assert (to / name).read_bytes() == (source / name).read_bytes()
     assert [(to / "vg/lv" / name).readlink() for name in ("link", "link2")] == [Path("/nowhere")] * 2
     assert not (to / "vg/lv/not chosen").exists()
     with pytest.raises(NoSuchFileError, match="not an empty folder"):
-        take_all(SavedFiles.read(folder), to)
+        extract_all_files(SavedFiles.from_folder(folder), to)
 
 
-@pytest.mark.parametrize(("asked", "name"), [("vg/lv/a b", "vg/lv/a b"), ("only", "vg/other/only"), ("new\nline", "vg/lv/new\nline"),
-                                             ("/sub/empty", "vg/lv/sub/empty"), ("hard", "vg/lv/hard")])
+@pytest.mark.parametrize(
+    ("asked", "name"),
+    [
+        ("vg/lv/a b", "vg/lv/a b"),
+        ("only", "vg/other/only"),
+        ("new\nline", "vg/lv/new\nline"),
+        ("/sub/empty", "vg/lv/sub/empty"),
+        ("hard", "vg/lv/hard"),
+    ],
+)
 def test_one_file_by_its_path(folder: Path, tmp_path: Path, asked: str, name: str) -> None:
     to = tmp_path / "one"
-    take_one(SavedFiles.read(folder), asked, to)
+    extract_one_file(SavedFiles.from_folder(folder), asked, to)
     assert to.read_bytes() == (tmp_path / "room" / "view-r0" / "mnt" / name).read_bytes()
 
 
 def test_a_hole_in_a_file_takes_no_room(folder: Path, tmp_path: Path) -> None:
-    there = take_one(SavedFiles.read(folder), "sparse", tmp_path / "one").stat()
+    there = extract_one_file(SavedFiles.from_folder(folder), "sparse", tmp_path / "one").stat()
     assert there.st_size == 5 << 20
     assert there.st_blocks * 512 <= 1 << 16
 
@@ -99,8 +125,8 @@ def test_a_file_comes_back_with_its_mode_and_time(tmp_path: Path, mode: int) -> 
     with tarfile.open(packed, "w:gz") as tar:
         tar.addfile(member)
     saved = SavedFiles(packed, ("vg/lv/one",), {"vg/lv/one": hashlib.sha256(b"").hexdigest()})
-    take_all(saved, tmp_path / "all")
-    for there in (take_one(saved, "one", tmp_path / "alone"), tmp_path / "all/vg/lv/one"):
+    extract_all_files(saved, tmp_path / "all")
+    for there in (extract_one_file(saved, "one", tmp_path / "alone"), tmp_path / "all/vg/lv/one"):
         assert (oct(there.stat().st_mode & 0o7777), there.stat().st_mtime) == (oct(mode), 1_700_000_000)
 
 
@@ -116,25 +142,29 @@ def test_a_file_that_nobody_may_read_comes_out_for_an_ordinary_user() -> None:
         with tarfile.open(home / TAR, "w:gz") as tar:
             tar.addfile(member)
         saved = SavedFiles(home / TAR, ("vg/lv/shadow",), {"vg/lv/shadow": hashlib.sha256(b"").hexdigest()})
-        assert take_all(saved, home / "all") == 1
+        assert extract_all_files(saved, home / "all") == 1
         assert (home / "all/vg/lv/shadow").stat().st_mode & 0o7777 == 0
     finally:
         os.seteuid(me)
         shutil.rmtree(home)
 
 
-def test_a_name_that_is_not_utf_8_is_printed_as_it_is(folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_name_that_is_not_utf_8_is_printed_as_it_is(
+    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     said = CliRunner().invoke(extract, [str(folder), "--file", os.fsdecode(b"\xff")], standalone_mode=False)
     assert (said.exception, said.stdout_bytes) == (None, b"\xff\n")
     assert (tmp_path / os.fsdecode(b"\xff")).exists()
 
 
-@pytest.mark.parametrize(("asked", "words"), [("a b", "more than once"), ("not chosen", "not among"), ("link", "no regular file"),
-                                              ("empty", "not among")])
+@pytest.mark.parametrize(
+    ("asked", "words"),
+    [("a b", "more than once"), ("not chosen", "not among"), ("link", "no regular file"), ("empty", "not among")],
+)
 def test_what_cannot_be_had_is_said(folder: Path, tmp_path: Path, asked: str, words: str) -> None:
     with pytest.raises(NoSuchFileError, match=words):
-        take_one(SavedFiles.read(folder), asked, tmp_path / "one")
+        extract_one_file(SavedFiles.from_folder(folder), asked, tmp_path / "one")
     assert not (tmp_path / "one").exists()
 
 
@@ -142,13 +172,13 @@ def test_nothing_is_written_over_and_no_other_bytes_are_passed_on(folder: Path, 
     there = tmp_path / "there"
     there.write_text("mine")
     with pytest.raises(NoSuchFileError, match="exists already"):
-        take_one(SavedFiles.read(folder), "only", there)
+        extract_one_file(SavedFiles.from_folder(folder), "only", there)
     assert there.read_text() == "mine"
-    document = json.loads((folder / LIST).read_text())
+    document = json.loads((folder / FILE_LIST_NAME).read_text())
     document["sha256"]["vg/other/only"] = "0" * 64
-    (folder / LIST).write_text(json.dumps(document))
+    (folder / FILE_LIST_NAME).write_text(json.dumps(document))
     with pytest.raises(StepFailedError, match="damaged"):
-        take_one(SavedFiles.read(folder), "only", tmp_path / "one")
+        extract_one_file(SavedFiles.from_folder(folder), "only", tmp_path / "one")
     assert not (tmp_path / "one").exists()
 
 
@@ -156,13 +186,15 @@ def test_nothing_is_written_over_and_no_other_bytes_are_passed_on(folder: Path, 
 def test_a_damaged_archive_is_said_to_be_one(folder: Path, tmp_path: Path, cut: int) -> None:
     (folder / TAR).write_bytes((folder / TAR).read_bytes()[:-cut])
     with pytest.raises(StepFailedError, match="damaged"):
-        saved_files._sums_of(folder / TAR)
+        saved_files._hash_tar_members(folder / TAR)
     with pytest.raises(StepFailedError, match="damaged"):
-        take_all(SavedFiles.read(folder), tmp_path / "out")
+        extract_all_files(SavedFiles.from_folder(folder), tmp_path / "out")
 
 
 def test_the_command(folder: Path, tmp_path: Path) -> None:
-    said = CliRunner().invoke(extract, [str(folder), "--file", "only", "--to", str(tmp_path / "one")], standalone_mode=False)
+    said = CliRunner().invoke(
+        extract, [str(folder), "--file", "only", "--to", str(tmp_path / "one")], standalone_mode=False
+    )
     assert (said.return_value, said.output) == (0, f"{tmp_path / 'one'}\n")
     assert CliRunner().invoke(extract, [str(folder)]).exit_code == 2
     assert CliRunner().invoke(extract, [str(folder), "--all"]).exit_code == 2
@@ -180,6 +212,6 @@ def test_nothing_is_taken_out_of_the_folder(tmp_path: Path, name: str) -> None:
         tar.addfile(link)
         tar.addfile(tarfile.TarInfo(name))
     with pytest.raises(StepFailedError, match="leads out of the folder"):
-        take_all(SavedFiles(packed, (name,), {}), tmp_path / "out" / "in")
+        extract_all_files(SavedFiles(packed, (name,), {}), tmp_path / "out" / "in")
     assert not (tmp_path / "outside").exists()
     assert not (tmp_path / "out" / "outside").exists()

@@ -1,4 +1,5 @@
-"""Two resources with a file system each, both split: one of them is recovered, and what stands on the other is left as it is."""
+"""Two resources with a file system each, both split: one of them is recovered, and what stands on the other is left as
+it is."""
 
 import random
 from pathlib import Path
@@ -15,9 +16,9 @@ from fixtures.sim.stack.stack import SimStack
 from fixtures.sim.stack.stage import QUICK, stack_config
 from fixtures.sim.world import World
 from orchestrator.config import ResourceSection
-from orchestrator.config.stack import FilesystemSection, ShareSection
-from states.facts import Generation
-from states.vocabulary import Layer
+from orchestrator.config.stack_sections import FilesystemSection, ShareSection
+from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 from tests.recovery.simulated import Scene
 
 ONE, OTHER = NAMES
@@ -25,9 +26,12 @@ ONE, OTHER = NAMES
 
 def two_file_systems():
     plain = stack_config(fencing=False)
-    return evolve(plain, resource={**plain.resource, "r1": ResourceSection(disk="/dev/vda4", minor=2, port=7790)},
-                  filesystem={**plain.filesystem, "srv": FilesystemSection("r1", "/srv")},
-                  share={**plain.share, "srv": ShareSection("srv")})
+    return evolve(
+        plain,
+        resource={**plain.resource, "r1": ResourceSection(disk="/dev/vda4", minor=2, port=7790)},
+        filesystem={**plain.filesystem, "srv": FilesystemSection("r1", "/srv")},
+        share={**plain.share, "srv": ShareSection("srv")},
+    )
 
 
 def test_its_own_file_system_serves_again(tmp_path):
@@ -36,8 +40,10 @@ def test_its_own_file_system_serves_again(tmp_path):
     async def live():
         async with anyio.create_task_group() as group:
             rng = random.Random("1/stack")
-            made = {name: blank(9, Generation.V84) for name in ("r0", "r1")}
-            world = World(two_file_systems(), Generation.V84, random.Random(1), group, made, QUICK, lambda _: None, 1024)
+            made = {name: blank(9, DrbdGeneration.V84) for name in ("r0", "r1")}
+            world = World(
+                two_file_systems(), DrbdGeneration.V84, random.Random(1), group, made, QUICK, lambda _: None, 1024
+            )
             stack = SimStack(world, rng, None, None)
             operator = Operator(world, "one", Path(tmp_path))
             scene = Scene(world, operator, Oracles(world))

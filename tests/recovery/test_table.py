@@ -5,26 +5,34 @@ import io
 import pytest
 from attrs import evolve
 
-from orchestrator.recovery.file_table import draw_files
-from orchestrator.recovery.files import Change, Entry, FileChange, FileReport
+from orchestrator.recovery.file_changes import FileChange, FileChangeKind, FileEntry, FileReport
+from orchestrator.recovery.print_file_report import print_file_table
 
-HERE = Entry("docs/a", "f", 12, 100, 1_766_367_473_000_000_000, 1_766_367_473_000_000_000, "644", "0:0")
+HERE = FileEntry("docs/a", "f", 12, 100, 1_766_367_473_000_000_000, 1_766_367_473_000_000_000, "644", "0:0")
 
 
-@pytest.mark.parametrize(("changed", "words"), [
-    ({"mode": "600"}, ("mode 600", "mode 644")),
-    ({"owner": "1000:1000"}, ("owner 1000:1000", "owner 0:0")),
-    ({"mtime": HERE.mtime + 5}, ("01:37:53.000000005", "01:37:53.000000000")),
-    ({"ctime": HERE.ctime + 10**10}, ("inode changed 2025-12-22 01:38:03", "inode changed 2025-12-22 01:37:53")),
-])
+@pytest.mark.parametrize(
+    ("changed", "words"),
+    [
+        ({"mode": "600"}, ("mode 600", "mode 644")),
+        ({"owner": "1000:1000"}, ("owner 1000:1000", "owner 0:0")),
+        ({"mtime": HERE.mtime + 5}, ("01:37:53.000000005", "01:37:53.000000000")),
+        ({"ctime": HERE.ctime + 10**10}, ("inode changed 2025-12-22 01:38:03", "inode changed 2025-12-22 01:37:53")),
+    ],
+)
 def test_both_sides_are_told_apart(changed, words):
     out = io.StringIO()
-    one = FileChange("", "docs/a", Change.DIFFERS, "nas02", "", evolve(HERE, **changed), HERE)
-    draw_files(FileReport("nas02", "nas01", (one,)), out)
+    one = FileChange("", "docs/a", FileChangeKind.DIFFERS, "nas02", "", evolve(HERE, **changed), HERE)
+    print_file_table(FileReport("nas02", "nas01", (one,)), out)
     assert [word in out.getvalue() for word in words] == [True, True], out.getvalue()
 
 
 def test_what_is_the_same_is_not_repeated():
     out = io.StringIO()
-    draw_files(FileReport("nas02", "nas01", (FileChange("", "docs/a", Change.BOTH, "", "", evolve(HERE, size=7), HERE),)), out)
+    print_file_table(
+        FileReport(
+            "nas02", "nas01", (FileChange("", "docs/a", FileChangeKind.BOTH, "", "", evolve(HERE, size=7), HERE),)
+        ),
+        out,
+    )
     assert "mode" not in out.getvalue().replace("owner, times, mode", "")

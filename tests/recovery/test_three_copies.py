@@ -1,25 +1,26 @@
-"""A split brain of three copies as DRBD 9.2.18 showed it: the first node wrote alone, the second one as Primary beside the third."""
+"""A split brain of three copies as DRBD 9.2.18 showed it: the first node wrote alone, the second one as Primary beside
+the third."""
 
 from __future__ import annotations
 
 import pytest
 from attrs import evolve
 
-from orchestrator.drbd.steps import call
+from orchestrator.drbd.steps import step_shell_command
 from orchestrator.errors import RefusedError
-from orchestrator.probes.disk import read_disk
-from orchestrator.recovery.run import request_of
-from orchestrator.recovery.seen import every_choice, meant
-from orchestrator.stack.sender import Sender
-from states.facts import Side
-from states.goal import Direction, Do, Ledger, Step
-from states.identifiers import Identifiers
-from states.planning.assessment import consent_for
+from orchestrator.probes.disk import parse_backing_disk_facts
+from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
+from orchestrator.recovery.victim_saver import build_save_request
+from orchestrator.stack.sender import StepContext
+from states.model.facts import Side
+from states.model.generation_identifiers import Identifiers
+from states.model.goal import Action, Direction, RunLedger, Step
+from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
 from states.planning.decide import decide
-from states.planning.plan import plan
-from states.planning.split_links import on_link
-from states.rules.invariants import judge
-from states.vocabulary import ConnectionState, DiskState, ReplicationState, Role
+from states.planning.plan import build_plan
+from states.planning.split_brain_assessment import build_consent
+from states.planning.split_brain_links import goal_narrowed_to_link
+from states.rules.invariants import find_step_violation
 from tests.unit.test_three_links import ONE, THREE, TWO, seen, unseen, with_side, words, written
 
 
@@ -34,23 +35,23 @@ def facts(config):
 
 
 def agreed(config, facts, victim, survivor):
-    goal = config.goal(Direction.UP)
-    link = next(one for one in config.wanted("r0").links if {*one.nodes} == {victim, survivor})
-    return evolve(goal, consents=(consent_for(on_link(goal, link), facts, "r0", victim, "a test"),))
+    goal = config.build_goal(Direction.UP)
+    link = next(one for one in config.wanted_resource_state("r0").links if {*one.nodes} == {victim, survivor})
+    return evolve(goal, consents=(build_consent(goal_narrowed_to_link(goal, link), facts, "r0", victim, "a test"),))
 
 
 def test_a_primary_stands_for_the_node_that_gets_its_writes(config, facts):
-    goal = config.goal(Direction.UP)
-    (found,) = every_choice(goal, facts, ("r0",), frozenset())
-    assert [(choice.victim, choice.refused) for choice in found.choices] == [(ONE, None), (TWO, None)]
+    goal = config.build_goal(Direction.UP)
+    (found,) = assess_resources(goal, facts, ("r0",), frozenset())
+    assert [(choice.victim, choice.refusal) for choice in found.choices] == [(ONE, None), (TWO, None)]
     assert (found.third, found.twin) == (THREE, TWO)
     with pytest.raises(RefusedError, match=f"between {ONE} and {TWO}"):
-        meant(goal, facts, ("r0",), frozenset(), THREE, None)
+        assess_chosen_pair(goal, facts, ("r0",), frozenset(), THREE, None)
 
 
 @pytest.mark.parametrize(("victim", "survivor"), [(ONE, THREE), (THREE, ONE)])
 def test_nothing_is_agreed_behind_the_back_of_a_primary(config, facts, victim, survivor):
-    assert words(decide(agreed(config, facts, victim, survivor), facts, Ledger())) == "primary-first"
+    assert words(decide(agreed(config, facts, victim, survivor), facts, RunLedger())) == "primary-first"
 
 
 @pytest.mark.parametrize("off", [False, True])
@@ -58,21 +59,28 @@ def test_nothing_is_agreed_behind_the_back_of_a_primary(config, facts, victim, s
 def test_only_the_victim_is_saved_and_discarded(config, facts, victim, survivor, off):
     facts = unseen(facts, THREE) if off else facts
     goal = agreed(config, facts, victim, survivor)
-    steps = [item.step for item in plan(goal, facts).items if item.step]
-    steps = steps[:[step.do for step in steps].index(Do.FORGET)]
+    steps = [item.step for item in build_plan(goal, facts).items if item.step]
+    steps = steps[: [step.do for step in steps].index(Action.FORGET)]
     assert THREE not in {name for step in steps for name in (step.node, step.peer)}
-    assert {step.do for step in steps if step.node == survivor} <= {Do.RECORD_CONSENT, Do.RECORD_ARCHIVE, Do.CONNECT}
-    save, discard = (step for step in steps if step.do in (Do.SAVE, Do.DISCARD))
-    assert (save.do, save.node, discard.node) == (Do.SAVE, victim, victim)
-    assert f"with_peers :{survivor} discard " in call(discard, Sender(config, facts, ""), "op")
-    request = request_of(config, facts, goal.consents[0])
+    assert {step.do for step in steps if step.node == survivor} <= {
+        Action.RECORD_CONSENT,
+        Action.RECORD_ARCHIVE,
+        Action.CONNECT,
+    }
+    save, discard = (step for step in steps if step.do in (Action.SAVE, Action.DISCARD))
+    assert (save.do, save.node, discard.node) == (Action.SAVE, victim, victim)
+    assert f"with_peers :{survivor} discard " in step_shell_command(discard, StepContext(config, facts, ""), "op")
+    request = build_save_request(config, facts, goal.consents[0])
     assert request.third
     assert request.survivor_identifiers == str(facts.node(survivor).side("r0").towards((victim,)).identifiers)
 
 
 def test_a_consent_is_not_for_another_link(config, facts):
-    step = Step(Do.DISCARD, ONE, "r0", peer=THREE)
-    assert judge(facts, step, config.wanted("r0"), agreed(config, facts, ONE, TWO)).rule == "no-discard-without-consent"
+    step = Step(Action.DISCARD, ONE, "r0", peer=THREE)
+    assert (
+        find_step_violation(facts, step, config.wanted_resource_state("r0"), agreed(config, facts, ONE, TWO)).rule
+        == "no-discard-without-consent"
+    )
 
 
 def gi(current, bitmap, history):
@@ -80,25 +88,42 @@ def gi(current, bitmap, history):
 
 
 def test_a_disk_that_is_down_has_identifiers_for_each_peer():
-    side = Side(TWO, **read_disk(f"gi {gi(32, 0, 0)}\nfor {ONE} {gi(32, 16, 0)}\nfor {THREE} {gi(32, 0, 0)}\n"))
+    side = Side(
+        TWO, **parse_backing_disk_facts(f"gi {gi(32, 0, 0)}\nfor {ONE} {gi(32, 16, 0)}\nfor {THREE} {gi(32, 0, 0)}\n")
+    )
     assert [side.towards((peer,)).identifiers.bitmap for peer in (ONE, THREE)] == [16, 0]
 
 
 def apart(facts, node, peer, connection, *numbers):
     """The node's connection to this peer is not up, and has these identifiers."""
     side = facts.node(node).side("r0")
-    cut = {"connection": connection, "replication": ReplicationState.OFF, "peer_role": Role.UNKNOWN, "peer_disk": DiskState.UNKNOWN,
-           "identifiers": Identifiers.parse(gi(*numbers)), "out_of_sync": 4 if numbers[1] else 0}
-    return with_side(facts, node, peer="", links=tuple(evolve(one, **cut) if one.peer == peer else one for one in side.links))
+    cut = {
+        "connection": connection,
+        "replication": ReplicationState.OFF,
+        "peer_role": Role.UNKNOWN,
+        "peer_disk": DiskState.UNKNOWN,
+        "identifiers": Identifiers.parse(gi(*numbers)),
+        "out_of_sync": 4 if numbers[1] else 0,
+    }
+    return with_side(
+        facts, node, peer="", links=tuple(evolve(one, **cut) if one.peer == peer else one for one in side.links)
+    )
 
 
 def test_a_node_with_the_data_of_the_victim_meets_the_victim_first(config):
     facts = seen(config, "01-healthy")
     kept, lost, common = facts.node(ONE).side("r0").identifiers.current, 32, 16
-    for node, peer, *numbers in ((ONE, THREE, kept, common, lost), (TWO, THREE, kept, lost, common), (THREE, ONE, lost, common, 0),
-                                 (THREE, TWO, lost, 0, 0)):
+    for node, peer, *numbers in (
+        (ONE, THREE, kept, common, lost),
+        (TWO, THREE, kept, lost, common),
+        (THREE, ONE, lost, common, 0),
+        (THREE, TWO, lost, 0, 0),
+    ):
         facts = apart(facts, node, peer, ConnectionState.STAND_ALONE, *numbers)
-    assert words(decide(config.goal(Direction.UP), facts, Ledger())) == ["connect:nas03 nas02", "connect:nas02 nas03"]
+    assert words(decide(config.build_goal(Direction.UP), facts, RunLedger())) == [
+        "connect:nas03 nas02",
+        "connect:nas02 nas03",
+    ]
 
 
 @pytest.mark.parametrize(("bitmap", "then"), [(16, "peer_found"), (0, ["promote nas01"])])
@@ -110,4 +135,4 @@ def test_the_target_of_a_coming_resync_is_not_promoted(config, bitmap, then):
         facts = with_side(facts, node.name, role=Role.SECONDARY, peer="", links=links)
     facts = apart(facts, ONE, THREE, ConnectionState.CONNECTING, calm.current, 0, 16)
     facts = apart(facts, THREE, ONE, ConnectionState.CONNECTING, calm.current, bitmap, 0)
-    assert words(decide(config.goal(Direction.UP), facts, Ledger())) == then
+    assert words(decide(config.build_goal(Direction.UP), facts, RunLedger())) == then

@@ -6,10 +6,10 @@ from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, NET, load
 from orchestrator.errors import RefusedError
-from states.facts import ClusterFacts, Generation
-from states.identifiers import Identifiers
-from states.planning.assessment import assess, recovered
-from states.vocabulary import ReplicationState
+from states.model.facts import ClusterFacts, DrbdGeneration
+from states.model.generation_identifiers import Identifiers
+from states.model.state_enums import ReplicationState
+from states.planning.split_brain_assessment import assess_split_brain, is_recovery_complete
 from tests.recovery.simulated import on_stage
 
 ONE, OTHER = NAMES
@@ -20,13 +20,15 @@ def two_split():
     """Two resources, both split, both changed on both sides, nothing above DRBD."""
     case = load(HERE / "two-resources-one-split")
     torn = load(HERE / "recover-two-split").facts
-    nodes = (evolve(node, sides=tuple((name, evolve(side, out_of_sync=80)) for name, side in torn.node(node.name).sides))
-             for node in case.facts.nodes)
+    nodes = (
+        evolve(node, sides=tuple((name, evolve(side, out_of_sync=80)) for name, side in torn.node(node.name).sides))
+        for node in case.facts.nodes
+    )
     return evolve(case, facts=type(case.facts)(tuple(nodes)))
 
 
 def test_a_run_that_got_no_lease_has_recovered_nothing():
-    assert recovered(two_split().goal, ClusterFacts(), "r0") is False
+    assert is_recovery_complete(two_split().build_goal, ClusterFacts(), "r0") is False
 
 
 def test_of_two_split_resources_the_one_that_was_named_is_recovered(tmp_path):
@@ -34,7 +36,7 @@ def test_of_two_split_resources_the_one_that_was_named_is_recovered(tmp_path):
         untouched = scene.pair("r1").halves
         shown = await scene.plan("r0")
         for choice in shown.choices:
-            assert choice.refused is None
+            assert choice.refusal is None
             assert {item.resource for item in choice.plan.items} == {"r0"}
         first = await scene.recover("r0", OTHER)
         assert first.code == 0, first.text
@@ -55,7 +57,7 @@ def test_a_record_for_one_does_not_stop_another_choice_for_the_other(tmp_path):
         await scene.until(lambda: len(scene.records()) == 2)
         scene.operator.kill()
         found = await scene.plan("r1")
-        assert [choice.refused for choice in found.choices] == [None, None]
+        assert [choice.refusal for choice in found.choices] == [None, None]
         said = await scene.recover("r1", ONE)
         assert said.code == 0, said.text
         assert (await scene.recover("r0")).code == 0
@@ -70,7 +72,7 @@ def split(generation, *, both):
     nodes = []
     for node, amount in zip(case.facts.nodes, (100, 80 if both else 0), strict=True):
         side = evolve(node.side("r0"), out_of_sync=amount)
-        if generation is Generation.V9:
+        if generation is DrbdGeneration.V9:
             side = evolve(side, identifiers=Identifiers.parse(f"{side.identifiers}:{NINE}"), running=NET)
         nodes.append(evolve(node.with_side("r0", side), generation=generation, version=generation.value))
     return evolve(case, facts=type(case.facts)(tuple(nodes)), goal=evolve(case.goal, consents=()))
@@ -84,7 +86,7 @@ INTERRUPTED = {
 }
 
 
-@pytest.mark.parametrize("generation", [Generation.V84, Generation.V9], ids=str)
+@pytest.mark.parametrize("generation", [DrbdGeneration.V84, DrbdGeneration.V9], ids=str)
 @pytest.mark.parametrize("both", [True, False], ids=["both-changed", "one-changed"])
 @pytest.mark.parametrize("gone", INTERRUPTED.values(), ids=INTERRUPTED)
 @pytest.mark.parametrize("victim", [None, OTHER], ids=["typed-without", "typed-with-victim"])
@@ -112,7 +114,9 @@ def test_killed_while_it_is_copied_the_same_command_ends_it(generation, both, go
 
 
 def test_what_was_agreed_is_gone_after_up_has_ended_it(tmp_path):
-    """Somebody types `up` after the break; the record that stays says nothing about the next split, and the command removes it."""
+    """Somebody types `up` after the break; the record that stays says nothing about the next split, and the command
+    removes it."""
+
     async def story(scene, group):
         await scene.plan("r0")
         group.start_soon(scene.recover, "r0", OTHER)
@@ -136,14 +140,14 @@ def test_what_was_agreed_is_gone_after_up_has_ended_it(tmp_path):
         said = await scene.recover("r0", ONE)
         assert said.code == 0, said.text
         assert scene.records() == []
-        assert (await scene.plan("r0")).type_next == ""
+        assert (await scene.plan("r0")).advice_text == ""
 
-    on_stage(split(Generation.V84, both=True), tmp_path, story, cell=(1.0, 2.0))
+    on_stage(split(DrbdGeneration.V84, both=True), tmp_path, story, cell=(1.0, 2.0))
 
 
 def test_where_it_is_no_split_brain_the_plan_says_what_to_type():
     """One side alone wrote while both were Primary."""
     case = load(HERE / "recover-not-split")
-    found = assess(evolve(case.goal, consents=()), case.facts, "r0")
+    found = assess_split_brain(evolve(case.goal, consents=()), case.facts, "r0")
     assert not found.split
     assert "orchestrate up" in found.type_next

@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, load
-from orchestrator.recovery.assessed import as_document, identifiers_in
-from states.consent import Consent, Record
-from states.facts import ClusterFacts, Generation, joined
-from states.goal import Do, Goal
-from states.identifiers import Identifiers
-from states.planning.assessment import Assessment, assess, consent_for
-from states.planning.expect import after_event, after_step
-from states.planning.plan import Item, plan
+from orchestrator.recovery.assessment_json import assessment_as_json, identifiers_from_json
+from states.model.discard_consent import Consent, RecoveryRecord
+from states.model.facts import ClusterFacts, DrbdGeneration, merge_volume_sides
+from states.model.generation_identifiers import Identifiers
+from states.model.goal import Action, Goal
+from states.planning.expected_effects import facts_after_event, facts_after_step
+from states.planning.plan import PlanItem, build_plan
+from states.planning.split_brain_assessment import SplitBrainAssessment, assess_split_brain, build_consent
 
 ONE, OTHER = NAMES
 CASE = load(HERE / "split-brain-both-wrote")
@@ -28,21 +28,21 @@ def two_volumes(second: dict[str, object] | None = None) -> ClusterFacts:
         assert first.identifiers is not None
         moved = evolve(first.identifiers, current=first.identifiers.current + 16, bitmap=first.identifiers.bitmap + 16)
         more = evolve(first, **{"volume": 1, "identifiers": moved, "out_of_sync": 12, "size": 2048, **(second or {})})
-        nodes.append(node.with_side("r0", joined((first, more))))
+        nodes.append(node.with_side("r0", merge_volume_sides((first, more))))
     return ClusterFacts(tuple(nodes))
 
 
 def agreed(facts: ClusterFacts, victim: str = OTHER) -> Goal:
-    consent = consent_for(CASE.goal, facts, "r0", victim, "an operator")
+    consent = build_consent(CASE.goal, facts, "r0", victim, "an operator")
     assert consent is not None
     return evolve(CASE.goal, consents=(consent,))
 
 
-def seen(facts: ClusterFacts) -> Assessment:
-    return assess(CASE.goal, facts, "r0")
+def seen(facts: ClusterFacts) -> SplitBrainAssessment:
+    return assess_split_brain(CASE.goal, facts, "r0")
 
 
-def keys(items: tuple[Item, ...]) -> list[str]:
+def keys(items: tuple[PlanItem, ...]) -> list[str]:
     return [item.key for item in items]
 
 
@@ -53,7 +53,7 @@ def test_each_volume_is_shown_and_the_choice_is_about_all() -> None:
     for side in found.sides:
         assert [(one.number, one.changed) for one in side.volumes] == [(0, side.changed - 12), (1, 12)]
     assert [choice.loses for choice in found.choices] == [side.changed for side in found.sides]
-    assert [choice.refused for choice in found.choices] == [None, None]
+    assert [choice.refusal for choice in found.choices] == [None, None]
 
 
 def test_a_consent_ends_when_any_volume_has_changed() -> None:
@@ -62,11 +62,13 @@ def test_a_consent_ends_when_any_volume_has_changed() -> None:
     (consent,) = goal.consents
     assert [name for name, _ in consent.shown] == [f"{node}/{number}" for node in NAMES for number in (0, 1)]
     assert (consent.victim, consent.survivor) == (OTHER, ONE)
-    assert Record.parse("r0", Record(consent, "here:/archive").text()).consent.agrees(consent)
+    assert RecoveryRecord.parse("r0", RecoveryRecord(consent, "here:/archive").to_line()).consent.is_same_decision(
+        consent
+    )
     side = facts.node(ONE).side("r0")
     other = evolve(side.volumes[1], identifiers=evolve(side.volumes[1].identifiers, current=0xAA))
-    later = facts.replace(facts.node(ONE).with_side("r0", joined((side.volumes[0], other))))
-    refused = plan(goal, later).refused
+    later = facts.with_node(facts.node(ONE).with_side("r0", merge_volume_sides((side.volumes[0], other))))
+    refused = build_plan(goal, later).refused
     assert refused is not None
     assert refused.rule == "no-discard-without-consent"
     assert seen(later).token != seen(facts).token
@@ -74,32 +76,38 @@ def test_a_consent_ends_when_any_volume_has_changed() -> None:
 
 def test_the_victim_is_down_when_it_is_saved_and_all_is_saved_before_the_discard() -> None:
     facts = two_volumes()
-    found = plan(agreed(facts), facts)
+    found = build_plan(agreed(facts), facts)
     assert found.refused is None
-    on_victim = [key for key in keys(found.items)
-                 if key.endswith(f":r0:{OTHER}") and not key.startswith(("record", "forget", "promote"))]
-    assert on_victim == [f"{do}:r0:{OTHER}" for do in (
-        "demote", "take-down", "save-changes", "attach:volume-0", "attach:volume-1", "discard-changes")]
+    on_victim = [
+        key
+        for key in keys(found.items)
+        if key.endswith(f":r0:{OTHER}") and not key.startswith(("record", "forget", "promote"))
+    ]
+    assert on_victim == [
+        f"{do}:r0:{OTHER}"
+        for do in ("demote", "take-down", "save-changes", "attach:volume-0", "attach:volume-1", "discard-changes")
+    ]
 
 
 def counted(facts: ClusterFacts, node: str, *counts: int) -> ClusterFacts:
     """The same with so many KiB marked on each volume that is attached."""
     side = facts.node(node).side("r0")
-    volumes = tuple(evolve(one, out_of_sync=count) if one.attached else one
-                    for one, count in zip(side.volumes, counts, strict=True))
-    return facts.replace(facts.node(node).with_side("r0", joined(volumes)))
+    volumes = tuple(
+        evolve(one, out_of_sync=count) if one.attached else one for one, count in zip(side.volumes, counts, strict=True)
+    )
+    return facts.with_node(facts.node(node).with_side("r0", merge_volume_sides(volumes)))
 
 
 def moments(goal: Goal, facts: ClusterFacts) -> Iterator[tuple[tuple[str, ...], ClusterFacts]]:
     """What was done, and the facts then, after each line of the plan."""
     done: tuple[str, ...] = ()
-    for item in plan(goal, facts).items:
-        if item.step is not None and item.step.do is not Do.SAVE:
-            facts = after_step(facts, item.step, WANTED)
-            if item.step.do is Do.ATTACH:  # a disk that comes back has its marks
+    for item in build_plan(goal, facts).items:
+        if item.step is not None and item.step.do is not Action.SAVE:
+            facts = facts_after_step(facts, item.step, WANTED)
+            if item.step.do is Action.ATTACH:  # a disk that comes back has its marks
                 facts = counted(facts, OTHER, 80, 12)
         elif item.waiting is not None:
-            facts = after_event(facts, item.waiting, WANTED)
+            facts = facts_after_event(facts, item.waiting, WANTED)
         done = (*done, item.key)
         yield done, facts
 
@@ -111,11 +119,11 @@ def test_killed_at_any_moment_the_same_command_goes_on() -> None:
     discard, save = (f"{do}:r0:{OTHER}" for do in ("discard-changes", "save-changes"))
     tried = 0
     for done, now in moments(goal, facts):
-        rest = plan(goal, now)
+        rest = build_plan(goal, now)
         assert rest.refused is None, (done[-1], rest.refused)
         assert keys(rest.items).count(discard) == (discard not in done), done[-1]
         if discard in keys(rest.items):
-            assert save in keys(rest.items)[:keys(rest.items).index(discard)], done[-1]
+            assert save in keys(rest.items)[: keys(rest.items).index(discard)], done[-1]
         tried += 1
     assert tried > 10
 
@@ -123,9 +131,9 @@ def test_killed_at_any_moment_the_same_command_goes_on() -> None:
 def test_a_volume_that_nobody_wrote_is_left_out_of_the_verdict() -> None:
     """DRBD 9 gives it no new identifiers: it is not split, and neither side loses anything there."""
     facts = two_volumes({"identifiers": EQUAL, "out_of_sync": 0})
-    found = seen(ClusterFacts(tuple(evolve(node, generation=Generation.V9) for node in facts.nodes)))
+    found = seen(ClusterFacts(tuple(evolve(node, generation=DrbdGeneration.V9) for node in facts.nodes)))
     assert (found.split, found.ancestor, found.harmless) == (True, True, None)
-    assert [choice.refused for choice in found.choices] == [None, None]
+    assert [choice.refusal for choice in found.choices] == [None, None]
 
 
 def test_nobody_has_to_choose_only_if_a_side_changed_no_volume() -> None:
@@ -137,11 +145,11 @@ def test_nobody_has_to_choose_only_if_a_side_changed_no_volume() -> None:
 def test_the_journal_tells_what_was_shown_of_each_volume() -> None:
     """A report that an interrupted run did not write is written later from there."""
     found = seen(two_volumes())
-    assert Consent("r0", OTHER, identifiers_in(as_document(found))).token == found.token
+    assert Consent("r0", OTHER, identifiers_from_json(assessment_as_json(found))).identifiers_token == found.token
 
 
 def test_a_record_of_one_volume_is_read_as_before() -> None:
     ids = {node: CASE.facts.node(node).side("r0").identifiers for node in NAMES}
     consent = Consent("r0", OTHER, tuple((node, one) for node, one in ids.items() if one is not None), "anna")
-    assert len(Record(consent).text().split()) == 5
+    assert len(RecoveryRecord(consent).to_line().split()) == 5
     assert consent.survivor == ONE

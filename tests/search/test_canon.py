@@ -14,8 +14,8 @@ from fixtures.sim.drbd import kernel, verbs
 from fixtures.sim.drbd.kernel import STEP
 from fixtures.sim.drbd.settle import rotated
 from fixtures.sim.drbd.values import Meta, Pair, identifier
-from states.facts import Generation
-from states.identifiers import JUST_CREATED
+from states.model.facts import DrbdGeneration
+from states.model.generation_identifiers import JUST_CREATED
 
 NET = with_defaults((("allow-two-primaries", "yes"), ("protocol", "C")))
 
@@ -27,7 +27,7 @@ def named(pair: Pair, *counts: int) -> Pair:
 
 
 def test_names_are_by_first_occurrence() -> None:
-    pair = healthy(Generation.V84, NET, 0)
+    pair = healthy(DrbdGeneration.V84, NET, 0)
     first, _ = canonical(named(pair, 70, 80, 80), -1)
     second, _ = canonical(named(pair, 5, 6, 6), -1)
     third, _ = canonical(named(pair, 5, 6, 5), -1)
@@ -36,7 +36,7 @@ def test_names_are_by_first_occurrence() -> None:
 
 
 def test_the_step_of_a_source_is_kept() -> None:
-    pair = named(healthy(Generation.V84, NET, 0), 7, 8, 8)
+    pair = named(healthy(DrbdGeneration.V84, NET, 0), 7, 8, 8)
     meta = pair.halves[0].meta
     assert meta is not None
     stepped = pair.change(0, meta=evolve(meta, bitmap=(meta.bitmap + STEP) % 2**64))
@@ -46,7 +46,7 @@ def test_the_step_of_a_source_is_kept() -> None:
 
 
 def test_facts_follow_a_renaming_and_what_is_gone_stays_known() -> None:
-    world, _ = tidy(World(healthy(Generation.V84, NET, 1), Truth.equal(healthy(Generation.V84, NET, 1))), -1)
+    world, _ = tidy(World(healthy(DrbdGeneration.V84, NET, 1), Truth.equal(healthy(DrbdGeneration.V84, NET, 1))), -1)
     seen = look(world, 0)
     new = rotated(world.pair, 0).halves[0].meta
     assert new is not None
@@ -64,7 +64,7 @@ def test_facts_follow_a_renaming_and_what_is_gone_stays_known() -> None:
 
 
 def test_what_a_kernel_takes_its_peer_for_is_renamed_with_the_rest() -> None:
-    pair = skipped(Generation.V84, NET)
+    pair = skipped(DrbdGeneration.V84, NET)
     one, _ = canonical(pair, -1)
     again, _ = canonical(rotated(rotated(pair, 0), 1), -1)
     for now in (one, again):
@@ -74,8 +74,9 @@ def test_what_a_kernel_takes_its_peer_for_is_renamed_with_the_rest() -> None:
 
 
 def test_a_copy_after_a_skipped_first_one_leaves_no_healthy_pair() -> None:
-    """Seen on real kernels (scenario skip_new_and_up_to_date): connected, UpToDate, and one side calls itself just created."""
-    pair = verbs.invalidate(skipped(Generation.V84, NET), 0)
+    """Seen on real kernels (scenario skip_new_and_up_to_date): connected, UpToDate, and one side calls itself just
+    created."""
+    pair = verbs.invalidate(skipped(DrbdGeneration.V84, NET), 0)
     while kernel.happenings(pair):
         pair = kernel.happen(pair, kernel.happenings(pair)[0])
     world = World(pair, Truth.equal(pair))

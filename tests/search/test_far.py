@@ -15,33 +15,51 @@ from fixtures.search.run import Search
 from fixtures.search.state import NODES, RESOURCE, Sent, World
 from fixtures.search.view import look, with_defaults
 from orchestrator.drbd import steps
-from states.facts import ClusterFacts, NodeFacts
-from states.goal import Direction, Do, Step
-from states.vocabulary import ConnectionState
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Action, Direction, Step
+from states.model.state_enums import ConnectionState
 
-NAMES = ("blank-up2-8.4", "blank-up2-9", "crashed-up2-8.4", "in-sync-up2-9", "healthy-down-9", "blank-skip-up2-9",
-         "recover-up2-8.4", "recover-serving-up2-9", "recover-blip-up2-8.4", "by-hand-up1-8.4", "by-hand-newer-up0-9")
+NAMES = (
+    "blank-up2-8.4",
+    "blank-up2-9",
+    "crashed-up2-8.4",
+    "in-sync-up2-9",
+    "healthy-down-9",
+    "blank-skip-up2-9",
+    "recover-up2-8.4",
+    "recover-serving-up2-9",
+    "recover-blip-up2-8.4",
+    "by-hand-up1-8.4",
+    "by-hand-newer-up0-9",
+)
 OWN = (75, 76)
 """Exit codes that are act.sh's own; all other failures are alike to the orchestrator."""
 WITHOUT = {
     # guard        the script's text                                                         without it
-    "lease_mine": ('if lease_mine "$holds" "$at"; then',                                     "if :; then"),
-    "claim":      ('claim "$op" "$step" "$resource" ||',                                     ": ||"),
-    "still":      ('[ "$gi" = "$4" ] ||',                                                    ": ||"),
-    "never_good": (' && each never_good "$@" ||',                                            " ||"),
-    "blank":      ('blank "$3" "$2" "$1" || return',                                         ":"),
-    "linked":     ("*cs:WF*|*cs:Connected*|*connection:Connect*)",                          "never)"),
-    "in-use":     ('*ds:Diskless/*|*ds:Failed/*|*" disk:Diskless"*|*" disk:Failed"*|*" disk:Detaching"*)', "never)"),
-    "unmarked":   ("*out-of-sync:[1-9]*)",                                                  "never)"),
-    "written":    ('[ "$kib" = 0 ] ||',                                                      ": ||"),
-    "promote":    ("\t*cs:Connected*ds:UpToDate/UpToDate*) return 0",                        "\t*) return 0"),
-    "second":     ("no*ro:*/Primary*|no*role:Primary*)",                                     "never)"),
+    "lease_mine": ('if lease_mine "$holds" "$at"; then', "if :; then"),
+    "claim": ('claim "$op" "$step" "$resource" ||', ": ||"),
+    "still": ('[ "$gi" = "$4" ] ||', ": ||"),
+    "never_good": (' && each never_good "$@" ||', " ||"),
+    "blank": ('blank "$3" "$2" "$1" || return', ":"),
+    "linked": ("*cs:WF*|*cs:Connected*|*connection:Connect*)", "never)"),
+    "in-use": ('*ds:Diskless/*|*ds:Failed/*|*" disk:Diskless"*|*" disk:Failed"*|*" disk:Detaching"*)', "never)"),
+    "unmarked": ("*out-of-sync:[1-9]*)", "never)"),
+    "written": ('[ "$kib" = 0 ] ||', ": ||"),
+    "promote": ("\t*cs:Connected*ds:UpToDate/UpToDate*) return 0", "\t*) return 0"),
+    "second": ("no*ro:*/Primary*|no*role:Primary*)", "never)"),
 }
 SHOWN_BY = {"written": ("recover-up2-8.4",), "second": ("by-hand-serving-up1-8.4", "by-hand-serving-up1-9")}
 """Searches in whose worlds a guard says no, where the usual ones do not show it."""
 STEP_OF = {
-    "blank": Do.CREATE_METADATA, "promote": Do.PROMOTE, "still": Do.CONNECT, "never_good": Do.FORCE_PRIMARY, "linked": Do.ATTACH,
-    "in-use": Do.CONNECT, "unmarked": Do.CONNECT, "written": Do.DISCARD, "second": Do.PROMOTE,
+    "blank": Action.CREATE_METADATA,
+    "promote": Action.PROMOTE,
+    "still": Action.CONNECT,
+    "never_good": Action.FORCE_PRIMARY,
+    "linked": Action.ATTACH,
+    "in-use": Action.CONNECT,
+    "unmarked": Action.CONNECT,
+    "written": Action.DISCARD,
+    "second": Action.PROMOTE,
 }
 
 
@@ -49,7 +67,9 @@ STEP_OF = {
 def searched(name: str) -> Search:
     """A few thousand states, adversity and people included."""
     start = start_named(name)
-    calm = start.direction is Direction.DOWN or start.world.recovery is not None  # else thousands of states come before the first step
+    calm = (
+        start.direction is Direction.DOWN or start.world.recovery is not None
+    )  # else thousands of states come before the first step
     search = Search(evolve(start, adversities=0 if calm else 2, human=1), 2500)
     search.run()
     return search
@@ -85,7 +105,7 @@ def known(world: World, index: int, sent: Sent) -> NodeFacts:
     """What was known of a node when the batch was sent."""
     facts = look(world, index)
     link = ConnectionState.CONNECTING if sent.known.linked else ConnectionState.STAND_ALONE
-    dirty = sent.known.marked or (sent.steps[0].do is Do.DISCARD and not sent.known.clean)
+    dirty = sent.known.marked or (sent.steps[0].do is Action.DISCARD and not sent.known.clean)
     return facts.with_side(RESOURCE, evolve(facts.side(RESOURCE), connection=link, out_of_sync=4 if dirty else 0))
 
 
@@ -106,8 +126,10 @@ def compare(search: Search, world: World, sent: Sent, far: Far, script: tuple[tu
     assert got.pair.halves == now.pair.halves, sent
     assert got.config == now.config
     assert (got.recovery and got.recovery.records) == (now.recovery and now.recovery.records)
-    brief = all(step.do is not Do.CONNECT for step in sent.steps)
-    assert evolve(bare(answer.facts), claims=()) == evolve(bare(look(evolve(now, noted=got.noted), sent.node, brief=brief)), claims=())
+    brief = all(step.do is not Action.CONNECT for step in sent.steps)
+    assert evolve(bare(answer.facts), claims=()) == evolve(
+        bare(look(evolve(now, noted=got.noted), sent.node, brief=brief)), claims=()
+    )
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -133,7 +155,13 @@ def test_without_a_guard_both_do_the_same_harm(guard: str) -> None:
         search, step = searched(name), STEP_OF[guard]
         far, without_it = search.machinery.far, evolve(search.machinery.far, without=frozenset({guard}))
         for world in worlds(name, 300):
-            expect = "" if guard == "blank" else ":".join(["00000000000000AA"] * 4) if guard == "still" else identifiers(world)
+            expect = (
+                ""
+                if guard == "blank"
+                else ":".join(["00000000000000AA"] * 4)
+                if guard == "still"
+                else identifiers(world)
+            )
             sent = Sent(0, (Step(step, NODES[0], RESOURCE, expect=expect),))
             if world.pair.halves[0].powered and tried < 6 and far.run(world, 0, sent.steps[0]).code == 76:
                 compare(search, world, sent, without_it, ((old, new),))
@@ -149,7 +177,7 @@ def identifiers(world: World) -> str:
 def blank_stage(script: tuple[tuple[str, str], ...] = ()) -> tuple[Stage, Sent, ClusterFacts]:
     start = start_named("blank-up2-8.4")
     world = evolve(start.world, config=(1, 1))
-    sent = Sent(0, (Step(Do.CREATE_METADATA, NODES[0], RESOURCE),))
+    sent = Sent(0, (Step(Action.CREATE_METADATA, NODES[0], RESOURCE),))
     return Stage(start, world, script), sent, ClusterFacts((look(world, 0), look(world, 1)))
 
 

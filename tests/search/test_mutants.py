@@ -10,9 +10,9 @@ from fixtures.search.stack_mutants import STACK_MUTANTS, StackMutant, check_name
 from fixtures.search.stack_mutants import hunt as hunt_stack
 from fixtures.search.stack_mutants import without as without_stack
 from fixtures.search.story import story
-from states.rules import stack as stack_rules
+from states.rules import stack_layers as stack_rules
 from states.rules.invariants import RULES
-from states.rules.stack import LAYER_RULES
+from states.rules.stack_layers import LAYER_RULES
 from tests.sim.test_recover import MUTANTS as LOST
 
 SLOW = frozenset({"still", "never_good+still"})
@@ -40,7 +40,11 @@ def test_an_owners_policy_is_guarded_against_where_a_disk_is_attached_to_a_live_
 
 def test_every_guard_has_a_mutant() -> None:
     """Each rule and each re-check of act.sh is taken away somewhere, or it is written down why that shows nothing."""
-    taken = {guard for mutant in MUTANTS for guard in mutant.guards} | {rule for mutant in STACK_MUTANTS for rule in mutant.rules} | LOST
+    taken = (
+        {guard for mutant in MUTANTS for guard in mutant.guards}
+        | {rule for mutant in STACK_MUTANTS for rule in mutant.rules}
+        | LOST
+    )
     assert taken | set(UNNOTICED) == set(RULES) | set(GUARDS) | {UNREACHABLE}
     assert not taken & set(UNNOTICED)
     assert {mutant.name for mutant in MUTANTS} >= SLOW
@@ -64,7 +68,9 @@ WALKED = sorted({mutant.golden for mutant in STACK_MUTANTS})
 @pytest.mark.parametrize("mutant", STACK_MUTANTS, ids=[f"{mutant.name}-{mutant.finds}" for mutant in STACK_MUTANTS])
 def test_without_a_rule_of_the_stack_a_disaster_is_found(mutant: StackMutant) -> None:
     walked = hunt_stack(mutant)
-    assert mutant.finds in {one.harm for one in walked.found}, f"{walked.worlds} worlds, and only {[str(one) for one in walked.found]}"
+    assert mutant.finds in {one.harm for one in walked.found}, (
+        f"{walked.worlds} worlds, and only {[str(one) for one in walked.found]}"
+    )
 
 
 @pytest.mark.parametrize("name", WALKED)
@@ -77,7 +83,9 @@ def test_with_every_rule_there_is_none(name: str) -> None:
 
 def test_every_rule_of_the_stack_has_a_mutant() -> None:
     taken = {rule for mutant in STACK_MUTANTS for rule in mutant.layer_rules}
-    unnoticed = {"other_manager"}  # two programs that start the same layer do no harm that this search knows
+    unnoticed = {
+        "refuse_under_other_manager"
+    }  # two programs that start the same layer do no harm that this search knows
     assert taken | unnoticed == {check_name(rule) for rule in LAYER_RULES}
 
 

@@ -1,4 +1,5 @@
-"""The exhaustive search: a part of it to the fixed point, and every guard's mutant noticed. All of it: `python -m fixtures.search`."""
+"""The exhaustive search: a part of it to the fixed point, and every guard's mutant noticed. All of it: `python -m
+fixtures.search`."""
 
 from __future__ import annotations
 
@@ -13,9 +14,22 @@ from fixtures.search.starts import starts
 from fixtures.search.story import story
 
 QUICK = (
-    "foreign-up2-8.4", "foreign-up2-9", "touched-up2-8.4", "touched-up2-9", "split-up2-8.4", "split-up2-9", "split-serving-down-8.4",
-    "diverged-up2-8.4", "healthy-up2-8.4", "new-over-data-up2-8.4", "another-file-up2-9", "in-sync-up1-9",
-    "by-hand-serving-up1-8.4", "by-hand-serving-up0-9", "by-hand-split-up1-9", "by-hand-split-without-disk-up1-8.4",
+    "foreign-up2-8.4",
+    "foreign-up2-9",
+    "touched-up2-8.4",
+    "touched-up2-9",
+    "split-up2-8.4",
+    "split-up2-9",
+    "split-serving-down-8.4",
+    "diverged-up2-8.4",
+    "healthy-up2-8.4",
+    "new-over-data-up2-8.4",
+    "another-file-up2-9",
+    "in-sync-up1-9",
+    "by-hand-serving-up1-8.4",
+    "by-hand-serving-up0-9",
+    "by-hand-split-up1-9",
+    "by-hand-split-without-disk-up1-8.4",
 )
 
 

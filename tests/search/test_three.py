@@ -1,4 +1,5 @@
-"""Three copies: no order of steps, nor two faults, loses a confirmed write, and once all is repaired, `up` ends well."""
+"""Three copies: no order of steps, nor two faults, loses a confirmed write, and once all is repaired, `up` ends
+well."""
 
 from __future__ import annotations
 
@@ -9,10 +10,10 @@ import pytest
 from fixtures.search import three
 from fixtures.search.mesh import NODES, befalls
 from fixtures.search.three import BLANK, DOWN, GOALS, REPLACED, ends, played, repaired, search
-from states.evolve import evolve
-from states.goal import Do, Reached, Refused, Steps
-from states.planning import links
-from states.vocabulary import DiskState
+from states.model.fast_evolve import evolve
+from states.model.goal import Action, GoalReached, ReadySteps, Refused
+from states.model.state_enums import DiskState
+from states.planning import three_copies
 
 STARTS = {"blank": BLANK, "down": DOWN, "two disks replaced": REPLACED}
 
@@ -32,7 +33,7 @@ def test_nor_if_no_script_looks_again(start):
 def test_all_is_well_again_after_the_faults(start):
     met = sorted({state.mesh for state in search(STARTS[start], faults=2, states=1500).states}, key=str)
     for mesh in random.Random(1).sample(met, 25):
-        assert isinstance(ends(repaired(mesh), GOALS[0]), Reached), mesh
+        assert isinstance(ends(repaired(mesh), GOALS[0]), GoalReached), mesh
 
 
 def test_one_node_after_the_other_is_restarted():
@@ -40,20 +41,21 @@ def test_one_node_after_the_other_is_restarted():
     mesh, _ = played(DOWN, GOALS[0])
     for at, name in enumerate(NODES):
         mesh, answer = played(mesh, evolve(GOALS[1], only=frozenset({name})))
-        assert isinstance(answer, Reached)
+        assert isinstance(answer, GoalReached)
         assert [one.up for one in mesh.nodes] == [number != at for number in range(3)]
         mesh, answer = played(mesh, GOALS[0])
-        assert isinstance(answer, Reached)
+        assert isinstance(answer, GoalReached)
         assert sum(one.primary for one in mesh.nodes) == 1
 
 
 def test_a_step_that_only_one_connection_asks_for_loses_data(monkeypatch):
     """Two new disks are connected, and the third one has the data."""
-    def any_link(answers):
-        steps = (step for _, answer in answers if isinstance(answer, Steps) for step in answer.steps)
-        return tuple({step.key: step for step in steps if step.do is not Do.PROMOTE_ALONE}.values())
 
-    monkeypatch.setattr(links, "_agreed", any_link)
+    def any_link(answers):
+        steps = (step for _, answer in answers if isinstance(answer, ReadySteps) for step in answer.steps)
+        return tuple({step.key: step for step in steps if step.do is not Action.PROMOTE_ALONE}.values())
+
+    monkeypatch.setattr(three_copies, "_steps_all_links_agree_on", any_link)
     three._asked.cache_clear()
     found = search(REPLACED, faults=1, states=800, checked=False)
     three._asked.cache_clear()

@@ -9,7 +9,7 @@ from fixtures.search.truth import Cell, Truth, after
 from fixtures.search.view import with_defaults
 from fixtures.sim.drbd import kernel
 from fixtures.sim.drbd.values import Pair
-from states.facts import Generation
+from states.model.facts import DrbdGeneration
 
 NET = with_defaults((("allow-two-primaries", "yes"), ("protocol", "C")))
 
@@ -22,7 +22,7 @@ def cut(pair: Pair) -> Pair:
 
 
 def test_a_write_on_both_disks_is_the_same_everywhere() -> None:
-    pair = healthy(Generation.V84, NET, 2)
+    pair = healthy(DrbdGeneration.V84, NET, 2)
     now, done = kernel.write(pair, 0, 0, 50)
     assert done is kernel.Written.DONE
     truth, harms = after(Truth((Cell.NEWER_0, Cell(0))), pair, now, "write:0")
@@ -31,7 +31,7 @@ def test_a_write_on_both_disks_is_the_same_everywhere() -> None:
 
 
 def test_writes_on_both_sides_of_a_cut_diverge_and_a_copy_loses_one() -> None:
-    pair = cut(healthy(Generation.V84, NET, 2))
+    pair = cut(healthy(DrbdGeneration.V84, NET, 2))
     truth = Truth.equal(pair)
     for index in (0, 1):
         now, _ = kernel.write(pair, index, 0, 50 + index)
@@ -47,7 +47,7 @@ def test_writes_on_both_sides_of_a_cut_diverge_and_a_copy_loses_one() -> None:
 
 
 def test_catching_up_loses_nothing() -> None:
-    pair = cut(healthy(Generation.V9, NET, 1))
+    pair = cut(healthy(DrbdGeneration.V9, NET, 1))
     now, _ = kernel.write(pair, 0, 0, 50)
     truth, _ = after(Truth.equal(pair), pair, now, "write:0")
     assert truth.newer(0)
@@ -58,7 +58,7 @@ def test_catching_up_loses_nothing() -> None:
 
 
 def test_a_disk_without_metadata_that_somebody_fills_is_somebodys() -> None:
-    pair = blank(Generation.V84)
+    pair = blank(DrbdGeneration.V84)
     held = pair.change(0, cells=(9, 0))
     truth, _ = after(Truth.equal(pair), pair, held, "holder:0")
     assert truth.foreign(0)

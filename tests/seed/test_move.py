@@ -1,4 +1,5 @@
-"""`plan --to modern` for the how-to's pair: the text that was read, and what it says of a pair that is whole, broken, or moved already."""
+"""`plan --to modern` for the how-to's pair: the text that was read, and what it says of a pair that is whole, broken,
+or moved already."""
 
 from __future__ import annotations
 
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli import main
-from orchestrator.cli.move import show_move
+from orchestrator.cli.migrate import show_migration
 from orchestrator.config import load
 from orchestrator.errors import RefusedError
 from tests.seed.test_seed import SEED, config, looked
@@ -50,7 +51,7 @@ def test_scripts_get_the_same_steps(capsys: Capture) -> None:
 
 def test_the_edited_file_is_good_and_there_is_nothing_left_to_move(tmp_path: Path, capsys: Capture) -> None:
     path = moved(tmp_path)
-    assert load(path).volume_of("opt") == config().volume_of("opt")
+    assert load(path).lvm_group_and_volume("opt") == config().lvm_group_and_volume("opt")
     assert typed("-c", str(path), "plan", "--to", "modern") == 0, "no node is looked at"
     assert capsys.readouterr().out == "nothing to move: modern.toml has profile modern\n"
 
@@ -64,7 +65,7 @@ def test_options_that_do_not_go_together_are_refused(capsys: Capture) -> None:
 def test_a_pair_that_was_never_synced_is_not_moved() -> None:
     out = io.StringIO()
     with pytest.raises(RefusedError, match="move-from-whole") as refused:
-        show_move(config(), looked().facts, as_json=False, stream=out)
+        show_migration(config(), looked().facts, as_json=False, stream=out)
     assert refused.value.code == 3
     assert "orchestrate up" in str(refused.value)
     assert "NO RETURN FROM HERE" in out.getvalue(), "what would be done is shown all the same"
@@ -72,7 +73,7 @@ def test_a_pair_that_was_never_synced_is_not_moved() -> None:
 
 def test_a_pair_that_is_up_may_be_moved() -> None:
     out = io.StringIO()
-    assert show_move(config(), looked(up=True).facts, as_json=False, stream=out) == 10
+    assert show_migration(config(), looked(up=True).facts, as_json=False, stream=out) == 10
     assert "was not seen" not in out.getvalue()
     assert "No node was looked at" not in out.getvalue()
 

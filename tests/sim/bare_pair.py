@@ -17,7 +17,7 @@ from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import config_for
 from fixtures.sim.world import Tempo, World
 from orchestrator.config import Config
-from states.facts import Generation
+from states.model.facts import DrbdGeneration
 
 QUICK = Tempo(meet=(0.02, 0.1), notice=(2.0, 4.0), cell=(0.005, 0.01))
 
@@ -43,7 +43,10 @@ class Bare:
 
 
 def play(
-    act: Callable[[Bare], Awaitable[None]], config: Config | None = None, generation: Generation = Generation.V9, seed: int = 1
+    act: Callable[[Bare], Awaitable[None]],
+    config: Config | None = None,
+    generation: DrbdGeneration = DrbdGeneration.V9,
+    seed: int = 1,
 ) -> Bare:
     """Two nodes with blank disks, and what `act` makes of them, on the virtual clock."""
     scenes: list[Bare] = []
@@ -51,8 +54,15 @@ def play(
     async def live(folder: Path) -> None:
         async with anyio.create_task_group() as group:
             trace: list[str] = []
-            world = World(config or config_for(), generation, random.Random(seed), group, {"r0": blank(9, generation)}, QUICK,
-                          lambda line: trace.append(f"{anyio.current_time():9.3f} {line}"))
+            world = World(
+                config or config_for(),
+                generation,
+                random.Random(seed),
+                group,
+                {"r0": blank(9, generation)},
+                QUICK,
+                lambda line: trace.append(f"{anyio.current_time():9.3f} {line}"),
+            )
             scene = Bare(world, Oracles(world), Operator(world, "one", folder), folder, trace)
             scenes.append(scene)
             world.start()

@@ -12,11 +12,11 @@ from fixtures.sim.drbd import kernel
 from fixtures.sim.drbd.cluster import Drbd, Volume
 from fixtures.sim.drbd.values import Half, Pair
 from fixtures.sim.machine import Finished, Machine
-from orchestrator.probes.look import SCRIPT, Expected, read_look
-from states.facts import Generation, NodeFacts
+from orchestrator.probes.look import SCRIPT, ExpectedResource, parse_node_facts
+from states.model.facts import DrbdGeneration, NodeFacts
 
 NODES = ("linux-nas01", "linux-nas02")
-BOTH = (Generation.V84, Generation.V9)
+BOTH = (DrbdGeneration.V84, DrbdGeneration.V9)
 CELLS = 4
 LOOK = f'{SCRIPT}\nlook "$@"\n'
 RESOURCE = """resource r0 {{
@@ -37,7 +37,7 @@ RESOURCE = """resource r0 {{
 class Stage:
     """Two machines with DRBD and no world around them: nothing happens but what the test does."""
 
-    generation: Generation
+    generation: DrbdGeneration
     two: str = "yes"
     policy: str = "disconnect"
     now: float = 100.0
@@ -49,7 +49,7 @@ class Stage:
     def __attrs_post_init__(self) -> None:
         one, other = (Machine(name, clock=lambda: self.now, epoch=1_795_397_000.0) for name in NODES)
         self.machines = (one, other)
-        ids = ("node-id 0;", "node-id 1;") if self.generation is Generation.V9 else ("", "")
+        ids = ("node-id 0;", "node-id 1;") if self.generation is DrbdGeneration.V9 else ("", "")
         for machine in self.machines:
             machine.files.write("/etc/drbd.d/r0.res", RESOURCE.format(two=self.two, policy=self.policy, ids=ids))
         blank = Half((0,) * CELLS)
@@ -62,6 +62,7 @@ class Stage:
 
     async def do(self, index: int, *argv: str) -> Finished:
         """Run a tool; virtual time goes by on the stage's own clock."""
+
         async def pace(seconds: float) -> None:
             self.now += seconds
             await checkpoint()
@@ -91,7 +92,7 @@ class Stage:
         for index in (0, 1):
             await self.must(index, "drbdadm create-md --force r0")
             await self.must(index, "drbdadm new-resource r0")
-            if self.generation is Generation.V9:
+            if self.generation is DrbdGeneration.V9:
                 await self.must(index, "drbdadm new-peer r0")
                 await self.must(index, "drbdadm new-path r0")
             await self.must(index, "drbdadm new-minor r0")
@@ -125,7 +126,9 @@ class Stage:
         finished = await self.do(index, "sh", "-c", LOOK, "sh", "r0", "1", "/dev/vdb", "7789", "0")
         assert finished.code == 0
         assert finished.stderr == "", finished.stderr
-        return read_look(NODES[index], finished.stdout, (Expected("r0", 1, "/dev/vdb", None, "10.98.0.12", 7789),), 0.0)
+        return parse_node_facts(
+            NODES[index], finished.stdout, (ExpectedResource("r0", 1, "/dev/vdb", None, "10.98.0.12", 7789),), 0.0
+        )
 
 
 def run(work: Callable[[], Awaitable[None]]) -> None:

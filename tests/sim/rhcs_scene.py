@@ -10,7 +10,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.rhcs.stack import RhcsStack
 from fixtures.sim.stack.stage import Scene, play, stack_config
 from orchestrator.config import Config
-from orchestrator.config.stack import FenceSection
+from orchestrator.config.stack_sections import FenceSection
 
 Act = Callable[[Scene], Awaitable[None]]
 

@@ -1,7 +1,8 @@
 """A disk that is attached while the peer is gone and nobody noticed waits for the peer's word (Negotiating).
 
-Found by seed 1930, where a failed disk was taken for good at once: its crash was forgotten, and with it who copies to whom. The
-pair met again with blocks marked that nobody copied. 8.4 sources: drbd_nl.c, drbd_adm_attach; drbd_state.c, sanitize_state.
+Found by seed 1930, where a failed disk was taken for good at once: its crash was forgotten, and with it who copies to
+whom. The pair met again with blocks marked that nobody copied. 8.4 sources: drbd_nl.c, drbd_adm_attach; drbd_state.c,
+sanitize_state.
 """
 
 from __future__ import annotations
@@ -12,9 +13,9 @@ from fixtures.search.starts import healthy
 from fixtures.search.view import with_defaults
 from fixtures.sim.drbd import kernel, verbs
 from fixtures.sim.drbd.values import Pair
-from states.facts import Generation
-from states.identifiers import Flag
-from states.vocabulary import DiskState, ReplicationState
+from states.model.facts import DrbdGeneration
+from states.model.generation_identifiers import MetadataFlag
+from states.model.state_enums import DiskState, ReplicationState
 
 NET = with_defaults((("allow-two-primaries", "yes"), ("protocol", "C")))
 
@@ -26,7 +27,7 @@ def cut_off_unnoticed(pair: Pair) -> Pair:
 
 def one_primary_lost_its_disk() -> Pair:
     """Side 0 is Primary, has written, and its disk fails after the cut that it has not noticed."""
-    return kernel.fail_disk(cut_off_unnoticed(healthy(Generation.V84, NET, 1)), 0)
+    return kernel.fail_disk(cut_off_unnoticed(healthy(DrbdGeneration.V84, NET, 1)), 0)
 
 
 def test_a_disk_that_failed_is_copied_from_once_the_peer_is_back() -> None:
@@ -47,7 +48,7 @@ def test_a_disk_that_failed_is_copied_from_once_the_peer_is_back() -> None:
 def test_nothing_is_written_to_the_metadata_of_a_disk_that_waits() -> None:
     before = one_primary_lost_its_disk()
     pair = verbs.demote(verbs.attach(before, 0), 0)
-    flags = {Flag.CONSISTENT, Flag.WAS_UP_TO_DATE, Flag.PRIMARY}
+    flags = {MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE, MetadataFlag.PRIMARY}
     for now in (before, pair, kernel.power_off(pair, 0)):
         meta = now.halves[0].meta
         assert meta is not None
@@ -56,7 +57,7 @@ def test_nothing_is_written_to_the_metadata_of_a_disk_that_waits() -> None:
 
 def test_old_data_is_not_gone_on_with() -> None:
     """The Primary wrote through its peer, whose loss it has not noticed: 8.4 lets the disk go, "no data!"."""
-    pair, written = kernel.write(kernel.fail_disk(healthy(Generation.V84, NET, 1), 0), 0, 1, 8)
+    pair, written = kernel.write(kernel.fail_disk(healthy(DrbdGeneration.V84, NET, 1), 0), 0, 1, 8)
     assert written is kernel.Written.DONE
     pair = verbs.attach(cut_off_unnoticed(pair), 0)
     assert pair.halves[0].disk is DiskState.NEGOTIATING

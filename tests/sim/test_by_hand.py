@@ -18,7 +18,7 @@ from fixtures.sim.past import blank, paired
 from fixtures.sim.runs import Operator, Said
 from fixtures.sim.seeds import BY_HAND, config_for, situation
 from fixtures.sim.world import World
-from states.facts import Generation
+from states.model.facts import DrbdGeneration
 
 Deed = Callable[[World, Operator], Awaitable[Said]]
 
@@ -44,10 +44,10 @@ async def up(world: World, operator: Operator) -> Said:
     return await operator.run()
 
 
-@pytest.mark.parametrize("generation", [Generation.V84, Generation.V9], ids=["8.4", "9"])
+@pytest.mark.parametrize("generation", [DrbdGeneration.V84, DrbdGeneration.V9], ids=["8.4", "9"])
 @pytest.mark.parametrize("net", NET)
 @pytest.mark.parametrize("style", STYLES)
-def test_a_healthy_pair_is_left_as_it_is(style: str, net: str, generation: Generation, tmp_path: Path) -> None:
+def test_a_healthy_pair_is_left_as_it_is(style: str, net: str, generation: DrbdGeneration, tmp_path: Path) -> None:
     """One Primary, though two are allowed: no step is sent, and no file changes."""
     made = made_by_hand(config_for(), style, net, generation, two=True, primaries=1)
     said, oracles, world = play(tmp_path, made, verbs.promote(paired(blank(9, generation), made.settings), 1), up)
@@ -57,14 +57,14 @@ def test_a_healthy_pair_is_left_as_it_is(style: str, net: str, generation: Gener
 
 
 def test_a_file_that_was_changed_is_noticed(tmp_path: Path) -> None:
-    made = made_by_hand(config_for(), "in drbd.conf", "plain", Generation.V84, two=False, primaries=1)
+    made = made_by_hand(config_for(), "in drbd.conf", "plain", DrbdGeneration.V84, two=False, primaries=1)
 
     async def write(world: World, operator: Operator) -> Said:
         world.machines[1].files.write("/etc/drbd.d/r0.res", "resource r0 {}\n")
         world.machines[0].files.write("/etc/drbd.conf", "")
         return Said(0)
 
-    _, _, world = play(tmp_path, made, paired(blank(9, Generation.V84), made.settings), write)
+    _, _, world = play(tmp_path, made, paired(blank(9, DrbdGeneration.V84), made.settings), write)
     assert made.changed_files(world) == ("/etc/drbd.conf on linux-nas01", "/etc/drbd.d/r0.res on linux-nas02")
 
 
@@ -80,14 +80,16 @@ def test_a_quarter_of_the_seeds_has_such_a_pair() -> None:
 @pytest.mark.parametrize("net", ["plain", "secret"])
 def test_a_node_without_the_definition_gets_none_of_ours(net: str, tmp_path: Path) -> None:
     """It would lack what cluster.toml does not know: the secret, and whether two Primaries are allowed."""
-    made = made_by_hand(config_for(), "as for 8.3", net, Generation.V84, two=True, primaries=1)
+    made = made_by_hand(config_for(), "as for 8.3", net, DrbdGeneration.V84, two=True, primaries=1)
 
     async def set_up_anew(world: World, operator: Operator) -> Said:
         world.machines[1].files.write("/etc/drbd.d/fileserver.res", "")
         return await operator.run()
 
-    alone = verbs.down(verbs.disconnect(verbs.promote(paired(blank(9, Generation.V84), made.settings), 0), 1), 1)
+    alone = verbs.down(verbs.disconnect(verbs.promote(paired(blank(9, DrbdGeneration.V84), made.settings), 0), 1), 1)
     said, _, world = play(tmp_path, made, alone, set_up_anew)
     assert said.refused is not None
-    assert (said.refused.rule, said.sent) == ("keep-definition", ("outdate:r0:linux-nas02",)), "only that its copy is the older one"
+    assert (said.refused.rule, said.sent) == ("keep-definition", ("outdate:r0:linux-nas02",)), (
+        "only that its copy is the older one"
+    )
     assert "r0.res" not in world.machines[1].files.names("/etc/drbd.d")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.stage import Scene, play
 from orchestrator.probes import boot, look, stack
-from states.advice.boot import BootFacts
+from states.advice.boot_facts import BootFacts
 
 SCRIPT = "\n".join((look.SCRIPT, stack.SCRIPT, boot.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3"))
 
@@ -13,7 +13,7 @@ SCRIPT = "\n".join((look.SCRIPT, stack.SCRIPT, boot.SCRIPT, "look_boot /opt -- r
 async def read(scene: Scene) -> BootFacts:
     """The first node's boot."""
     said = await scene.world.machines[0].run(("sh", "-c", SCRIPT), pace=sleep)
-    return boot.read_boot("node", said.stdout)
+    return boot.parse_boot_facts("node", said.stdout)
 
 
 def test_up_leaves_a_boot_that_starts_nothing_of_ours() -> None:
@@ -33,9 +33,14 @@ def test_up_leaves_a_boot_that_starts_nothing_of_ours() -> None:
     quiet, loud = seen
     assert quiet.read
     assert [unit.name for unit in quiet.units if unit.name.endswith(".service")] == []
-    assert [line.at_boot for line in quiet.fstab] == [False]
+    assert [line.mounts_at_boot for line in quiet.fstab] == [False]
     assert (quiet.backing, quiet.unread) == ((), ())
-    assert (loud.backing, loud.unread) == ((), (("r0", "disk /dev/vda3"),))  # a shared group without its locks is not shown
-    assert [(unit.name, unit.pulled_by) for unit in loud.units if unit.pulled_by] == [("smbd.service", "multi-user.target")]
+    assert (loud.backing, loud.unread) == (
+        (),
+        (("r0", "disk /dev/vda3"),),
+    )  # a shared group without its locks is not shown
+    assert [(unit.name, unit.pulled_by) for unit in loud.units if unit.pulled_by] == [
+        ("smbd.service", "multi-user.target")
+    ]
     assert [str(line) for line in loud.fstab] == ["/dev/drbd1 /opt gfs2 noatime"]
     assert not scene.unknown()

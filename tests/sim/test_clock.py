@@ -25,6 +25,7 @@ def run(main: Callable[[list[str]], Awaitable[object]], seed: int = 0) -> list[s
 
 async def _many(told: list[str]) -> None:
     """Ten tasks that wake at the same moments, and are cancelled at the same moment while they clean up."""
+
     async def one(name: str) -> None:
         try:
             for _ in range(3):
@@ -92,8 +93,16 @@ def test_one_seed_one_order_another_seed_another() -> None:
 def test_the_order_of_a_cancellation_is_that_of_the_seed_not_of_memory() -> None:
     """anyio keeps a scope's tasks in a set: another process has them at other addresses."""
     script = "from tests.sim.test_clock import _many, run; print(run(_many, 3))"
-    seen = {subprocess.run([sys.executable, "-c", f"junk = [object()] * {junk}; {script}"], env={**os.environ, "PYTHONHASHSEED": str(junk)},
-                           capture_output=True, text=True, check=True).stdout for junk in (1, 777, 50000)}
+    seen = {
+        subprocess.run(
+            [sys.executable, "-c", f"junk = [object()] * {junk}; {script}"],
+            env={**os.environ, "PYTHONHASHSEED": str(junk)},
+            capture_output=True,
+            text=True,
+            check=True,
+        ).stdout
+        for junk in (1, 777, 50000)
+    }
     assert len(seen) == 1
 
 

@@ -12,7 +12,7 @@ def after(lines: list[str], command: str) -> list[str]:
     """What the scenario says of the first command that begins so."""
     start = next(at for at, line in enumerate(lines) if line.startswith(f"> {command}"))
     end = next((at for at in range(start + 1, len(lines)) if lines[at].startswith(">")), len(lines))
-    return lines[start + 1:end]
+    return lines[start + 1 : end]
 
 
 def test_a_definition_in_another_file_is_used_and_drbdadm_goes_on_working(tmp_path: Path) -> None:

@@ -1,7 +1,8 @@
-"""A Primary of DRBD 9 whose disk failed while its peer was away, unnoticed: what it writes on the peer's disk later is a new generation.
+"""A Primary of DRBD 9 whose disk failed while its peer was away, unnoticed: what it writes on the peer's disk later is
+a new generation.
 
-Found by seed 876, where it was none: after a power cut of both, the older disk was copied over the newer one. On 9.2.18 a Primary was seen
-"sending new current UUID" with its first write, and the peer had it before the write was confirmed.
+Found by seed 876, where it was none: after a power cut of both, the older disk was copied over the newer one. On 9.2.18
+a Primary was seen "sending new current UUID" with its first write, and the peer had it before the write was confirmed.
 """
 
 from __future__ import annotations
@@ -10,13 +11,13 @@ from fixtures.search.moves import TYPED
 from fixtures.search.starts import healthy
 from fixtures.search.view import with_defaults
 from fixtures.sim.drbd import kernel, verbs
-from states.facts import Generation
+from states.model.facts import DrbdGeneration
 
 NET = with_defaults((("allow-two-primaries", "yes"), ("protocol", "C")))
 
 
 def test_the_newer_disk_is_copied_after_both_lost_power() -> None:
-    pair = kernel.power_on(kernel.power_off(healthy(Generation.V9, NET, 1), 1), 1)
+    pair = kernel.power_on(kernel.power_off(healthy(DrbdGeneration.V9, NET, 1), 1), 1)
     pair = kernel.fail_disk(pair, 0)
     pair = verbs.connect(verbs.prepare(pair.change(1, loaded=True), 1), 1, NET)
     while kernel.happenings(pair):

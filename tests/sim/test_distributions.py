@@ -12,10 +12,13 @@ from fixtures.sim.stack.stage import Scene, play
 from tests.os_releases import RHEL_9, SLES_15
 
 
-@pytest.mark.parametrize(("os_release", "command"), [
-    (RHEL_9, "dnf install dlm samba"),
-    (SLES_15, "zypper install libdlm samba"),
-])
+@pytest.mark.parametrize(
+    ("os_release", "command"),
+    [
+        (RHEL_9, "dnf install dlm samba"),
+        (SLES_15, "zypper install libdlm samba"),
+    ],
+)
 def test_up_on_another_distribution(os_release: str, command: str) -> None:
     """First without two programs, then with them. Samba's unit is smb there."""
     said: list[Said] = []
@@ -45,6 +48,7 @@ def without_tools(machine: Machine) -> None:
 
 def without_module(machine: Machine) -> None:
     """As the machine's tools say it; its model of DRBD needs the module to be listed."""
+
     def absent() -> None:
         raise OSError("modprobe: FATAL: Module drbd not found in directory /lib/modules/5.14.0-427.el9.x86_64")
 
@@ -52,7 +56,9 @@ def without_module(machine: Machine) -> None:
     machine.install("modinfo", lambda call: 1)
 
 
-@pytest.mark.parametrize(("take", "command"), [(without_tools, "dnf install drbd9x-utils"), (without_module, "dnf install kmod-drbd9x")])
+@pytest.mark.parametrize(
+    ("take", "command"), [(without_tools, "dnf install drbd9x-utils"), (without_module, "dnf install kmod-drbd9x")]
+)
 def test_a_node_without_drbd_is_told_how_to_install_it(take: Callable[[Machine], None], command: str) -> None:
     said: list[Said] = []
 

@@ -1,4 +1,5 @@
-"""Exit codes and messages of the simulated DRBD's tools: the tables of the lab (8.4.11 and 9.2.18 with drbd-utils 9.22)."""
+"""Exit codes and messages of the simulated DRBD's tools: the tables of the lab (8.4.11 and 9.2.18 with drbd-utils
+9.22)."""
 
 from __future__ import annotations
 
@@ -10,9 +11,9 @@ from fixtures.sim.drbd.disks import EXT4, LVM
 from fixtures.sim.drbd.values import Meta
 from orchestrator.drbd import steps
 from orchestrator.probes import look
-from states.facts import Generation
-from states.identifiers import Flag
-from states.vocabulary import ConnectionState, DiskState, Role
+from states.model.facts import DrbdGeneration
+from states.model.generation_identifiers import MetadataFlag
+from states.model.state_enums import ConnectionState, DiskState, Role
 from tests.sim.drbd_stage import BOTH, Stage, run
 
 V84, V9 = BOTH
@@ -22,15 +23,39 @@ CONNECT = "drbdsetup-84 connect r0 ipv4:10.98.0.11:7789 ipv4:10.98.0.12:7789 --p
 TWICE = "Device '1' is configured!\nCommand 'drbdmeta 1 v08 /dev/vdb internal apply-al' terminated with exit code 20\n"
 TABLE = (
     # generation, state, command on node 1, code, what it says on stderr ("" nothing; None: not looked at)
-    (V84, "connected", "primary", 17, "1: State change failed: (-2) Need access to UpToDate data\n"
-                                      "Command 'drbdsetup-84 primary 1' terminated with exit code 17\n"),
-    (V9, "connected", "primary", 17, "r0: State change failed: (-2) Need access to UpToDate data\n"
-                                     "Command 'drbdsetup primary r0' terminated with exit code 17\n"),
+    (
+        V84,
+        "connected",
+        "primary",
+        17,
+        "1: State change failed: (-2) Need access to UpToDate data\n"
+        "Command 'drbdsetup-84 primary 1' terminated with exit code 17\n",
+    ),
+    (
+        V9,
+        "connected",
+        "primary",
+        17,
+        "r0: State change failed: (-2) Need access to UpToDate data\n"
+        "Command 'drbdsetup primary r0' terminated with exit code 17\n",
+    ),
     (V84, "connected", "connect", 10, None),
-    (V9, "connected", "connect", 10, "r0: Failure: (125) Device has a net-config (use disconnect first)\n"
-                                     "Command 'drbdsetup connect r0 1' terminated with exit code 10\n"),
-    (V84, "split", "disconnect", 10, f"??: Failure: (162) Invalid configuration request\n{KERNEL}unknown connection\nCommand 'drbdsetup-84 "
-                                     "disconnect ipv4:10.98.0.11:7789 ipv4:10.98.0.12:7789' terminated with exit code 10\n"),
+    (
+        V9,
+        "connected",
+        "connect",
+        10,
+        "r0: Failure: (125) Device has a net-config (use disconnect first)\n"
+        "Command 'drbdsetup connect r0 1' terminated with exit code 10\n",
+    ),
+    (
+        V84,
+        "split",
+        "disconnect",
+        10,
+        f"??: Failure: (162) Invalid configuration request\n{KERNEL}unknown connection\nCommand 'drbdsetup-84 "
+        "disconnect ipv4:10.98.0.11:7789 ipv4:10.98.0.12:7789' terminated with exit code 10\n",
+    ),
     (V9, "split", "disconnect", 0, ""),
     (V84, "split", "wait-connect", 0, ""),
     (V84, "split", "up", 1, TWICE),
@@ -39,23 +64,68 @@ TABLE = (
     (V9, "split", "up", 1, None),
     (V84, "split", "primary", 0, ""),
     (V84, "split", "adjust", 0, ""),
-    (V84, "split", "detach", 17, "1: State change failed: (-2) Need access to UpToDate data\n"
-                                 "Command 'drbdsetup-84 detach 1' terminated with exit code 17\n"),
+    (
+        V84,
+        "split",
+        "detach",
+        17,
+        "1: State change failed: (-2) Need access to UpToDate data\n"
+        "Command 'drbdsetup-84 detach 1' terminated with exit code 17\n",
+    ),
     (V84, "split", "connect --discard-my-data", 10, None),
-    (V9, "split", "connect --discard-my-data", 10, "r0: Failure: (123) --discard-my-data not allowed when primary.\n"
-                                                   "Command 'drbdsetup connect r0 1 --discard-my-data' terminated with exit code 10\n"),
-    (V84, "split", "dump-md", 20, "open(/dev/vdb) failed: Device or resource busy\n\nExclusive open failed. Do it anyways?\n"
-     "stdin not a TTY, not waiting for confirmation\nCommand 'drbdmeta 1 v08 /dev/vdb internal dump-md' terminated with exit code 20\n"),
-    (V84, "synced", "verify", 11, "1: State change failed: (-14) Need a verify algorithm to start online verify\n"
-                                  "Command 'drbdsetup-84 verify 1' terminated with exit code 11\n"),
+    (
+        V9,
+        "split",
+        "connect --discard-my-data",
+        10,
+        "r0: Failure: (123) --discard-my-data not allowed when primary.\n"
+        "Command 'drbdsetup connect r0 1 --discard-my-data' terminated with exit code 10\n",
+    ),
+    (
+        V84,
+        "split",
+        "dump-md",
+        20,
+        "open(/dev/vdb) failed: Device or resource busy\n"
+        "\n"
+        "Exclusive open failed. Do it anyways?\n"
+        "stdin not a TTY, not waiting for confirmation\n"
+        "Command 'drbdmeta 1 v08 /dev/vdb internal dump-md' terminated with exit code 20\n",
+    ),
+    (
+        V84,
+        "synced",
+        "verify",
+        11,
+        "1: State change failed: (-14) Need a verify algorithm to start online verify\n"
+        "Command 'drbdsetup-84 verify 1' terminated with exit code 11\n",
+    ),
     (V84, "down", "up", 1, "No valid meta data found\n"),
     (V9, "down", "down", 0, ""),
     (V84, "down", "down", 0, ""),
-    (V9, "down", "cstate", 10, "r0: No such connection\nCommand 'drbdsetup cstate r0 1' terminated with exit code 10\n"),
-    (V9, "down", "secondary", 10, f"r0: Failure: (158) Unknown resource\n{KERNEL}unknown resource\n"
-                                  "Command 'drbdsetup secondary r0' terminated with exit code 10\n"),
-    (V9, "down", "connect", 10, f"r0: Failure: (158) Unknown resource\n{KERNEL}unknown resource\n"
-                                "Command 'drbdsetup connect r0 1' terminated with exit code 10\n"),
+    (
+        V9,
+        "down",
+        "cstate",
+        10,
+        "r0: No such connection\nCommand 'drbdsetup cstate r0 1' terminated with exit code 10\n",
+    ),
+    (
+        V9,
+        "down",
+        "secondary",
+        10,
+        f"r0: Failure: (158) Unknown resource\n{KERNEL}unknown resource\n"
+        "Command 'drbdsetup secondary r0' terminated with exit code 10\n",
+    ),
+    (
+        V9,
+        "down",
+        "connect",
+        10,
+        f"r0: Failure: (158) Unknown resource\n{KERNEL}unknown resource\n"
+        "Command 'drbdsetup connect r0 1' terminated with exit code 10\n",
+    ),
     (V9, "synced", "create-md --force", 20, None),
 )
 
@@ -67,7 +137,7 @@ async def reach(stage: Stage, state: str) -> None:
 
 
 @pytest.mark.parametrize(("generation", "state", "command", "code", "words"), TABLE)
-def test_codes_and_messages(generation: Generation, state: str, command: str, code: int, words: str | None) -> None:
+def test_codes_and_messages(generation: DrbdGeneration, state: str, command: str, code: int, words: str | None) -> None:
     async def work() -> None:
         stage = Stage(generation)
         await reach(stage, state)
@@ -90,14 +160,16 @@ def test_connecting_twice_names_the_whole_command() -> None:
 
 
 @pytest.mark.parametrize(("generation", "who"), [(V84, "1"), (V9, "r0")])
-def test_two_primaries_have_to_be_configured(generation: Generation, who: str) -> None:
+def test_two_primaries_have_to_be_configured(generation: DrbdGeneration, who: str) -> None:
     async def work() -> None:
         stage = Stage(generation, two="no")
         await stage.synced()
         for force in ("", " --force"):
             seen = await stage.do(1, *f"drbdadm primary{force} r0".split())
             assert seen.code == 11
-            assert seen.stderr.startswith(f"{who}: State change failed: (-1) Multiple primaries not allowed by config\n")
+            assert seen.stderr.startswith(
+                f"{who}: State change failed: (-1) Multiple primaries not allowed by config\n"
+            )
             assert f"primary {who}{force}' terminated with exit code 11" in seen.stderr
 
     run(work)
@@ -121,8 +193,10 @@ def test_a_device_that_is_open_is_not_demoted() -> None:
 
 @pytest.mark.parametrize("generation", BOTH)
 @pytest.mark.parametrize("read_for", [1.0, 60.0])
-def test_our_own_demote_outlasts_who_only_reads_the_device(generation: Generation, read_for: float) -> None:
-    """A look of another layer's lane had the device open when the lab's `down` demoted: -12, and `down` ended with 4."""
+def test_our_own_demote_outlasts_who_only_reads_the_device(generation: DrbdGeneration, read_for: float) -> None:
+    """A look of another layer's lane had the device open when the lab's `down` demoted: -12, and `down` ended with
+    4."""
+
     async def work() -> None:
         stage = Stage(generation)
         await stage.synced()
@@ -155,8 +229,10 @@ def test_a_disk_somebody_else_has_is_busy(holder: str, mounted: bool) -> None:
         assert stage.machines[0].files.names("/sys/class/block/vdb/holders") == ([] if mounted else [holder])
         seen = await stage.do(0, "drbdadm", "up", "r0")
         assert (seen.code, seen.stdout) == (1, "Operation canceled.\n")
-        assert seen.stderr == ("open(/dev/vdb) failed: Device or resource busy\n"
-                               "Command 'drbdmeta 1 v08 /dev/vdb internal apply-al' terminated with exit code 20\n")
+        assert seen.stderr == (
+            "open(/dev/vdb) failed: Device or resource busy\n"
+            "Command 'drbdmeta 1 v08 /dev/vdb internal apply-al' terminated with exit code 20\n"
+        )
         assert stage.half(0).configured  # it is left half done
         assert " 1: cs:Unconfigured\n" in (stage.drbd.proc(0) or "")
         assert (await stage.do(0, "drbdmeta", "-", "v08", "/dev/vdb", "internal", "get-gi")).code == 20
@@ -225,9 +301,11 @@ def test_files_that_drbdadm_does_not_like() -> None:
 def test_a_crashed_primarys_log_is_applied() -> None:
     async def work() -> None:
         stage = Stage(V84)
-        flags = frozenset({Flag.PRIMARY, Flag.CONSISTENT, Flag.WAS_UP_TO_DATE})
+        flags = frozenset({MetadataFlag.PRIMARY, MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE})
         stage.change(lambda pair: pair.change(0, meta=Meta(0x11, flags=flags, hot=0b11)))
-        assert (await stage.do(0, "drbdadm", "dump-md", "r0")).stderr == 'Found meta data is "unclean", please apply-al first\n'
+        assert (
+            await stage.do(0, "drbdadm", "dump-md", "r0")
+        ).stderr == 'Found meta data is "unclean", please apply-al first\n'
         seen = await stage.do(0, "drbdadm", "apply-al", "r0")
         assert (seen.code, seen.stderr) == (0, "Marked additional 8192 KB as out-of-sync based on AL.\n")
         meta = stage.half(0).meta
@@ -238,8 +316,9 @@ def test_a_crashed_primarys_log_is_applied() -> None:
 
 
 @pytest.mark.parametrize("generation", BOTH)
-def test_a_tool_that_is_killed_leaves_half_of_it(generation: Generation) -> None:
+def test_a_tool_that_is_killed_leaves_half_of_it(generation: DrbdGeneration) -> None:
     """At some moment `up` has attached and not connected; whenever it is killed, nothing more happens."""
+
     async def work() -> None:
         seen = set()
         for most in range(1, 40):

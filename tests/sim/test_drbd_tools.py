@@ -12,34 +12,64 @@ from attrs import evolve
 
 from fixtures.sim.drbd import kernel, text
 from fixtures.sim.drbd.text import APART
-from orchestrator.probes.events2 import apply, parse_line
-from states.facts import Generation, NodeFacts, Side
-from states.vocabulary import ConnectionState, DiskState, Metadata, ReplicationState, Role
+from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
+from states.model.facts import DrbdGeneration, NodeFacts, Side
+from states.model.state_enums import ConnectionState, DiskState, MetadataState, ReplicationState, Role
 from tests.sim.drbd_stage import BOTH, CELLS, NODES, Stage, run
 
 # -- the real probes on what is rendered -------------------------------------------------------------------------------
 
+
 def expected(stage: Stage, index: int) -> Side:
     """The side that a look has to give back, from the state itself."""
-    half, old = stage.half(index), stage.generation is Generation.V84
-    side = Side(NODES[index], metadata=Metadata.VALID if half.meta else Metadata.MISSING, backing_size=CELLS * 4096)
+    half, old = stage.half(index), stage.generation is DrbdGeneration.V84
+    side = Side(
+        NODES[index], metadata=MetadataState.VALID if half.meta else MetadataState.MISSING, backing_size=CELLS * 4096
+    )
     if half.holder and not half.attached:
-        side = evolve(side, metadata=Metadata.UNKNOWN)
+        side = evolve(side, metadata=MetadataState.UNKNOWN)
     kib = stage.drbd.names(stage.volume, index)
     if not half.configured or (old and text.unconfigured(half)):
         made = half.configured or (not old and bool(stage.drbd.objects(stage.volume, index)))
         return evolve(
-            side, configured=made, role=Role.SECONDARY, disk=DiskState.DISKLESS, connection=ConnectionState.MISSING,
-            replication=ReplicationState.OFF, peer_role=Role.UNKNOWN, peer_disk=DiskState.UNKNOWN)
+            side,
+            configured=made,
+            role=Role.SECONDARY,
+            disk=DiskState.DISKLESS,
+            connection=ConnectionState.MISSING,
+            replication=ReplicationState.OFF,
+            peer_role=Role.UNKNOWN,
+            peer_disk=DiskState.UNKNOWN,
+        )
     return evolve(
-        side, configured=True, role=half.role, disk=half.disk, replication=half.replication, peer_role=half.peer_role,
+        side,
+        configured=True,
+        role=half.role,
+        disk=half.disk,
+        replication=half.replication,
+        peer_role=half.peer_role,
         connection=ConnectionState.STAND_ALONE if old and half.link is ConnectionState.MISSING else half.link,
-        peer_disk=half.peer_disk, suspended=half.suspended, out_of_sync=kib.dirty_kib(half),
-        running=() if old and half.link in APART else half.settings)
+        peer_disk=half.peer_disk,
+        suspended=half.suspended,
+        out_of_sync=kib.dirty_kib(half),
+        running=() if old and half.link in APART else half.settings,
+    )
 
 
-COMPARED = ("configured", "role", "disk", "connection", "replication", "peer_role", "peer_disk", "suspended", "running",
-            "metadata", "backing_size", "out_of_sync")
+COMPARED = (
+    "configured",
+    "role",
+    "disk",
+    "connection",
+    "replication",
+    "peer_role",
+    "peer_disk",
+    "suspended",
+    "running",
+    "metadata",
+    "backing_size",
+    "out_of_sync",
+)
 ON_THE_WAY = ("configured", "role", "disk", "connection", "replication", "peer_role", "peer_disk", "suspended")
 
 
@@ -55,9 +85,34 @@ def compare(stage: Stage, index: int, facts: NodeFacts) -> None:
 
 
 TOOLS = (
-    "create-md --force", "up", "up", "down", "attach", "detach", "connect", "connect", "connect --discard-my-data", "disconnect", "primary",
-    "primary --force", "secondary", "adjust", "invalidate", "apply-al", "new-current-uuid --clear-bitmap", "verify", "new-resource",
-    "new-minor", "new-peer", "new-path", "peer-device-options", "get-gi", "role", "cstate", "dstate", "status",
+    "create-md --force",
+    "up",
+    "up",
+    "down",
+    "attach",
+    "detach",
+    "connect",
+    "connect",
+    "connect --discard-my-data",
+    "disconnect",
+    "primary",
+    "primary --force",
+    "secondary",
+    "adjust",
+    "invalidate",
+    "apply-al",
+    "new-current-uuid --clear-bitmap",
+    "verify",
+    "new-resource",
+    "new-minor",
+    "new-peer",
+    "new-path",
+    "peer-device-options",
+    "get-gi",
+    "role",
+    "cstate",
+    "dstate",
+    "status",
 )
 
 
@@ -71,7 +126,11 @@ async def one_step(stage: Stage, rng: random.Random) -> None:
         if machine.on:
             ready = stage.half(index).configured or rng.random() < 0.3
             command, *options = rng.choice(TOOLS if ready else ("create-md --force", "up", "adjust", "adjust")).split()
-            old_only = stage.generation is Generation.V84 and command in ("new-peer", "new-path", "peer-device-options")
+            old_only = stage.generation is DrbdGeneration.V84 and command in (
+                "new-peer",
+                "new-path",
+                "peer-device-options",
+            )
             if not old_only:
                 suffix = "/0" if command == "new-current-uuid" else ""
                 await stage.do(index, "drbdadm", command, *options, f"r0{suffix}")
@@ -94,7 +153,7 @@ async def one_step(stage: Stage, rng: random.Random) -> None:
 
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("generation", BOTH)
-def test_a_look_gives_back_the_state(generation: Generation, seed: int) -> None:
+def test_a_look_gives_back_the_state(generation: DrbdGeneration, seed: int) -> None:
     async def walk() -> None:
         rng, stage = random.Random(seed), Stage(generation)
         if seed % 2:
@@ -111,13 +170,15 @@ def test_a_look_gives_back_the_state(generation: Generation, seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("generation", BOTH)
-def test_the_stream_says_what_a_look_would(generation: Generation, seed: int) -> None:
+def test_the_stream_says_what_a_look_would(generation: DrbdGeneration, seed: int) -> None:
     """Folded from its first line on, the stream gives the same side after every step, but for counters on the way."""
+
     async def walk() -> None:
         rng, stage = random.Random(seed), Stage(generation)
         await (stage.synced() if seed % 2 else stage.connected())
         lines: list[str] = []
         async with anyio.create_task_group() as group:
+
             async def read() -> None:
                 async for line in stage.drbd.follow(0):
                     lines.append(line)
@@ -134,13 +195,21 @@ def test_the_stream_says_what_a_look_would(generation: Generation, seed: int) ->
                     return
                 side = fold(side, lines)
                 fresh = expected(stage, 0)
-                missing = {ConnectionState.MISSING: ConnectionState.STAND_ALONE} if generation is Generation.V84 else {}
-                side, fresh = (evolve(each, connection=missing.get(each.connection, each.connection)) for each in (side, fresh))
-                if generation is Generation.V84 and fresh.connection is ConnectionState.STAND_ALONE:
-                    fresh = evolve(fresh, peer_disk=side.peer_disk)  # /proc/drbd remembers a bad one, events2 has no peer device
-                if generation is Generation.V84 and not fresh.configured:
+                missing = (
+                    {ConnectionState.MISSING: ConnectionState.STAND_ALONE} if generation is DrbdGeneration.V84 else {}
+                )
+                side, fresh = (
+                    evolve(each, connection=missing.get(each.connection, each.connection)) for each in (side, fresh)
+                )
+                if generation is DrbdGeneration.V84 and fresh.connection is ConnectionState.STAND_ALONE:
+                    fresh = evolve(
+                        fresh, peer_disk=side.peer_disk
+                    )  # /proc/drbd remembers a bad one, events2 has no peer device
+                if generation is DrbdGeneration.V84 and not fresh.configured:
                     continue  # /proc/drbd has no line yet where events2 already names the resource
-                assert {name: getattr(side, name) for name in ON_THE_WAY} == {name: getattr(fresh, name) for name in ON_THE_WAY}
+                assert {name: getattr(side, name) for name in ON_THE_WAY} == {
+                    name: getattr(fresh, name) for name in ON_THE_WAY
+                }
             group.cancel_scope.cancel()
 
     run(walk)
@@ -148,8 +217,9 @@ def test_the_stream_says_what_a_look_would(generation: Generation, seed: int) ->
 
 @pytest.mark.parametrize("index", [0, 1])
 @pytest.mark.parametrize("generation", BOTH)
-def test_whose_role_changes_tells_before_its_peer(generation: Generation, index: int) -> None:
+def test_whose_role_changes_tells_before_its_peer(generation: DrbdGeneration, index: int) -> None:
     """As recorded: a supervisor begins with what the side itself says."""
+
     async def change() -> None:
         stage = Stage(generation)
         told: list[int] = []
@@ -172,8 +242,8 @@ def fold(side: Side, lines: list[str]) -> Side:
     """The side after these lines, which are taken."""
     for line in lines:
         assert re.match(r"2026-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\+00:00 \S", line)
-        event = parse_line(line)
+        event = parse_events2_line(line)
         if event is not None:
-            side = apply(event, side)
+            side = apply_drbd_event(event, side)
     lines.clear()
     return side

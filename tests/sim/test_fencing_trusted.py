@@ -1,4 +1,5 @@
-"""`fence`, `fence-ack`, `check --test-fencing` and a take-over, with agents that are wrong or dead, and with the files of a release."""
+"""`fence`, `fence-ack`, `check --test-fencing` and a take-over, with agents that are wrong or dead, and with the files
+of a release."""
 
 from __future__ import annotations
 
@@ -10,18 +11,18 @@ from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import service_config
 from orchestrator.cli import check, fence
-from orchestrator.cli.common import look_at_all
+from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.fence import FenceDeviceSection
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.node.remote import Remote
-from orchestrator.run.fencing import acknowledge, switch_off
-from orchestrator.run.journal import read
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.fencing import acknowledge_node_off, fence_node
+from orchestrator.run.journal import read_records
 from orchestrator.stack.files import FENCE_FOLDER
-from orchestrator.supervisor.repair import UNFIT, Telling
-from orchestrator.written import FENCE_PATH
-from states.advice.finding import Weight
-from states.goal import Do, Ledger, Step
-from states.remedy import ours
+from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
+from orchestrator.text.file_templates import FENCE_PATH
+from states.advice.finding import FindingSeverity
+from states.model.goal import Action, RunLedger, Step
+from states.model.remedy import orchestrate_command
 from tests.sim.test_service import served
 from tests.sim.test_service_supervised import supervised, until_answered
 
@@ -30,11 +31,14 @@ RECORD = f"/run/orchestrate/off.{ONE}"
 
 
 def remote_of(scene):
-    return Remote(scene.world.config, MortalTransport(scene.world, "typed", scene.operator.odds, life=Life()), scene.world.now)
+    return NodeScriptRunner(
+        scene.world.config, MortalTransport(scene.world, "typed", scene.operator.odds, life=Life()), scene.world.now
+    )
 
 
 def wrong_plug(scene, status):
     """The agents on the second node switch an outlet that feeds nothing."""
+
     async def agent(call):
         await call.process.spend(0.5)
         if "action=status" in call.stdin:
@@ -48,21 +52,27 @@ def wrong_plug(scene, status):
 def test_off_for_a_node_that_answers_is_a_danger_and_nothing_is_recorded():
     async def act(scene):
         remote = remote_of(scene)
-        facts = await look_at_all(remote)
-        assert await check._test_fencing(remote, facts) == ()
+        facts = await look_at_all_nodes(remote)
+        assert await check._test_fence_agents(remote, facts) == ()
         wrong_plug(scene, "OFF")
-        (found,) = await check._test_fencing(remote, facts)
-        assert (found.weight, found.where, found.evidence) == (Weight.DANGER, OTHER, f"fence_ipmilan says OFF, and {ONE} answers")
+        (found,) = await check._test_fence_agents(remote, facts)
+        assert (found.weight, found.where, found.evidence) == (
+            FindingSeverity.DANGER,
+            OTHER,
+            f"fence_ipmilan says OFF, and {ONE} answers",
+        )
         with pytest.raises(RefusedError, match="says that it is off"):
-            await switch_off(remote, facts, ONE)
+            await fence_node(remote, facts, ONE)
         with pytest.raises(RefusedError, match="is running"):
-            await acknowledge(remote, facts, ONE)
+            await acknowledge_node_off(remote, facts, ONE)
         assert not scene.world.machines[1].files.exists(RECORD)
 
     served(1, act)
 
 
-@pytest.mark.parametrize(("pings", "said"), [(True, "still answers at 10.99.1.11"), (False, f"succeeded, but {ONE} still answers")])
+@pytest.mark.parametrize(
+    ("pings", "said"), [(True, "still answers at 10.99.1.11"), (False, f"succeeded, but {ONE} still answers")]
+)
 def test_an_agent_that_switches_something_else_does_not_make_a_node_off(pings, said):
     async def act(scene):
         wrong_plug(scene, "ON")
@@ -70,20 +80,20 @@ def test_an_agent_that_switches_something_else_does_not_make_a_node_off(pings, s
             scene.world.machines[1].tools["ping"] = lambda call: 1
         remote = remote_of(scene)
         with pytest.raises(StepFailedError, match=said):
-            await switch_off(remote, await look_at_all(remote), ONE)
+            await fence_node(remote, await look_at_all_nodes(remote), ONE)
         assert not scene.world.machines[1].files.exists(RECORD)
 
     served(1, act)
 
 
-@pytest.mark.parametrize(("victim", "command"), [(ONE, ours("up", "--degraded")), (OTHER, None)])
+@pytest.mark.parametrize(("victim", "command"), [(ONE, orchestrate_command("up", "--degraded")), (OTHER, None)])
 def test_the_next_step_after_fence_is_the_planned_one(victim, command):
     async def act(scene):
         remote = remote_of(scene)
-        facts = await look_at_all(remote)
-        await switch_off(remote, facts, victim)
+        facts = await look_at_all_nodes(remote)
+        await fence_node(remote, facts, victim)
         await sleep(5)
-        advice = await fence._afterwards(remote, facts, Ledger(), victim)
+        advice = await fence._next_step_after_fence(remote, facts, RunLedger(), victim)
         assert (advice.command if "--degraded" in advice.command else None) == command
 
     served(1, act)
@@ -92,8 +102,8 @@ def test_the_next_step_after_fence_is_the_planned_one(victim, command):
 def test_fence_ack_leaves_a_record_of_who_said_it(tmp_path):
     config = service_config()
     config = evolve(config, cluster=evolve(config.cluster, journal=str(tmp_path / "journal")))
-    fence._record(config, "fence-ack", ONE, [OTHER])
-    (record,) = read(tmp_path / "journal")
+    fence._write_fence_to_journal(config, "fence-ack", ONE, [OTHER])
+    (record,) = read_records(tmp_path / "journal")
     assert (record["kind"], record["node"], "@" in record["by"], record["at"] > 0) == ("fence-ack", ONE, True, True)
 
 
@@ -106,7 +116,11 @@ def test_a_take_over_goes_on_with_the_power_strip_if_the_bmc_is_dead(tmp_path):
     config = service_config()
     node = config.node[ONE]
     strip = FenceDeviceSection("fence_ipmilan", {"ip": "10.99.3.11"}, level=2)
-    supervised(tmp_path, act, evolve(config, node={**config.node, ONE: evolve(node, fence=evolve(node.fence, device={"strip": strip}))}))
+    supervised(
+        tmp_path,
+        act,
+        evolve(config, node={**config.node, ONE: evolve(node, fence=evolve(node.fence, device={"strip": strip}))}),
+    )
 
 
 def test_a_dead_bmc_is_named():
@@ -114,7 +128,7 @@ def test_a_dead_bmc_is_named():
         del scene.stack.shooting.addresses["10.99.2.11"]
         remote = remote_of(scene)
         with pytest.raises(StepFailedError, match=r"fence_ipmilan off failed: .*Connection timed out"):
-            await switch_off(remote, await look_at_all(remote), ONE)
+            await fence_node(remote, await look_at_all_nodes(remote), ONE)
 
     served(1, act)
 
@@ -149,12 +163,12 @@ def test_a_take_over_succeeds_with_the_older_files(tmp_path):
 
 def test_steps_that_were_not_begun_are_not_logged():
     told = []
-    telling = Telling(told.append, [])
-    shoot = Step(Do.FENCE_PEER, OTHER, "r0", because="", says=ONE)
-    promote = Step(Do.PROMOTE_ALONE, OTHER, "r0", because="", follows=True)
-    for codes in ((1, UNFIT), (0, 0)):
+    telling = RepairStepReporter(told.append, [])
+    shoot = Step(Action.FENCE_PEER, OTHER, "r0", because="", says=ONE)
+    promote = Step(Action.PROMOTE_ALONE, OTHER, "r0", because="", follows=True)
+    for codes in ((1, STATE_CHANGED_EXIT_CODE), (0, 0)):
         for step in (shoot, promote):
-            telling.step(step)
+            telling.on_step_sent(step)
         for step, code in zip((shoot, promote), codes, strict=True):
-            telling.done(step.key, code, 1.0)
-    assert told == [f"repairing: {step.words}" for step in (shoot, shoot, promote)]
+            telling.on_step_finished(step.key, code, 1.0)
+    assert told == [f"repairing: {step.description}" for step in (shoot, shoot, promote)]

@@ -31,22 +31,25 @@ def test_read_and_write(files: Files) -> None:
     assert files.read(LEASE) == "3\n"
 
 
-@pytest.mark.parametrize(("act", "error"), [
-    (lambda files: files.read("/nope"), FileNotFoundError),
-    (lambda files: files.read("/var"), IsADirectoryError),
-    (lambda files: files.write("/nope/x", ""), FileNotFoundError),
-    (lambda files: files.write("/var", ""), IsADirectoryError),
-    (lambda files: files.mkdir("/var"), FileExistsError),
-    (lambda files: files.mkdir("/nope/x"), FileNotFoundError),
-    (lambda files: files.remove("/nope"), FileNotFoundError),
-    (lambda files: files.remove("/var"), IsADirectoryError),
-    (lambda files: files.rename("/nope", "/x"), FileNotFoundError),
-    (lambda files: files.symlink("/x", "/var"), FileExistsError),
-    (lambda files: files.sync("/nope"), FileNotFoundError),
-    (lambda files: files.resolve("/nope/x"), FileNotFoundError),
-    (lambda files: files.write("/proc/uptime", ""), PermissionError),
-    (lambda files: files.read("/dev/zero"), ValueError),
-])
+@pytest.mark.parametrize(
+    ("act", "error"),
+    [
+        (lambda files: files.read("/nope"), FileNotFoundError),
+        (lambda files: files.read("/var"), IsADirectoryError),
+        (lambda files: files.write("/nope/x", ""), FileNotFoundError),
+        (lambda files: files.write("/var", ""), IsADirectoryError),
+        (lambda files: files.mkdir("/var"), FileExistsError),
+        (lambda files: files.mkdir("/nope/x"), FileNotFoundError),
+        (lambda files: files.remove("/nope"), FileNotFoundError),
+        (lambda files: files.remove("/var"), IsADirectoryError),
+        (lambda files: files.rename("/nope", "/x"), FileNotFoundError),
+        (lambda files: files.symlink("/x", "/var"), FileExistsError),
+        (lambda files: files.sync("/nope"), FileNotFoundError),
+        (lambda files: files.resolve("/nope/x"), FileNotFoundError),
+        (lambda files: files.write("/proc/uptime", ""), PermissionError),
+        (lambda files: files.read("/dev/zero"), ValueError),
+    ],
+)
 def test_errors(files: Files, act: object, error: type[Exception]) -> None:
     files.live["/proc/uptime"] = lambda: "1.00 1.00\n"
     assert callable(act)
@@ -54,10 +57,16 @@ def test_errors(files: Files, act: object, error: type[Exception]) -> None:
         act(files)
 
 
-@pytest.mark.parametrize(("old", "new", "number"), [
-    ("/var", "/var/lib/x", errno.EINVAL), ("/f", "/var", errno.EISDIR), ("/var", "/f", errno.ENOTDIR), ("/var", "/etc", errno.ENOTEMPTY),
-    ("/f", "/run/f", errno.EXDEV),
-])
+@pytest.mark.parametrize(
+    ("old", "new", "number"),
+    [
+        ("/var", "/var/lib/x", errno.EINVAL),
+        ("/f", "/var", errno.EISDIR),
+        ("/var", "/f", errno.ENOTDIR),
+        ("/var", "/etc", errno.ENOTEMPTY),
+        ("/f", "/run/f", errno.EXDEV),
+    ],
+)
 def test_rename_errors(files: Files, old: str, new: str, number: int) -> None:
     files.write("/f", "")
     files.makedirs("/etc/x")
@@ -125,6 +134,7 @@ def test_sinks(files: Files) -> None:
 
 
 # -- power cuts --------------------------------------------------------------------------------------------------------
+
 
 def test_nothing_synced_is_gone(files: Files) -> None:
     files.write(LEASE, "1\n")
@@ -234,7 +244,8 @@ FOLDERS = st.sampled_from(["/", "/d", "/e"])
 
 
 class DurableModel(RuleBasedStateMachine):
-    """Files against two plain dicts: numbered files, entries by path, and what of each would last. The folders last from the start."""
+    """Files against two plain dicts: numbered files, entries by path, and what of each would last. The folders last
+    from the start."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -298,7 +309,9 @@ class DurableModel(RuleBasedStateMachine):
     @invariant()
     def the_same(self) -> None:
         paths = [path for path in ("/a", "/b", "/d/a", "/d/b", "/e/a") if self.files.exists(path)]
-        assert {path: self.files.read(path) for path in paths} == {path: self.texts[number] for path, number in self.entries.items()}
+        assert {path: self.files.read(path) for path in paths} == {
+            path: self.texts[number] for path, number in self.entries.items()
+        }
 
 
 DurableModel.TestCase.settings = settings(max_examples=80, stateful_step_count=30, deadline=None)

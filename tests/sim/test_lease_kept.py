@@ -5,14 +5,14 @@ from __future__ import annotations
 import anyio
 
 from fixtures.sim.transport import SimTransport
-from orchestrator.commands import Command
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
-from orchestrator.transport import Outcome, Unknown, Why
-from states.facts import Generation
-from states.goal import Direction
+from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.transport import Outcome, OutcomeUnknown, TransportFailure
+from states.model.facts import DrbdGeneration
+from states.model.goal import Direction
 from tests.sim.bare_pair import Bare, play
 
 
@@ -22,7 +22,7 @@ class Hanging(SimTransport):
     async def run(self, command: Command) -> Outcome:
         if command.host == "linux-nas02" and self.world.now() > 10:
             await anyio.sleep(70)
-            return Unknown(Why.TIMEOUT, "no news of the command")
+            return OutcomeUnknown(TransportFailure.TIMEOUT, "no news of the command")
         return await super().run(command)
 
 
@@ -31,17 +31,23 @@ def test_nobody_else_gets_the_lease_while_a_run_waits_for_a_node_that_hangs() ->
         world = scene.world
 
         async def up() -> None:
-            remote = Remote(world.config, Hanging(world, "one"), world.now)
+            remote = NodeScriptRunner(world.config, Hanging(world, "one"), world.now)
             with Journal(scene.folder / "journal", world.now) as journal:
-                await Engine(remote, journal, world.config.goal(Direction.UP), "one:1:1", "one", Silent()).run()
+                await Engine(
+                    remote, journal, world.config.build_goal(Direction.UP), "one:1:1", "one", SilentProgressListener()
+                ).run()
 
         scene.wires(False)  # so it waits until the nodes are connected
         async with anyio.create_task_group() as group:
             group.start_soon(up)
             await anyio.sleep(60)
-            held = (await Remote(world.config, SimTransport(world, "other"), world.now).ask("linux-nas01", "other:1:1", "-")).held
+            held = (
+                await NodeScriptRunner(world.config, SimTransport(world, "other"), world.now).try_take_lease(
+                    "linux-nas01", "other:1:1", "-"
+                )
+            ).held
             group.cancel_scope.cancel()
         assert held is not None
         assert held.holder == "one:1:1"
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)

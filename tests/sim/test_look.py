@@ -5,10 +5,10 @@ from __future__ import annotations
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene, play
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
-from orchestrator.node.remote import Remote
-from states.facts import ClusterFacts
-from states.vocabulary import ConnectionState
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from states.model.facts import ClusterFacts
+from states.model.state_enums import ConnectionState
 
 
 def test_a_peer_without_power_is_not_called_connected() -> None:
@@ -18,7 +18,11 @@ def test_a_peer_without_power_is_not_called_connected() -> None:
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         scene.world.power_off(1)
-        seen.append(await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)))
+        seen.append(
+            await look_at_all_nodes(
+                NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+            )
+        )
 
     play(0, act)
     survivor, dead = (seen[0].node(name) for name in NAMES)

@@ -1,4 +1,5 @@
-"""A simulated machine: its processes, locks, power, and the project's own scripts on it, killed and cut at every point."""
+"""A simulated machine: its processes, locks, power, and the project's own scripts on it, killed and cut at every
+point."""
 
 from __future__ import annotations
 
@@ -22,6 +23,7 @@ def machine() -> Machine:
 
 def run(machine: Machine, *argv: str) -> Finished:
     """Run one command to its end."""
+
     async def once() -> Finished:
         return await machine.run(argv)
 
@@ -29,6 +31,7 @@ def run(machine: Machine, *argv: str) -> Finished:
 
 
 # -- processes, locks, time --------------------------------------------------------------------------------------------
+
 
 def test_locks(machine: Machine) -> None:
     async def scene() -> list[str]:
@@ -45,7 +48,9 @@ def test_locks(machine: Machine) -> None:
         first, second = machine.begin(pace), machine.begin(pace)
 
         async def take(process: Process, *options: str) -> int:
-            return await machine.execute(Call(process, ["flock", *options, "8"], "", said.append, said.append, {8: "/lock"}))
+            return await machine.execute(
+                Call(process, ["flock", *options, "8"], "", said.append, said.append, {8: "/lock"})
+            )
 
         assert await take(first) == 0
         assert await take(second, "-n") == 1
@@ -137,6 +142,7 @@ def test_nothing_happens_after_a_tool_that_brings_the_machine_down(machine: Mach
 
 # -- the project's scripts ---------------------------------------------------------------------------------------------
 
+
 def script(machine: Machine, tail: str) -> Finished:
     """The far-side scripts, and what they are to do."""
     return run(machine, "sh", "-c", SCRIPT + tail, "sh")
@@ -153,10 +159,33 @@ def test_the_look(machine: Machine) -> None:
     assert said.stderr == ""
     assert said.code == 0
     assert said.stdout.split() == [
-        "==node", "uptime", "12.34", "boot_id", machine.boot_id, "hostname", "nas01", "==os", "missing", "drbdadm",
-        "==proc-drbd", "absent", "9.2.18", "==devices", "/sys/class/block/drbd*", "==boot",
-        "==firewall", "==claims", "==recovery", "==lease", "==maintenance", "==managers", "==paused", "==kept", "==watcher",
-        "==end", "12.34",
+        "==node",
+        "uptime",
+        "12.34",
+        "boot_id",
+        machine.boot_id,
+        "hostname",
+        "nas01",
+        "==os",
+        "missing",
+        "drbdadm",
+        "==proc-drbd",
+        "absent",
+        "9.2.18",
+        "==devices",
+        "/sys/class/block/drbd*",
+        "==boot",
+        "==firewall",
+        "==claims",
+        "==recovery",
+        "==lease",
+        "==maintenance",
+        "==managers",
+        "==paused",
+        "==kept",
+        "==watcher",
+        "==end",
+        "12.34",
     ]
     assert machine.unknown == []
 
@@ -190,13 +219,27 @@ def stop_at(machine: Machine, step: int, stop: Callable[[Process], None]) -> Pac
 
 
 DESTRUCTIVE = 'lease_take me 600 -; act key me "$epoch" once op1 step r0 effect'
-POWER_CUT_BEFORE = {"sh": [2], "modinfo": [2], "flock": [2], "mv": [2], "flock -n": [2], "mkdir": [2], "env --help": [2],
-                    "sync --help": [2], "env": [2], "sync": [2], "effect": [], "sync outcome": [1]}
-"""In which boots the effect happened, when the step is sent again after the cut: once, or not at all when nobody can know."""
+POWER_CUT_BEFORE = {
+    "sh": [2],
+    "modinfo": [2],
+    "flock": [2],
+    "mv": [2],
+    "flock -n": [2],
+    "mkdir": [2],
+    "env --help": [2],
+    "sync --help": [2],
+    "env": [2],
+    "sync": [2],
+    "effect": [],
+    "sync outcome": [1],
+}
+"""In which boots the effect happened, when the step is sent again after the cut: once, or not at all when nobody can
+know."""
 
 
 def effects_after(machine: Machine, step: int, stop: Callable[[Process], None]) -> list[int]:
-    """The destructive step, stopped at a command, then sent twice more on a machine that is on. In which boots it had its effect."""
+    """The destructive step, stopped at a command, then sent twice more on a machine that is on. In which boots it had
+    its effect."""
     machine.files.makedirs("/var/lib/orchestrate/claims")
     machine.files.sync_all()
     effects: list[int] = []

@@ -21,18 +21,18 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import furnish, make
-from orchestrator.cli.common import look_at_all
+from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.withdraw import withdraw
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.withdraw_victim import withdraw_victim
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
-from states.facts import ManagerFact
-from states.machines import recovery
-from states.rules.asked import Rule
+from orchestrator.run.progress_listener import SilentProgressListener
+from states.machines import split_brain_recovery
+from states.model.facts import OtherManagerFact
+from states.model.state_enums import Recovery, Role
 from states.rules.invariants import RULES
-from states.rules.managers import manager_of
-from states.vocabulary import Recovery, Role
+from states.rules.other_cluster_managers import find_resource_manager
+from states.rules.rule import SafetyRule
 
 
 def one_serves() -> Config:
@@ -46,9 +46,13 @@ def roles(scene: Scene) -> list[Role]:
     return [scene.world.drbd.volumes[0].half(index).role for index in (0, 1)]
 
 
-@pytest.mark.parametrize(("unit", "program", "called"), [("pacemaker", "Pacemaker", "drbd_r0"), ("drbd-reactor", "drbd-reactor", "share")])
+@pytest.mark.parametrize(
+    ("unit", "program", "called"), [("pacemaker", "Pacemaker", "drbd_r0"), ("drbd-reactor", "drbd-reactor", "share")]
+)
 def test_a_pair_of_another_manager_is_left_alone(tmp_path: Path, unit: str, program: str, called: str) -> None:
-    """Standby: it has demoted both sides. Neither `up` nor a supervisor promotes one, and `down` takes nothing from it."""
+    """Standby: it has demoted both sides. Neither `up` nor a supervisor promotes one, and `down` takes nothing from
+    it."""
+
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         manager = SimManager(scene.world, unit, serves=None)
@@ -70,8 +74,10 @@ def test_a_pair_of_another_manager_is_left_alone(tmp_path: Path, unit: str, prog
             assert roles(scene) == [Role.SECONDARY, Role.PRIMARY]
             assert not watchman.sent()
             assert "not-served r0" not in watchman.told.alarms
-            seen = await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now))
-            assert {node.managers for node in seen.nodes} == {(ManagerFact(program, "r0", called),)}
+            seen = await look_at_all_nodes(
+                NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+            )
+            assert {node.managers for node in seen.nodes} == {(OtherManagerFact(program, "r0", called),)}
             group.cancel_scope.cancel()
 
     scene = play_scene(1, act, one_serves())
@@ -83,13 +89,16 @@ def test_a_manager_of_other_resources_is_no_obstacle(unit: str) -> None:
     async def act(scene: Scene) -> None:
         SimManager(scene.world, unit).install(has="other")
         await scene.brought_up()
-        seen = await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now))
-        assert manager_of(seen, "r0") is None
+        seen = await look_at_all_nodes(
+            NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+        )
+        assert find_resource_manager(seen, "r0") is None
 
     assert not play_scene(1, act, one_serves()).unknown()
 
 
 # -- a split brain of a resource that Pacemaker manages ----------------------------------------------------------------
+
 
 def recovered(name: str, folder: Path, at: int | None = None) -> Ran:
     situation = load(HERE / name)
@@ -101,11 +110,14 @@ SERVED = ("Primary UpToDate Connected", "Secondary UpToDate Connected")
 PAUSE, RESUME = ([f"{do}:r0:{node}" for node in NAMES] for do in ("pause-manager", "resume-manager"))
 
 
-@pytest.mark.parametrize(("name", "paused"), [
-    ("pacemaker-recovers", [*PAUSE, *RESUME]),
-    ("pacemaker-recover-gives-back", RESUME),
-    ("pacemaker-paused-recover", []),
-])
+@pytest.mark.parametrize(
+    ("name", "paused"),
+    [
+        ("pacemaker-recovers", [*PAUSE, *RESUME]),
+        ("pacemaker-recover-gives-back", RESUME),
+        ("pacemaker-paused-recover", []),
+    ],
+)
 def test_pacemaker_is_paused_while_drbd_is_changed(name: str, paused: list[str], tmp_path: Path) -> None:
     """It finds no failure, and has the resource back at the end. If an operator had paused it, it stays so."""
     ran = recovered(name, tmp_path)
@@ -137,10 +149,16 @@ def test_killed_at_a_sixth_of_all_points_pacemaker_has_it_back(first: int, tmp_p
 
 def test_if_it_is_not_paused_pacemaker_finds_failures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The mutant of other-manager: the machine forgets to pause it, and the rule does not object."""
-    monkeypatch.setattr(recovery, "STAGES", tuple(one for one in recovery.STAGES if one[0] is not Recovery.MANAGED))
+    monkeypatch.setattr(
+        split_brain_recovery,
+        "STAGES",
+        tuple(one for one in split_brain_recovery.STAGES if one[0] is not Recovery.MANAGED),
+    )
     ran = recovered("pacemaker-recovers", tmp_path)
     assert (ran.end.code, ran.end.rule, ran.harms) == (3, "other-manager", ()), "the rule alone stops it"
-    monkeypatch.setitem(RULES, "other-manager", Rule("other-manager", RULES["other-manager"].judges, lambda _: None))
+    monkeypatch.setitem(
+        RULES, "other-manager", SafetyRule("other-manager", RULES["other-manager"].judges, lambda _: None)
+    )
     assert f"{NAMES[1]}: not running" in recovered("pacemaker-recovers", tmp_path / "again").harms
 
 
@@ -167,10 +185,12 @@ def test_a_recovery_that_is_withdrawn_gives_the_resource_back(tmp_path: Path) ->
             group.start_soon(kill)
             assert (await operator.run(consents=situation.goal.consents)).code == KILLED
             assert (victim().configured, manager.paused) == (False, True)
-            remote = Remote(world.config, SimTransport(world, "somebody"), world.now)
+            remote = NodeScriptRunner(world.config, SimTransport(world, "somebody"), world.now)
             with Journal(tmp_path / "withdrawn.jsonl", world.now) as journal:
                 goal = evolve(situation.goal, consents=())
-                named = await withdraw(remote, journal, goal, goal.resources[0], "one:9:0", "run", Silent())
+                named = await withdraw_victim(
+                    remote, journal, goal, goal.resources[0], "one:9:0", "run", SilentProgressListener()
+                )
                 assert named == (NAMES[1],)
             await sleep(1)
             assert (victim().configured, manager.harms(0)) == (True, ())

@@ -17,10 +17,10 @@ from fixtures.sim.runs import Operator, Said
 from fixtures.sim.seeds import config_for
 from fixtures.sim.transport import Fault
 from fixtures.sim.world import World
-from orchestrator.node.remote import Remote
-from orchestrator.run.journal import read
-from states.facts import Generation
-from states.vocabulary import Role
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.journal import read_records
+from states.model.facts import DrbdGeneration
+from states.model.state_enums import Role
 
 
 def brought_up(folder: Path, count: int, odds: dict[Fault, float], seed: int = 1) -> list[Said]:
@@ -32,8 +32,8 @@ def brought_up(folder: Path, count: int, odds: dict[Fault, float], seed: int = 1
 
     async def live() -> None:
         async with anyio.create_task_group() as group:
-            pairs = {name: blank(9, Generation.V84) for name in section}
-            world = World(config, Generation.V84, random.Random(seed), group, pairs, QUICK)
+            pairs = {name: blank(9, DrbdGeneration.V84) for name in section}
+            world = World(config, DrbdGeneration.V84, random.Random(seed), group, pairs, QUICK)
             world.start()
             operator = Operator(world, "one", folder, odds)
             while not said or (said[-1].code and len(said) < 20):
@@ -47,15 +47,15 @@ def brought_up(folder: Path, count: int, odds: dict[Fault, float], seed: int = 1
 def test_looks_do_not_grow_with_the_resources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each look reads every resource, so looks for each of them would take the square of their number."""
     looks = Counter[str]()
-    look_after = Remote.look_after
+    look_after = NodeScriptRunner.look_after_steps
 
-    async def counted(self: Remote, node: str, holder: str, *, connected: bool) -> object:
+    async def counted(self: NodeScriptRunner, node: str, holder: str, *, connected: bool) -> object:
         looks[node] += 1
         return await look_after(self, node, holder, connected=connected)
 
-    monkeypatch.setattr(Remote, "look_after", counted)
+    monkeypatch.setattr(NodeScriptRunner, "look_after_steps", counted)
     (said,) = brought_up(tmp_path, 12, {})
-    steps = [one for one in read(tmp_path / "one.jsonl") if one["kind"] == "outcome"]
+    steps = [one for one in read_records(tmp_path / "one.jsonl") if one["kind"] == "outcome"]
     assert (said.code, said.text) == (0, "")
     assert all(side.role is Role.PRIMARY for node in said.facts.nodes for _, side in node.sides)
     assert len(steps) == len(said.sent) == 12 * 12
@@ -67,6 +67,9 @@ def test_commands_that_fail_hold_nothing_up_for_good(tmp_path: Path, seed: int) 
     odds = {fault: 0.02 for fault in Fault if fault is not Fault.NONE}
     said = brought_up(tmp_path, 5, odds, seed)
     assert said[-1].code == 0, [one.text for one in said]
-    created = Counter(one["key"] for one in read(tmp_path / "one.jsonl")
-                      if one["kind"] == "outcome" and one["key"].startswith("force-primary") and one.get("code") == 0)
+    created = Counter(
+        one["key"]
+        for one in read_records(tmp_path / "one.jsonl")
+        if one["kind"] == "outcome" and one["key"].startswith("force-primary") and one.get("code") == 0
+    )
     assert set(created.values()) <= {1}

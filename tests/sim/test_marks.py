@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from fixtures.sim.transport import SimTransport
-from orchestrator.commands import Command
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
-from orchestrator.transport import Outcome, Unknown, Why
-from states.facts import Generation
-from states.goal import Direction
+from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.transport import Outcome, OutcomeUnknown, TransportFailure
+from states.model.facts import DrbdGeneration
+from states.model.goal import Direction
 from tests.sim.bare_pair import Bare, play
 
 
@@ -23,15 +23,20 @@ def test_down_does_not_end_before_each_node_knows_that_it_is_to_stay_down() -> N
         async def run(self, command: Command) -> Outcome:
             if "\nstand taken-down " in command.argv[-1] and command.host not in lost:
                 lost.add(command.host)
-                return Unknown(Why.LOST, "connection lost")
+                return OutcomeUnknown(TransportFailure.LOST, "connection lost")
             return await super().run(command)
 
     async def act(scene: Bare) -> None:
         world = scene.world
-        remote = Remote(world.config, Breaking(world, "one"), world.now)
+        remote = NodeScriptRunner(world.config, Breaking(world, "one"), world.now)
         with Journal(scene.folder / "journal", world.now) as journal:
-            await Engine(remote, journal, world.config.goal(Direction.DOWN), "one:1:1", "one", Silent()).run()
-        assert lost == set(world.config.names)
-        assert [machine.files.read("/var/lib/orchestrate/taken-down") for machine in world.machines] == ["down\n", "down\n"]
+            await Engine(
+                remote, journal, world.config.build_goal(Direction.DOWN), "one:1:1", "one", SilentProgressListener()
+            ).run()
+        assert lost == set(world.config.node_names)
+        assert [machine.files.read("/var/lib/orchestrate/taken-down") for machine in world.machines] == [
+            "down\n",
+            "down\n",
+        ]
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)

@@ -1,4 +1,5 @@
-"""A name on simulated nodes, from the fault to what a client is told: the observer sees it, the choice follows, a hosts file is written.
+"""A name on simulated nodes, from the fault to what a client is told: the observer sees it, the choice follows, a hosts
+file is written.
 
 Every `sleep` here is on the virtual clock.
 """
@@ -15,7 +16,7 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene
 from orchestrator.config import Config
 from orchestrator.config.supervise import NamesSection
-from orchestrator.supervisor.tell.names import Names
+from orchestrator.supervisor.listeners.dns_updater import DnsUpdater
 from tests.names.lines import Lines
 from tests.sim.test_observer import Watched, watching
 
@@ -52,9 +53,9 @@ def publishing(file: Path, act: Callable[[Scene, Watched, Client], Awaitable[Non
     """A cluster that serves, is watched, and whose name is kept; then something happens to it."""
 
     async def live(scene: Scene, watched: Watched) -> None:
-        names, client = Names(named(scene.world.config, file), Lines()), Client(file)
-        watched.also = names.picture
-        names.picture(watched.pictures[-1])
+        names, client = DnsUpdater(named(scene.world.config, file), Lines()), Client(file)
+        watched.also = names.on_picture
+        names.on_picture(watched.pictures[-1])
         async with anyio.create_task_group() as group:
             group.start_soon(names.run)
             await client.until(FIRST, SECOND, within=1.0)

@@ -1,4 +1,5 @@
-"""The whole program: `orchestrate supervise` on simulated nodes behind real SSH, and a real DNS server that is asked as clients ask it."""
+"""The whole program: `orchestrate supervise` on simulated nodes behind real SSH, and a real DNS server that is asked as
+clients ask it."""
 
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ import pytest
 
 from fixtures.bind import KEY_NAME, ZONE, Bind
 from fixtures.sshd import LOCALHOST
-from tests.names.conftest import new_bind as new_bind  # noqa: PLC0414 - a fixture is found by its name in this module
+from tests.names.conftest import new_bind as new_bind  # noqa: PLC0414 - a fixture is found by its name here
 from tests.names.pictures import FIRST, NAME, SECOND
 from tests.sim.test_sim_sshd import ONE, TWO, nodes
 
@@ -72,11 +73,15 @@ async def test_a_node_loses_its_power_and_comes_back(tmp_path: Path, new_bind: A
                 await until(server, FIRST, SECOND)
                 process.terminate()
                 assert await process.wait() == 0
-    seen = next(line["at"] for line in logged(said, "moved") if (line["machine"], line["after"]) == (TWO, "Unreachable"))
+    seen = next(
+        line["at"] for line in logged(said, "moved") if (line["machine"], line["after"]) == (TWO, "Unreachable")
+    )
     chosen = logged(said, "names")
     assert [line["nodes"] for line in chosen] == [[ONE, TWO], [ONE], [ONE, TWO]]
     assert "cannot be seen" in chosen[1]["out"][TWO]
-    assert 0 <= stamp(logged(said, "names_published")[1]) - seen < 1.0  # from the failure being seen to the server's answer
+    assert (
+        0 <= stamp(logged(said, "names_published")[1]) - seen < 1.0
+    )  # from the failure being seen to the server's answer
 
 
 def stamp(line: dict[str, Any]) -> float:

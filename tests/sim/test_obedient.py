@@ -1,4 +1,5 @@
-"""The obedient administrator from a part of its starts (`make obedient` takes all), and proof that it notices bad advice."""
+"""The obedient administrator from a part of its starts (`make obedient` takes all), and proof that it notices bad
+advice."""
 
 from __future__ import annotations
 
@@ -8,9 +9,9 @@ import pytest
 
 from fixtures.obedient.administrator import End
 from fixtures.obedient.starts import starts
-from orchestrator import advised
+from orchestrator import advice_output
 from orchestrator.cli import status
-from states.remedy import UP, Advice, ByHand, Task
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 
 ONE, OTHER = "linux-nas01", "linux-nas02"
 EVERY = 23
@@ -32,8 +33,16 @@ def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
     assert walk.end is not End.FAILED, "\n".join((walk.why, *walk.steps))
 
 
-@pytest.mark.parametrize(("name", "end"), [(OLD_COPY, End.HEALTHY), (BLOCKED, End.HEALTHY), (MOUNTED, End.DECISION), (DEAD, End.HEALTHY),
-                                           ("situation/v9-diverged-older-wrote", End.DECISION)])
+@pytest.mark.parametrize(
+    ("name", "end"),
+    [
+        (OLD_COPY, End.HEALTHY),
+        (BLOCKED, End.HEALTHY),
+        (MOUNTED, End.DECISION),
+        (DEAD, End.HEALTHY),
+        ("situation/v9-diverged-older-wrote", End.DECISION),
+    ],
+)
 def test_starts_from_which_bad_advice_is_tried(name, end):
     walk = by_name()[name].walk(0)
     assert walk.end is end, "\n".join((walk.why, *walk.steps))
@@ -45,16 +54,31 @@ def told_first(monkeypatch, *bad):
     monkeypatch.setattr(status, "next_step", lambda *seen: left.pop(0) if left else real(*seen))
 
 
-@pytest.mark.parametrize(("name", "bad", "noticed"), [
-    (OLD_COPY, [Advice("", ("drbdadm", "primary", "r0"), OTHER, first=Task(ByHand.SWITCH_OFF, "off", ONE))], "an old copy was promoted"),
-    (BLOCKED, [Advice(command=UP)], "of a command that was to succeed"),
-    (MOUNTED, [Advice(command=UP, first=Task(ByHand.REPAIR_NODE, "unmount it first", OTHER))], "the two disks of r0 differ"),
-    (DEAD, [Advice(f"make {ONE} reachable")], "advice without a value"),
-    (DEAD, [Advice(command=("orchestrate", "fence-ack", "NODE"))], "without real names"),
-    (DEAD, [Advice(command=("orchestrate", "status"))] * 4, "in a circle"),
-    (DEAD, [Advice(command=UP, first=Task(ByHand.SWITCH_ON, "switch it on", ONE))], "the advice waits for the dead one"),
-    (DEAD, [None], "there is no advice"),
-])
+@pytest.mark.parametrize(
+    ("name", "bad", "noticed"),
+    [
+        (
+            OLD_COPY,
+            [Advice("", ("drbdadm", "primary", "r0"), OTHER, first=ManualTask(ManualTaskKind.SWITCH_OFF, "off", ONE))],
+            "an old copy was promoted",
+        ),
+        (BLOCKED, [Advice(command=UP)], "of a command that was to succeed"),
+        (
+            MOUNTED,
+            [Advice(command=UP, first=ManualTask(ManualTaskKind.REPAIR_NODE, "unmount it first", OTHER))],
+            "the two disks of r0 differ",
+        ),
+        (DEAD, [Advice(f"make {ONE} reachable")], "advice without a value"),
+        (DEAD, [Advice(command=("orchestrate", "fence-ack", "NODE"))], "without real names"),
+        (DEAD, [Advice(command=("orchestrate", "status"))] * 4, "in a circle"),
+        (
+            DEAD,
+            [Advice(command=UP, first=ManualTask(ManualTaskKind.SWITCH_ON, "switch it on", ONE))],
+            "the advice waits for the dead one",
+        ),
+        (DEAD, [None], "there is no advice"),
+    ],
+)
 def test_bad_advice_is_noticed(monkeypatch, name, bad, noticed):
     told_first(monkeypatch, *bad)
     walk = by_name()[name].walk(0)
@@ -65,6 +89,6 @@ def test_bad_advice_is_noticed(monkeypatch, name, bad, noticed):
 def test_a_command_without_the_file_is_noticed(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ORCHESTRATE_CONFIG", raising=False)
-    real = advised.argv_of
-    monkeypatch.setattr(advised, "argv_of", lambda advice, _: real(advice, None))
+    real = advice_output.advice_argv_for_scripts
+    monkeypatch.setattr(advice_output, "advice_argv_for_scripts", lambda advice, _: real(advice, None))
     assert "cluster.toml cannot be read" in by_name()[DEAD].walk(0).why

@@ -1,4 +1,5 @@
-"""The observer on simulated nodes: what it sees by itself, how soon, and that what cannot be seen is never shown as it was.
+"""The observer on simulated nodes: what it sees by itself, how soon, and that what cannot be seen is never shown as it
+was.
 
 Every `sleep` here is on the virtual clock.
 """
@@ -16,12 +17,12 @@ from fixtures.sim.stack.stage import QUICK, Scene, play
 from fixtures.sim.transport import Fault, SimTransport
 from fixtures.sim.world import Tempo
 from orchestrator.errors import LeaseHeldError
-from orchestrator.node.remote import Remote
-from orchestrator.supervisor.observe.follower import NOBODY
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.supervisor.observe.node_follower import NO_HOLDER
 from orchestrator.supervisor.observe.observer import Observer
-from states.goal import Direction
-from states.vocabulary import Layer, Node, Resource
-from states.watch.picture import Move, Picture
+from states.model.goal import Direction
+from states.model.state_enums import Layer, Node, Resource
+from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 
 ONE, OTHER = NAMES
 
@@ -32,13 +33,15 @@ class Watched:
     def __init__(self, scene: Scene, holder: str = "supervisor") -> None:
         world = scene.world
         self.transport = SimTransport(world, holder)
-        remote = Remote(world.config, self.transport, world.now)
-        self.observer = Observer(remote, world.config.goal(Direction.UP), world.now, holder, is_dead=lambda _: False)
-        self.pictures: list[Picture] = []
-        self.moves: list[Move] = []
-        self.also: Callable[[Picture], None] = lambda _: None
+        remote = NodeScriptRunner(world.config, self.transport, world.now)
+        self.observer = Observer(
+            remote, world.config.build_goal(Direction.UP), world.now, holder, is_dead=lambda _: False
+        )
+        self.pictures: list[ClusterSnapshot] = []
+        self.moves: list[StateTransition] = []
+        self.also: Callable[[ClusterSnapshot], None] = lambda _: None
 
-    def tell(self, picture: Picture) -> None:
+    def tell(self, picture: ClusterSnapshot) -> None:
         """Takes a picture, and of its moves those that are new."""
         self.moves += [move for move in picture.moves if move.before is not None and move not in self.moves]
         self.pictures.append(picture)
@@ -50,7 +53,7 @@ class Watched:
 
     def state(self, machine: str) -> object:
         """As the last picture has it."""
-        return self.pictures[-1].state(machine)
+        return self.pictures[-1].state_of_machine(machine)
 
     def story(self, machine: str) -> list[str]:
         """The states a machine went through."""
@@ -107,12 +110,17 @@ def test_a_node_that_loses_its_power_and_comes_back() -> None:
         scene.stack.cut(1)
         await anyio.sleep(60)
         assert watched.story(OTHER) == ["Unreachable", "Fencing", "Fenced"]
-        assert [state for state in watched.story("r0") if state != "Unknown"] == ["Frozen", "Degraded"]  # until the other is given up
+        assert [state for state in watched.story("r0") if state != "Unknown"] == [
+            "Frozen",
+            "Degraded",
+        ]  # until the other is given up
         assert watched.state(f"samba on {OTHER}") is Layer.UNKNOWN
         assert watched.state(f"samba on {ONE}") is Layer.UP
         looks = watched.observer.counts["looks"]
         await anyio.sleep(200)
-        assert watched.observer.counts["looks"] <= looks + 1, "a node that is away is no reason to ask the other one again and again"
+        assert watched.observer.counts["looks"] <= looks + 1, (
+            "a node that is away is no reason to ask the other one again and again"
+        )
         scene.world.power_on(1)
         await anyio.sleep(30)
         assert watched.story(OTHER)[3:] == ["Reachable"]
@@ -172,7 +180,9 @@ def test_a_command_is_seen_to_begin_and_to_end() -> None:
 def test_who_acted_on_a_node_that_is_gone_is_not_known() -> None:
     async def act(scene: Scene, watched: Watched) -> None:
         machine = scene.world.machines[1]
-        machine.files.write("/var/lib/orchestrate/lease", f"9 somebody:1:1 {machine.boot_id} {int(machine.uptime()) + 600}\n")
+        machine.files.write(
+            "/var/lib/orchestrate/lease", f"9 somebody:1:1 {machine.boot_id} {int(machine.uptime()) + 600}\n"
+        )
         await anyio.sleep(5)
         assert dict(watched.pictures[-1].leases)[OTHER] == "somebody:1:1"
         scene.stack.cut(1)
@@ -186,7 +196,7 @@ def test_a_second_supervisor_is_refused_and_one_who_only_looks_is_not() -> None:
     async def act(scene: Scene, watched: Watched) -> None:
         with pytest.raises(LeaseHeldError, match="supervisor"):
             await Watched(scene, "second").run()
-        reader = Watched(scene, NOBODY)
+        reader = Watched(scene, NO_HOLDER)
         with anyio.move_on_after(10):
             await reader.run()
         assert reader.state("r0") is Resource.DUAL_PRIMARY
@@ -217,6 +227,7 @@ def test_a_resync_is_followed_to_its_end() -> None:
 
 def test_a_storm_of_events_is_taken_in_whole() -> None:
     """10,000 lines of one node at one moment, many times what may wait: read no faster than they are taken in."""
+
     async def act(scene: Scene, watched: Watched) -> None:
         volume, listening = scene.world.drbd.volumes[0], scene.world.drbd._followers[0]
         event = f"{scene.world.drbd.stamp(0)} change resource name:{volume.name} role:"
@@ -239,7 +250,9 @@ def test_a_storm_of_events_is_taken_in_whole() -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
-    """Most commands and streams meet a fault. What is shown meanwhile is right or Unknown; and when they are over, it is right."""
+    """Most commands and streams meet a fault. What is shown meanwhile is right or Unknown; and when they are over, it
+    is right."""
+
     async def live(scene: Scene) -> None:
         await scene.brought_up()
         watched = Watched(scene)
@@ -249,7 +262,11 @@ def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
             await anyio.sleep(90)
             scene.stack.services.end(0, "smbd")
             await anyio.sleep(90)
-            assert watched.state(f"samba on {ONE}") in (Layer.DOWN, Layer.UNKNOWN, None)  # None: no look has got through yet
+            assert watched.state(f"samba on {ONE}") in (
+                Layer.DOWN,
+                Layer.UNKNOWN,
+                None,
+            )  # None: no look has got through yet
             watched.transport.odds = {}
             await anyio.sleep(60)
             assert watched.state(f"samba on {ONE}") is Layer.DOWN

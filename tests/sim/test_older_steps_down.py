@@ -1,4 +1,5 @@
-"""One of two Primaries wrote while the link was cut. DRBD 9 does not copy to a Primary, and does not call it split brain."""
+"""One of two Primaries wrote while the link was cut. DRBD 9 does not copy to a Primary, and does not call it split
+brain."""
 
 from __future__ import annotations
 
@@ -7,7 +8,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.supervising import Watchman
-from states.vocabulary import Resource
+from states.model.state_enums import Resource
 from tests.sim.bare_pair import Bare, play
 
 
@@ -51,8 +52,10 @@ def test_a_supervisor_does_it_unless_a_program_has_the_device_open(busy: bool) -
             group.start_soon(watchman.run)
             with anyio.fail_after(60):
                 while not watchman.told.pictures or not (
-                    "repair-failed:supervisor" in watchman.told.alarms if busy
-                    else watchman.told.pictures[-1].state("r0") is Resource.DUAL_PRIMARY and not watchman.told.alarms
+                    "repair-failed:supervisor" in watchman.told.alarms
+                    if busy
+                    else watchman.told.pictures[-1].state_of_machine("r0") is Resource.DUAL_PRIMARY
+                    and not watchman.told.alarms
                 ):
                     await sleep(0.5)
             group.cancel_scope.cancel()

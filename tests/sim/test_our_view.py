@@ -12,9 +12,9 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
 from orchestrator.drbd import steps as drbd
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes import look
-from states.facts import Side
+from states.model.facts import Side
 
 
 def line(text: str) -> Callable[[], str]:
@@ -23,7 +23,12 @@ def line(text: str) -> Callable[[], str]:
 
 @pytest.mark.parametrize(
     ("name", "ro", "counts"),
-    [("orchestrate-save-r0", "1", False), ("orchestrate-save-r0", "0", True), ("orchestrate-save-r1", "1", True), ("vg-opt", "1", True)],
+    [
+        ("orchestrate-save-r0", "1", False),
+        ("orchestrate-save-r0", "0", True),
+        ("orchestrate-save-r1", "1", True),
+        ("vg-opt", "1", True),
+    ],
 )
 def test_who_has_a_backing_disk(name: str, ro: str, counts: bool) -> None:
     seen: list[Side] = []
@@ -35,15 +40,15 @@ def test_who_has_a_backing_disk(name: str, ro: str, counts: bool) -> None:
         for path, text in {"dm/name": name, "ro": ro, "dev": "254:7"}.items():
             machine.files.live[f"/sys/class/block/dm-7/{path}"] = line(text)
         scene.world.drbd.become(home, home.pair.change(0, holder="dm-7"), "a view")
-        remote = Remote(stack_config(), SimTransport(scene.world, "one"), anyio.current_time)
-        seen.append((await remote.lease("linux-nas01", "one")).facts.side("r0"))
+        remote = NodeScriptRunner(stack_config(), SimTransport(scene.world, "one"), anyio.current_time)
+        seen.append((await remote.take_lease_and_look("linux-nas01", "one")).facts.side("r0"))
         assert not seen[0].touched, "a look writes nothing down"
-        note = f"which_generation\nnote_use r0 {home.minor} {stack_config().disk_of('r0', 'linux-nas01')}"
+        note = f"which_generation\nnote_use r0 {home.minor} {stack_config().backing_disk_of('r0', 'linux-nas01')}"
         done = await machine.run(("sh", "-c", "\n".join((look.SCRIPT, drbd.SCRIPT, note))), pace=sleep)
         assert done.code == 0, done
-        seen.append((await remote.look("linux-nas01")).facts.side("r0"))
+        seen.append((await remote.look_at_node("linux-nas01")).facts.side("r0"))
         scene.world.drbd.become(home, home.pair.change(0, holder=""), "it goes")
-        seen.append((await remote.look("linux-nas01")).facts.side("r0"))
+        seen.append((await remote.look_at_node("linux-nas01")).facts.side("r0"))
 
     play(0, act)
     assert [("dm-7" in side.holders) for side in seen] == [counts, counts, False]
@@ -51,14 +56,17 @@ def test_who_has_a_backing_disk(name: str, ro: str, counts: bool) -> None:
 
 
 def test_drbd_itself_is_not_somebody_behind_its_back() -> None:
-    """cluster.toml has another minor than the pair that runs: it is told which one has the disk, and nothing is written down."""
+    """cluster.toml has another minor than the pair that runs: it is told which one has the disk, and nothing is written
+    down."""
     seen: list[Side] = []
 
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         config = stack_config()
         config = evolve(config, resource={"r0": evolve(config.resource["r0"], minor=7)})
-        answer = await Remote(config, SimTransport(scene.world, "one"), anyio.current_time).lease("linux-nas01", "one")
+        answer = await NodeScriptRunner(
+            config, SimTransport(scene.world, "one"), anyio.current_time
+        ).take_lease_and_look("linux-nas01", "one")
         seen.append(answer.facts.side("r0"))
         assert not scene.world.machines[0].files.exists("/var/lib/orchestrate/touched")
 

@@ -1,4 +1,5 @@
-"""What people are told of an outage of a service, and of a take-over that needs nobody. Every `sleep` is on the virtual clock."""
+"""What people are told of an outage of a service, and of a take-over that needs nobody. Every `sleep` is on the virtual
+clock."""
 
 from __future__ import annotations
 
@@ -9,8 +10,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import UNITS, service_config
 from orchestrator.config.supervise import SuperviseSection
-from states.alarm import Severity
-from states.remedy import ByHand
+from states.model.alarm import Severity
+from states.model.remedy import ManualTaskKind
 from tests.sim.test_service_supervised import supervised
 
 ONE, OTHER = NAMES
@@ -55,9 +56,13 @@ def test_nobody_is_called_to_a_take_over_that_needs_nobody(tmp_path):
         scene.stack.cut(0)
         with anyio.fail_after(60):
             while scene.stack.answering != [1]:
-                told |= {one for one in watchman.told.pictures[-1].alarms if one.name in ("node-unreachable", "fencing", "frozen")}
+                told |= {
+                    one
+                    for one in watchman.told.pictures[-1].alarms
+                    if one.name in ("node-unreachable", "fencing", "frozen")
+                }
                 await sleep(0.05)
-        assert {(one.severity, one.advice.first.kind) for one in told} == {(Severity.WARNING, ByHand.WAIT)}
+        assert {(one.severity, one.advice.first.kind) for one in told} == {(Severity.WARNING, ManualTaskKind.WAIT)}
         await sleep(20)
         assert not critical(watchman)
 
@@ -79,6 +84,8 @@ def test_a_file_system_that_fills_is_a_warning_and_then_critical(tmp_path):
         for percent, severities in ((93, [Severity.WARNING]), (100, [Severity.CRITICAL]), (50, [])):
             scene.stack.percent = percent
             await sleep(15)
-            assert [one.severity for one in watchman.told.pictures[-1].alarms if one.name == "file-system-full"] == severities
+            assert [
+                one.severity for one in watchman.told.pictures[-1].alarms if one.name == "file-system-full"
+            ] == severities
 
     supervised(tmp_path, act)

@@ -1,4 +1,5 @@
-"""What is known about the age of a copy lives on the nodes: every command here that could do harm has a journal of its own."""
+"""What is known about the age of a copy lives on the nodes: every command here that could do harm has a journal of its
+own."""
 
 from __future__ import annotations
 
@@ -8,10 +9,10 @@ from attrs import evolve
 from fixtures.sim.clock import sleep
 from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import NAMES
-from orchestrator.config.service import goal_of_move
-from states.goal import Direction
-from states.identifiers import Flag
-from states.remedy import ByHand
+from orchestrator.config.service import goal_for_service_move
+from states.model.generation_identifiers import MetadataFlag
+from states.model.goal import Direction
+from states.model.remedy import ManualTaskKind
 from tests.sim.test_service import served
 from tests.sim.test_service_supervised import supervised, until_answered
 
@@ -24,7 +25,9 @@ def stranger(scene, name="laptop"):
 
 
 async def acknowledge(scene, on):
-    process = await scene.world.machines[on].run(["/usr/local/sbin/orchestrate-fence", "--ack", NAMES[1 - on]], pace=sleep)
+    process = await scene.world.machines[on].run(
+        ["/usr/local/sbin/orchestrate-fence", "--ack", NAMES[1 - on]], pace=sleep
+    )
     assert process.code == 0, process.stderr
 
 
@@ -35,7 +38,7 @@ def long_ago(scene):
 
 
 def is_outdated(scene, index):
-    return Flag.WAS_UP_TO_DATE not in scene.world.drbd.volumes[0].half(index).meta.flags
+    return MetadataFlag.WAS_UP_TO_DATE not in scene.world.drbd.volumes[0].half(index).meta.flags
 
 
 async def only_one_comes_back(scene, back, between=None):
@@ -66,10 +69,10 @@ def test_a_supervisor_marks_the_old_copy_although_drbd_is_down_there(tmp_path):
     async def act(scene, watchman):
         await only_one_comes_back(scene, 1)
         assert is_outdated(scene, 1)
-        goal = evolve(scene.world.config.goal(Direction.UP, degraded=True), risks_old_data=True)
+        goal = evolve(scene.world.config.build_goal(Direction.UP, degraded=True), risks_old_data=True)
         said = await stranger(scene).go(goal)
         assert said.refused.rule == "no-start-alone-on-stale"
-        assert (said.refused.advice.first.kind, said.refused.advice.first.node) == (ByHand.SWITCH_ON, ONE)
+        assert (said.refused.advice.first.kind, said.refused.advice.first.node) == (ManualTaskKind.SWITCH_ON, ONE)
         scene.world.power_on(0)
         await until_answered(scene, 0, 120)
 
@@ -95,7 +98,7 @@ def test_a_node_that_cannot_know_its_age_waits_for_a_decision():
         said = await stranger(scene).run(degraded=True)
         assert (said.code, said.refused.rule, said.sent) == (3, "no-start-alone-unsure", ())
         advice = said.refused.advice
-        assert advice.first.kind is ByHand.DECIDE
+        assert advice.first.kind is ManualTaskKind.DECIDE
         assert advice.command[1:] == ("up", "--degraded", "--risk-old-data")
         assert f"If {ONE} wrote later, {OTHER} lacks those writes" in advice.cost
         await both_serve_again(scene, 0)
@@ -112,7 +115,9 @@ def test_after_the_decision_it_serves():
         await sleep(10)
         await acknowledge(scene, 1)
         assert (await stranger(scene).run(degraded=True)).refused.rule == "no-start-alone-unsure"
-        said = await stranger(scene, "desk").go(evolve(scene.world.config.goal(Direction.UP, degraded=True), risks_old_data=True))
+        said = await stranger(scene, "desk").go(
+            evolve(scene.world.config.build_goal(Direction.UP, degraded=True), risks_old_data=True)
+        )
         assert (said.code, scene.stack.answering) == (0, [1])
 
     served(1, act)
@@ -176,7 +181,7 @@ def test_after_a_power_cut_under_a_supervisor_the_newer_node_serves_alone(tmp_pa
 
 def test_after_a_power_cut_of_both_the_last_primary_serves_again():
     async def act(scene):
-        assert (await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))).code == 0
+        assert (await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))).code == 0
         await sleep(2)
         for index in (0, 1):
             scene.stack.cut(index)

@@ -1,4 +1,5 @@
-"""A split brain's end in the simulated world: nothing is lost that is not in an archive, wherever the orchestrator dies."""
+"""A split brain's end in the simulated world: nothing is lost that is not in an archive, wherever the orchestrator
+dies."""
 
 from __future__ import annotations
 
@@ -9,11 +10,11 @@ import pytest
 from fixtures.search.crash import Ran, play
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import make
-from states.machines import recovery
+from states.machines import split_brain_recovery
 from states.rules import invariants
-from states.rules import recovery as recovery_rules
-from states.rules.asked import Rule
+from states.rules import split_brain_recovery as recovery_rules
 from states.rules.invariants import RULES
+from states.rules.rule import SafetyRule
 
 MUTANTS = frozenset({"save-before-discard"})
 """Rules that are taken away in here, and a disaster is found."""
@@ -26,8 +27,17 @@ def ended(name: str, folder: Path, at: int | None = None) -> Ran:
     return play(situation, make(situation), at, folder)
 
 
-@pytest.mark.parametrize("name", ["recover-blip", "recover-both-wrote", "recover-victim-crashed", "recover-survivor-down",
-                                  "recover-saved-by-another-run", "recover-armed-by-another-run"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "recover-blip",
+        "recover-both-wrote",
+        "recover-victim-crashed",
+        "recover-survivor-down",
+        "recover-saved-by-another-run",
+        "recover-armed-by-another-run",
+    ],
+)
 def test_the_pair_is_whole_again_and_nothing_unsaved_is_gone(name: str, tmp_path: Path) -> None:
     ran = ended(name, tmp_path)
     assert (ran.end.code, ran.end.sides, ran.end.alike, ran.harms) == (0, WHOLE, True, ())
@@ -35,14 +45,22 @@ def test_the_pair_is_whole_again_and_nothing_unsaved_is_gone(name: str, tmp_path
     assert [key for key in ran.sent if key.startswith("discard-changes")] == [f"discard-changes:r0:{victim}"]
 
 
-@pytest.mark.parametrize("name", ["recover-void", "recover-wrong-victim", "recover-other-victim-on-record",
-                                  "recover-record-unread", "recover-not-split"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "recover-void",
+        "recover-wrong-victim",
+        "recover-other-victim-on-record",
+        "recover-record-unread",
+        "recover-not-split",
+    ],
+)
 def test_what_is_refused_leaves_both_sides_as_they_are(name: str, tmp_path: Path) -> None:
     situation = load(HERE / name)
     ran = ended(name, tmp_path)
     assert (ran.end.code, ran.harms, ran.end.alike) == (3, (), False)
     assert not any(key.startswith(("discard", "connect", "demote", "take-down")) for key in ran.sent)
-    before = situation.facts.sides("r0", situation.goal.resources[0].nodes)
+    before = situation.facts.resource_sides("r0", situation.goal.resources[0].nodes)
     assert ran.end.sides == tuple(f"{side.role.value} {side.disk.value}" for side in before)
 
 
@@ -60,11 +78,13 @@ def test_killed_at_a_fifth_of_all_points_it_ends_the_same(first: int, tmp_path: 
 
 def test_without_the_archive_the_victims_changes_are_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The mutant of save-before-discard: the machine skips the archive, and the rule does not object."""
-    monkeypatch.setattr(recovery.Case, "needs_archive", property(lambda _: False))
+    monkeypatch.setattr(split_brain_recovery.SplitBrainCase, "needs_archive", property(lambda _: False))
     assert ended("recover-both-wrote", tmp_path).end.code == 3, "the rule alone stops it"
     for name in MUTANTS:
-        monkeypatch.setitem(invariants.RULES, name, Rule(name, RULES[name].judges, lambda _: None))
-    monkeypatch.setattr(recovery_rules, "saved_first", lambda _: None)  # the survivor's connection asks it, too
+        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
+    monkeypatch.setattr(
+        recovery_rules, "refuse_discard_before_save", lambda _: None
+    )  # the survivor's connection asks it, too
     ran = ended("recover-both-wrote", tmp_path / "again")
     assert ran.harms
     assert "what only side 1 had is gone" in ran.harms[0]

@@ -1,4 +1,5 @@
-"""A victim whose cluster was killed hangs for ever: the survivor's fence agent switches it off and on, and the recovery goes on."""
+"""A victim whose cluster was killed hangs for ever: the survivor's fence agent switches it off and on, and the recovery
+goes on."""
 
 from __future__ import annotations
 
@@ -13,19 +14,19 @@ from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
+from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
-from orchestrator.config.stack import FenceSection
+from orchestrator.config.stack_sections import FenceSection
 from orchestrator.errors import OrchestrateError, RefusedError
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.power import Power, hanging
-from orchestrator.run.journal import Journal, read
-from orchestrator.run.watch import Silent
-from states.consent import Consent
-from states.facts import ClusterFacts
-from states.goal import Direction, Goal
-from states.planning.assessment import Choice, assess, consent_for
-from states.rules.recovery import hung_layers
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
+from orchestrator.run.journal import Journal, read_records
+from orchestrator.run.progress_listener import SilentProgressListener
+from states.model.discard_consent import Consent
+from states.model.facts import ClusterFacts
+from states.model.goal import Direction, Goal
+from states.planning.split_brain_assessment import VictimOption, assess_split_brain, build_consent
+from states.rules.split_brain_recovery import hung_layer_names
 
 SURVIVOR, VICTIM = NAMES
 
@@ -46,31 +47,39 @@ class Ran:
     failed: OrchestrateError | None = None
     ill: Consent | None = None
     boots: tuple[str, str] = ("", "")
-    choices: tuple[Choice, ...] = ()
+    choices: tuple[VictimOption, ...] = ()
     journal: tuple[str, ...] = ()
 
-    def of(self, victim: str) -> Choice:
+    def of(self, victim: str) -> VictimOption:
         """What was planned for that victim."""
         return next(one for one in self.choices if one.victim == victim)
 
 
 def assert_planned_through_it(found: Ran) -> None:
-    """The plan has it: agreed on both nodes, switched off and on by the survivor, saved, discarded, and serving again."""
+    """The plan has it: agreed on both nodes, switched off and on by the survivor, saved, discarded, and serving
+    again."""
     choice = found.of(VICTIM)
-    assert choice.refused is None, choice.refused
+    assert choice.refusal is None, choice.refusal
     assert choice.hangs
     keys = [item.key for item in choice.plan.items]
-    ways = [f"record-consent:r0:{VICTIM}", f"power-cycle:r0:{SURVIVOR}", f"start-layer:module:r0:{VICTIM}", f"save-changes:r0:{VICTIM}",
-            f"discard-changes:r0:{VICTIM}", f"start-layer:samba:{VICTIM}"]
+    ways = [
+        f"record-consent:r0:{VICTIM}",
+        f"power-cycle:r0:{SURVIVOR}",
+        f"start-layer:module:r0:{VICTIM}",
+        f"save-changes:r0:{VICTIM}",
+        f"discard-changes:r0:{VICTIM}",
+        f"start-layer:samba:{VICTIM}",
+    ]
     assert [key for key in keys if key in ways] == ways, keys
     numbered = {key: number for number, key in enumerate(keys)}
     assert len(numbered) == len(keys)
     assert all(numbered[need] < numbered[item.key] for item in choice.plan.items for need in item.needs)
-    assert found.of(SURVIVOR).refused is not None, "its peer has nobody to shoot with"
+    assert found.of(SURVIVOR).refusal is not None, "its peer has nobody to shoot with"
 
 
 async def torn(scene: Scene) -> tuple[Goal, ClusterFacts]:
-    """Both serve and write, the link goes, both go on, the link is back, and one lock manager has the other's node killed."""
+    """Both serve and write, the link goes, both go on, the link is back, and one lock manager has the other's node
+    killed."""
     await scene.brought_up()
     scene.wires(False)
     await anyio.sleep(20)  # of the virtual clock: both have noticed
@@ -78,15 +87,17 @@ async def torn(scene: Scene) -> tuple[Goal, ClusterFacts]:
         scene.stack.volumes.write(index, WHERE, index)
     scene.wires(True)
     await anyio.sleep(20)  # ... and met again
-    goal = scene.world.config.goal(Direction.UP)
+    goal = scene.world.config.build_goal(Direction.UP)
     facts = await looked(scene)
-    assert hung_layers(goal, facts.node(VICTIM)), "nothing hangs"
-    assert not hung_layers(goal, facts.node(SURVIVOR))
+    assert hung_layer_names(goal, facts.node(VICTIM)), "nothing hangs"
+    assert not hung_layer_names(goal, facts.node(SURVIVOR))
     return goal, facts
 
 
 async def looked(scene: Scene) -> ClusterFacts:
-    return await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "looks", {}), scene.world.now))
+    return await look_at_all_nodes(
+        NodeScriptRunner(scene.world.config, SimTransport(scene.world, "looks", {}), scene.world.now)
+    )
 
 
 def recovered(config: Config, seed: int = 1, *, heals_by_itself: bool = False) -> tuple[Scene, Ran]:
@@ -96,23 +107,27 @@ def recovered(config: Config, seed: int = 1, *, heals_by_itself: bool = False) -
     async def act(scene: Scene) -> None:
         scene.oracles.archives = scene.operator.archives  # what is saved may go
         goal, facts = await torn(scene)
-        consent = consent_for(goal, facts, "r0", VICTIM, "anna")
+        consent = build_consent(goal, facts, "r0", VICTIM, "anna")
         assert consent is not None
-        found.choices = assess(goal, facts, "r0", config.agents).choices
+        found.choices = assess_split_brain(goal, facts, "r0", config.nodes_with_fence_agent).choices
         agreed = evolve(goal, consents=(consent,))
         found.first = await scene.operator.run(consents=(consent,))
-        found.ill = hanging(agreed, found.first.facts)
+        found.ill = recovery_with_hung_victim(agreed, found.first.facts)
         before = scene.world.machines[1].boot_id
         if heals_by_itself:
             scene.stack.cut(1)
             scene.world.power_on(1)
         with scratch() as folder, Journal(Path(folder) / "power.jsonl", scene.world.now) as journal:
-            remote = Remote(config, SimTransport(scene.world, "power", {}), scene.world.now)
+            remote = NodeScriptRunner(config, SimTransport(scene.world, "power", {}), scene.world.now)
             try:
-                await Power(remote, journal, agreed, "one:power:0", "power", Silent()).cycle(consent)
+                await VictimPowerCycler(
+                    remote, journal, agreed, "one:power:0", "power", SilentProgressListener()
+                ).cycle_if_still_hung(consent)
             except OrchestrateError as error:
                 found.failed = error
-            found.journal = tuple(f"{record['kind']} {record['key']}" for record in read(journal.path) if "key" in record)
+            found.journal = tuple(
+                f"{record['kind']} {record['key']}" for record in read_records(journal.path) if "key" in record
+            )
         found.boots = before, scene.world.machines[1].boot_id
         if found.failed is None:
             found.second = await scene.operator.run(consents=(consent,))
@@ -150,9 +165,9 @@ def test_a_switch_that_does_not_answer_leaves_it_as_it_is() -> None:
 def test_without_an_agent_it_is_refused_before_anything_is_agreed() -> None:
     _, found = recovered(stack_config(fencing=False))
     choice = found.of(VICTIM)
-    assert choice.refused is not None
-    assert (choice.refused.rule, choice.by_hand_first) == ("layer-hung", True)
-    assert f"[node.{VICTIM}.fence]" in choice.refused.remedy
+    assert choice.refusal is not None
+    assert (choice.refusal.rule, choice.needs_manual_power_cycle) == ("layer-hung", True)
+    assert f"[node.{VICTIM}.fence]" in choice.refusal.remedy
 
 
 def test_who_hangs_no_more_is_left_alone() -> None:

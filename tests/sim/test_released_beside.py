@@ -1,4 +1,5 @@
-"""An orchestrate of the first release works on the same nodes: its own shell script (`released/act.txt`), and what it left there."""
+"""An orchestrate of the first release works on the same nodes: its own shell script (`released/act.txt`), and what it
+left there."""
 
 from __future__ import annotations
 
@@ -11,10 +12,10 @@ import pytest
 from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Finished
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
-from orchestrator.node.remote import Remote
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes import look
-from states.facts import ClusterFacts, Generation
+from states.model.facts import ClusterFacts, DrbdGeneration
 from tests.sim.bare_pair import Bare, play
 
 STORED = Path(__file__).parents[1] / "recovery/released"
@@ -28,7 +29,9 @@ async def older(scene: Bare, index: int, words: str) -> Finished:
 
 
 async def seen(scene: Bare) -> ClusterFacts:
-    return await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "looks"), scene.world.now))
+    return await look_at_all_nodes(
+        NodeScriptRunner(scene.world.config, SimTransport(scene.world, "looks"), scene.world.now)
+    )
 
 
 def test_its_lease_is_waited_for_and_not_taken() -> None:
@@ -36,7 +39,9 @@ def test_its_lease_is_waited_for_and_not_taken() -> None:
         async def works() -> None:
             while True:
                 for index in (0, 1):
-                    assert (await older(scene, index, f"lease_take {HOLDER} 20 -")).code == 0, "it never loses its lease"
+                    assert (await older(scene, index, f"lease_take {HOLDER} 20 -")).code == 0, (
+                        "it never loses its lease"
+                    )
                 await sleep(3)
 
         async with anyio.create_task_group() as group:
@@ -50,23 +55,24 @@ def test_its_lease_is_waited_for_and_not_taken() -> None:
         assert (await scene.operator.run()).code == 0, "it was killed, and its lease has run out"
         assert anyio.current_time() - began > 15
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)
 
 
 def test_it_waits_for_ours() -> None:
     async def act(scene: Bare) -> None:
-        remote = Remote(scene.world.config, SimTransport(scene.world, "one"), scene.world.now)
-        assert (await remote.lease("linux-nas01", "new:1:1")).epoch == 1
+        remote = NodeScriptRunner(scene.world.config, SimTransport(scene.world, "one"), scene.world.now)
+        assert (await remote.take_lease_and_look("linux-nas01", "new:1:1")).epoch == 1
         refused = await older(scene, 0, f"lease_take {HOLDER} 20 -")
         assert (refused.code, "==lease-held 1 new:1:1 " in refused.stdout) == (75, True)
-        await remote.release("linux-nas01", "new:1:1")
+        await remote.release_lease("linux-nas01", "new:1:1")
         assert "==lease-taken 2" in (await older(scene, 0, f"lease_take {HOLDER} 20 -")).stdout
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)
 
 
 def test_its_destructive_step_is_waited_for() -> None:
     """It was killed on its own machine, its lease has run out, and what it sent still runs on the node."""
+
     async def act(scene: Bare) -> None:
         async with anyio.create_task_group() as group:
             group.start_soon(older, scene, 0, f"lease_take {HOLDER} 1 -; once op create-metadata r0 sleep 100")
@@ -75,11 +81,12 @@ def test_its_destructive_step_is_waited_for() -> None:
             assert (await scene.operator.run()).code == 0
             assert anyio.current_time() > 100
 
-    assert not play(act, generation=Generation.V84).oracles.harms
+    assert not play(act, generation=DrbdGeneration.V84).oracles.harms
 
 
 def test_what_it_left_on_the_nodes_is_in_nobodys_way() -> None:
     """Claims that have ended, a lease that was given back, and records of recoveries that are over."""
+
     async def act(scene: Bare) -> None:
         for machine in scene.world.machines:
             with tarfile.open(STORED / f"nodes/{machine.name}.tar.gz") as records:
@@ -94,7 +101,7 @@ def test_what_it_left_on_the_nodes_is_in_nobodys_way() -> None:
         assert (await scene.operator.run()).code == 0
         assert scene.world.machines[0].files.read("/var/lib/orchestrate/lease").startswith("4 - ")
 
-    assert not play(act, generation=Generation.V84).oracles.harms
+    assert not play(act, generation=DrbdGeneration.V84).oracles.harms
 
 
 def test_its_marks_mean_the_same() -> None:
@@ -109,7 +116,7 @@ def test_its_marks_mean_the_same() -> None:
         sides = [node.side("r0") for node in facts.nodes]
         assert [(side.touched, side.mounted_behind) for side in sides] == [(True, False), (True, True)]
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)
 
 
 @pytest.mark.parametrize("format_", ["2\n", ""])
@@ -122,8 +129,8 @@ def test_records_of_a_newer_release_are_left_alone(format_: str) -> None:
         assert (said.code, said.sent) == (4, ()), said
         assert "A newer orchestrate manages linux-nas02" in said.text
         assert files.names("/var/lib/orchestrate") == ["format"]
-        remote = Remote(scene.world.config, SimTransport(scene.world, "one"), scene.world.now)
-        marked = await remote.set_mark("linux-nas02", "new memory")
+        remote = NodeScriptRunner(scene.world.config, SimTransport(scene.world, "one"), scene.world.now)
+        marked = await remote.set_maintenance_mark("linux-nas02", "new memory")
         assert (marked.code, b"this orchestrate knows 1" in marked.stderr) == (75, True)
 
-    play(act, generation=Generation.V84)
+    play(act, generation=DrbdGeneration.V84)

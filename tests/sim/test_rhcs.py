@@ -19,25 +19,31 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo
-from orchestrator.cli.common import look_at_all
-from orchestrator.commands import Command, Effect
-from orchestrator.node.remote import Remote
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
+from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.transport import Outcome
-from states.consent import Consent
-from states.facts import Generation
-from states.goal import Direction, Ledger
-from states.vocabulary import Layer
+from states.model.discard_consent import Consent
+from states.model.facts import DrbdGeneration
+from states.model.goal import Direction, RunLedger
+from states.model.state_enums import Layer
 from tests.sim.rhcs_scene import by_hand, old_config, played, typed
 
 STARTS = ("service cman start", "service clvmd start", "mount /opt", "service smb start")
-SERVED, LEFT = ("service smb stop", "umount /opt", "lvchange -aln vg_opt/opt"), ("fence_tool leave", "service cman stop")
+SERVED, LEFT = (
+    ("service smb stop", "umount /opt", "lvchange -aln vg_opt/opt"),
+    ("fence_tool leave", "service cman stop"),
+)
 STOPS = ((*SERVED, "drbdadm secondary r0", *LEFT), (*SERVED, "service clvmd stop", *LEFT))
 """Once its volume is let go, neither DRBD nor clvmd waits for the other."""
-MADE = ("vgcreate -c y vg_opt /dev/drbd1", "lvcreate -Zn -l 100%FREE -n opt vg_opt",
-        "mkfs.gfs2 -q -O -K -p lock_dlm -t NASCluster:opt -j 2 -J 32 /dev/vg_opt/opt")
+MADE = (
+    "vgcreate -c y vg_opt /dev/drbd1",
+    "lvcreate -Zn -l 100%FREE -n opt vg_opt",
+    "mkfs.gfs2 -q -O -K -p lock_dlm -t NASCluster:opt -j 2 -J 32 /dev/vg_opt/opt",
+)
 
 
 def on(scene: Scene, node: str, since: int = 0) -> list[str]:
@@ -73,7 +79,7 @@ def test_up_from_blank_disks_then_silence_then_down(seed: int) -> None:
         assert all(in_order(down, chain) for chain in STOPS), down
         assert down.index("drbdadm secondary r0") < down.index("drbdadm down r0")
     assert in_order([one.words for one in scene.stack.log], MADE)
-    assert said[0].facts.nodes[0].generation is Generation.V83
+    assert said[0].facts.nodes[0].generation is DrbdGeneration.V83
     starts = {one.node: one.at for one in scene.stack.log if one.words == "service cman start"}
     assert max(starts.values()) - min(starts.values()) < 10, "both at once"
     assert not scene.oracles.harms
@@ -85,7 +91,13 @@ def test_what_up_leaves_behind() -> None:
 
     async def act(scene: Scene) -> None:
         await scene.brought_up()
-        for path in ("/etc/cluster/cluster.conf", "/etc/lvm/lvm.conf", "/etc/drbd.d/r0.res", "/etc/fstab", "/etc/sysconfig/clvmd"):
+        for path in (
+            "/etc/cluster/cluster.conf",
+            "/etc/lvm/lvm.conf",
+            "/etc/drbd.d/r0.res",
+            "/etc/fstab",
+            "/etc/sysconfig/clvmd",
+        ):
             texts[path] = scene.world.machines[1].files.read(path)
         texts["links"] = " ".join(scene.world.machines[1].files.names("/etc/rc3.d"))
 
@@ -124,6 +136,7 @@ def test_a_new_setting_raises_the_version_and_the_running_cluster_is_told() -> N
 
 
 # -- it breaks ---------------------------------------------------------------------------------------------------------
+
 
 def test_a_node_without_power_is_fenced_once_and_the_other_serves_on() -> None:
     found: list[object] = []
@@ -175,7 +188,9 @@ def test_where_a_human_is_the_fence_all_waits_for_a_word_and_then_goes_on() -> N
         await scene.brought_up()
         scene.stack.cut(1)
         found.append(await written(scene, 60))
-        status = await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now))
+        status = await look_at_all_nodes(
+            NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+        )
         found.append({name: status.node(NAMES[0]).layer(name).state for name in ("fenced", "mount opt")})
         found.append(await scene.stack.shooting.run(0, f"/usr/local/sbin/orchestrate-fence --ack {NAMES[1]}", "", {}))
         found.append(await written(scene, 30))
@@ -218,11 +233,19 @@ def test_one_node_alone_after_a_power_cut_of_both() -> None:
         await anyio.sleep(30)  # of the virtual clock: it boots
         found.append(await scene.stack.shooting.run(0, f"/usr/local/sbin/orchestrate-fence --ack {NAMES[1]}", "", {}))
         assert (await scene.operator.run(degraded=True)).refused.rule == "no-start-alone-unsure"
-        said = await scene.operator.go(evolve(scene.world.config.goal(Direction.UP, degraded=True), risks_old_data=True))
+        said = await scene.operator.go(
+            evolve(scene.world.config.build_goal(Direction.UP, degraded=True), risks_old_data=True)
+        )
         found.append((said.code, said.text))
         found.append(await written(scene, 30))
         await anyio.sleep(120)  # of the virtual clock: longer than anything of ours may wait for fenced
-        found.append([process.name for process in scene.world.machines[0].processes.values() if "fence_ack" in " ".join(process.name)])
+        found.append(
+            [
+                process.name
+                for process in scene.world.machines[0].processes.values()
+                if "fence_ack" in " ".join(process.name)
+            ]
+        )
 
     scene = played(14, act, by_hand())
     assert found == [0, (0, ""), True, []]
@@ -240,7 +263,7 @@ class Counting(SimTransport):
     async def run(self, command: Command) -> Outcome:
         self.now[command.host] += 1
         self.most = max(self.most, self.now[command.host])
-        if command.effect is Effect.READ:
+        if command.effect is CommandEffect.READ:
             self.glances.append(self.world.now())
         try:
             return await super().run(command)
@@ -249,18 +272,33 @@ class Counting(SimTransport):
 
 
 def test_while_blocks_are_copied_no_node_is_asked_twice_at_once() -> None:
-    """Nothing is pushed by 8.3: /proc/drbd is read, often near the end, seldom before, never again before the answer is there."""
+    """Nothing is pushed by 8.3: /proc/drbd is read, often near the end, seldom before, never again before the answer is
+    there."""
     codes: list[int] = []
     counted: list[Counting] = []
 
     async def act(scene: Scene) -> None:
-        config = evolve(scene.world.config, filesystem={}, share={}, cluster=evolve(scene.world.config.cluster, accept_no_fencing=True))
+        config = evolve(
+            scene.world.config,
+            filesystem={},
+            share={},
+            cluster=evolve(scene.world.config.cluster, accept_no_fencing=True),
+        )
         transport = Counting(scene.world, "counting")
         transport.now, transport.most, transport.glances = Counter(), 0, []
         counted.append(transport)
         with scratch() as folder, Journal(Path(folder) / "j", scene.world.now) as journal:
-            remote = Remote(config, transport, scene.world.now)
-            engine = Engine(remote, journal, config.goal(Direction.UP), "counting:1:0", "counting-1", Silent(), Ledger(), lambda _: False)
+            remote = NodeScriptRunner(config, transport, scene.world.now)
+            engine = Engine(
+                remote,
+                journal,
+                config.build_goal(Direction.UP),
+                "counting:1:0",
+                "counting-1",
+                SilentProgressListener(),
+                RunLedger(),
+                lambda _: False,
+            )
             await engine.run()
             codes.append(0)
 
@@ -275,7 +313,8 @@ def test_while_blocks_are_copied_no_node_is_asked_twice_at_once() -> None:
 
 
 def test_a_split_brain_is_recovered_with_the_words_of_8_3() -> None:
-    """Without fencing both write on. The victim's changes go, once they were saved, by `drbdadm -- --discard-my-data connect`."""
+    """Without fencing both write on. The victim's changes go, once they were saved, by `drbdadm -- --discard-my-data
+    connect`."""
     said: list[Said] = []
     typed_there: list[str] = []
 

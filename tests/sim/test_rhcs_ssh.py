@@ -1,4 +1,5 @@
-"""The original stack behind real SSH: `orchestrate` as one would type it, in processes of its own, on simulated nodes of that time."""
+"""The original stack behind real SSH: `orchestrate` as one would type it, in processes of its own, on simulated nodes
+of that time."""
 
 from __future__ import annotations
 
@@ -17,7 +18,7 @@ import pytest
 from fixtures.sim.clock import sleep
 from fixtures.sim.stage import Staging, stage
 from fixtures.sim.world import World
-from orchestrator.run.journal import read
+from orchestrator.run.journal import read_records
 
 pytestmark = [pytest.mark.anyio, pytest.mark.timeout(600)]
 ONE, TWO = "linux-nas01", "linux-nas02"
@@ -57,7 +58,9 @@ class Pair:
 
     def sent(self) -> list[str]:
         """Keys of all steps that were sent, by whomever."""
-        return [record["key"] for record in read(self.path.parent / "journal.jsonl") if record["kind"] == "intent"]
+        return [
+            record["key"] for record in read_records(self.path.parent / "journal.jsonl") if record["kind"] == "intent"
+        ]
 
     def serves(self) -> bool:
         return all(half.primary and half.connected for half in self.world.drbd.volumes[0].pair.halves)
@@ -65,9 +68,10 @@ class Pair:
 
 @asynccontextmanager
 async def pair(folder: Path, without: str = "nothing") -> AsyncIterator[Pair]:
-    """Blank at first. What the nodes were asked for and is not modelled fails the test, but for what it knows to do `without`."""
+    """Blank at first. What the nodes were asked for and is not modelled fails the test, but for what it knows to do
+    `without`."""
     async with anyio.create_task_group() as group:
-        (path, world, _), = await stage(folder, OLD, group)
+        ((path, world, _),) = await stage(folder, OLD, group)
         yield Pair(path, world)
         assert not [what for machine in world.machines for what in machine.unknown if without not in what]
         group.cancel_scope.cancel()
@@ -112,19 +116,27 @@ async def test_up_then_nothing_then_down(tmp_path: Path) -> None:
         assert len(nodes.sent()) == sent, "on a cluster that is up nothing is sent"
         await nodes.orchestrate("down", "-q")
         assert not any(half.configured for half in nodes.world.drbd.volumes[0].pair.halves)
-        assert not [line for machine in nodes.world.machines for line in machine.files.read("/proc/mounts").splitlines() if "gfs2" in line]
+        assert not [
+            line
+            for machine in nodes.world.machines
+            for line in machine.files.read("/proc/mounts").splitlines()
+            if "gfs2" in line
+        ]
 
 
 async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
-    """Both sides wrote while they did not hear each other. Blocks are saved in test_save.py and in the lab (test_sysv.py): the simulator
-    has no device mapper, through which they are read, and no bitmap on disk: no file is named."""
+    """Both sides wrote while they did not hear each other. Blocks are saved in test_save.py and in the lab
+    (test_sysv.py): the simulator has no device mapper, through which they are read, and no bitmap on disk: no file is
+    named."""
     async with pair(tmp_path, "a forced dump") as nodes:
         await nodes.orchestrate("up", "-q")
         await nodes.orchestrate("down", "-q")
         volume = nodes.world.drbd.volumes[0]
         for index, machine in enumerate(nodes.world.machines):
             ours = machine.files.read(RES)
-            machine.files.write(RES, ours.replace("\t\tfencing resource-and-stonith;\n", ""))  # somebody serves from one node alone
+            machine.files.write(
+                RES, ours.replace("\t\tfencing resource-and-stonith;\n", "")
+            )  # somebody serves from one node alone
             assert await nodes.type(index, "drbdadm attach r0 && drbdadm primary r0") == 0
             nodes.world.write(volume, index, 3 + index)
             assert await nodes.type(index, "drbdadm secondary r0 && drbdadm down r0") == 0
@@ -134,7 +146,9 @@ async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
         seen = await nodes.seen()
         assert seen["resources"]["r0"]["state"] == "SplitBrain"
         assert "it is SplitBrain" in await nodes.orchestrate("check", code=3)
-        await nodes.orchestrate("recover-splitbrain", "r0", "--victim", TWO, "-q", code=3)  # nobody has seen yet what would be lost
+        await nodes.orchestrate(
+            "recover-splitbrain", "r0", "--victim", TWO, "-q", code=3
+        )  # nobody has seen yet what would be lost
         assert [half.cells for half in volume.pair.halves] == before
         assert not any(half.connected for half in volume.pair.halves)
         (found,) = json.loads(await nodes.orchestrate("recover-splitbrain", "r0", "--plan", "--json", code=10))

@@ -1,4 +1,5 @@
-"""The how-to's traps, on simulated nodes: each is walked into, named by `check`, and then avoided or repaired by `up`."""
+"""The how-to's traps, on simulated nodes: each is walked into, named by `check`, and then avoided or repaired by
+`up`."""
 
 from __future__ import annotations
 
@@ -12,13 +13,13 @@ from fixtures.sim.runs import Said
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
-from orchestrator.drbd.files import resource_file
-from orchestrator.node.remote import Remote
-from states.advice.check import findings
-from states.facts import Generation
-from states.goal import Direction
-from states.vocabulary import DiskState
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.drbd.files import render_resource_file
+from orchestrator.node.script_runner import NodeScriptRunner
+from states.advice.cluster_findings import collect_findings
+from states.model.facts import DrbdGeneration
+from states.model.goal import Direction
+from states.model.state_enums import DiskState
 from tests.sim.rhcs_scene import by_hand, played, typed
 
 ONE, TWO = NAMES
@@ -28,10 +29,10 @@ CONF, COLUMNS = "/etc/cluster/cluster.conf", "pv_name,vg_name,vg_attr"
 async def checked(scene: Scene) -> str:
     """What `orchestrate check` would print now, a finding a line."""
     config = scene.world.config
-    remote = Remote(config, SimTransport(scene.world, "somebody"), scene.world.now)
-    facts = await look_at_all(remote, zeros=True)
-    boots = tuple([await remote.boot(name) for name in config.names if facts.node(name).reachable])
-    found = findings(config.goal(Direction.UP), facts, boots)
+    remote = NodeScriptRunner(config, SimTransport(scene.world, "somebody"), scene.world.now)
+    facts = await look_at_all_nodes(remote, zeros=True)
+    boots = tuple([await remote.fetch_boot_facts(name) for name in config.node_names if facts.node(name).reachable])
+    found = collect_findings(config.build_goal(Direction.UP), facts, boots)
     return "\n".join(f"{one.weight.value}: {one.where}: {one.what} [{one.evidence}] {one.remedy}" for one in found)
 
 
@@ -62,7 +63,10 @@ def test_a_name_that_leads_elsewhere_is_said_and_nobody_is_fenced_for_it(wrong: 
     scene = played(4, act)
     assert said[0].code == 4
     assert f"problem: {TWO}: hosts is Failed [the name {ONE} " in seen[0], seen[0]
-    assert f"the name {NAMES[0]} {f'leads to {wrong}' if wrong else 'has no address'} here, and has to lead to 10.99.1.11" in said[0].text
+    assert (
+        f"the name {NAMES[0]} {f'leads to {wrong}' if wrong else 'has no address'} here, and has to lead to 10.99.1.11"
+        in said[0].text
+    )
     assert scene.stack.shooting.shots == []
     assert "service cman start" not in [one.words for one in scene.stack.log]
 
@@ -94,7 +98,9 @@ def test_clvmd_before_drbd_takes_the_disk_and_up_mends_it() -> None:
         await scene.brought_up()
         await scene.down()
         machine = scene.world.machines[1]
-        machine.files.write("/etc/lvm/lvm.conf", machine.files.read("/etc/lvm/lvm.conf").replace('"r|^/dev/vda3$|"', '"a/.*/"'))
+        machine.files.write(
+            "/etc/lvm/lvm.conf", machine.files.read("/etc/lvm/lvm.conf").replace('"r|^/dev/vda3$|"', '"a/.*/"')
+        )
         for index in (0, 1):
             scene.world.group.start_soon(typed, scene, index, "/sbin/service cman start")
         await anyio.sleep(20)  # of the virtual clock: both are members
@@ -116,10 +122,15 @@ def test_clvmd_before_drbd_takes_the_disk_and_up_mends_it() -> None:
 def test_a_cluster_conf_of_somebody_with_fence_manual_is_refused_by_name() -> None:
     said: list[Said] = []
     seen: list[str] = []
-    conf = ('<?xml version="1.0"?>\n<cluster name="NASCluster" config_version="7">\n<cman two_node="1" expected_votes="1"/>\n<clusternodes>'
-            '<clusternode name="linux-nas01" nodeid="1"><fence><method name="m"><device name="human"/></method></fence></clusternode>\n'
-            '<clusternode name="linux-nas02" nodeid="2"/></clusternodes>\n'
-            '<fencedevices><fencedevice name="human" agent="fence_manual"/></fencedevices></cluster>\n')
+    conf = (
+        '<?xml version="1.0"?>\n'
+        '<cluster name="NASCluster" config_version="7">\n'
+        '<cman two_node="1" expected_votes="1"/>\n'
+        '<clusternodes><clusternode name="linux-nas01" nodeid="1"><fence><method name="m"><device '
+        'name="human"/></method></fence></clusternode>\n'
+        '<clusternode name="linux-nas02" nodeid="2"/></clusternodes>\n'
+        '<fencedevices><fencedevice name="human" agent="fence_manual"/></fencedevices></cluster>\n'
+    )
 
     async def act(scene: Scene) -> None:
         for machine in scene.world.machines:
@@ -137,7 +148,8 @@ def test_a_cluster_conf_of_somebody_with_fence_manual_is_refused_by_name() -> No
 
 
 def test_cman_that_ends_under_clvmd_leaves_locks_that_only_a_power_cycle_ends() -> None:
-    """The how-to's "clvmd kills cman": whichever ends the other, clvmd's lockspace stays in the kernel, and no cman starts beside it."""
+    """The how-to's "clvmd kills cman": whichever ends the other, clvmd's lockspace stays in the kernel, and no cman
+    starts beside it."""
     found: list[object] = []
 
     async def act(scene: Scene) -> None:
@@ -200,8 +212,10 @@ def test_two_sides_that_were_never_good_get_one() -> None:
         config = scene.world.config
         for index, machine in enumerate(scene.world.machines):
             machine.files.makedirs("/etc/drbd.d")
-            machine.files.write("/etc/drbd.d/r0.res", resource_file(config, "r0", Generation.V83))
-            await typed(scene, index, "modprobe drbd; drbdadm -- --force create-md r0; drbdadm attach r0; drbdadm connect r0")
+            machine.files.write("/etc/drbd.d/r0.res", render_resource_file(config, "r0", DrbdGeneration.V83))
+            await typed(
+                scene, index, "modprobe drbd; drbdadm -- --force create-md r0; drbdadm attach r0; drbdadm connect r0"
+            )
         await anyio.sleep(5)  # of the virtual clock: they have met
         assert [half.disk for half in scene.world.drbd.volumes[0].pair.halves] == [DiskState.INCONSISTENT] * 2
         seen.append(await checked(scene))
@@ -223,7 +237,9 @@ def test_a_packet_filter_gets_one_rule_and_stays() -> None:
         for machine, peer in zip(scene.world.machines, ("10.99.1.12", "10.99.1.11"), strict=True):
             assert machine.firewall.policies["INPUT"] == "DROP"
             rules = machine.firewall.chains["INPUT"]
-            assert any(f"-s {peer}/32" in rule and "--dport 7789" in rule and rule.endswith("ACCEPT") for rule in rules), rules
+            assert any(
+                f"-s {peer}/32" in rule and "--dport 7789" in rule and rule.endswith("ACCEPT") for rule in rules
+            ), rules
 
     played(25, act)
     assert f"note: {ONE}: its packet filter blocks the other node" in seen[0], seen[0]
@@ -265,13 +281,17 @@ def test_an_edit_whose_version_was_not_raised_is_heard_by_nobody() -> None:
     assert [one.code for one in said] == [3, 0]
 
 
-@pytest.mark.parametrize(("link", "words"), [
-    ("rc3.d/S21cman", "cman starts without DRBD, and fences a node that boots more slowly"),
-    ("rc3.d/S24clvmd", "clvmd starts without DRBD"),
-    ("rc2.d/S02lvm2-monitor", "lvm2-monitor starts without DRBD [rc2.d/S02lvm2-monitor]"),
-])
+@pytest.mark.parametrize(
+    ("link", "words"),
+    [
+        ("rc3.d/S21cman", "cman starts without DRBD, and fences a node that boots more slowly"),
+        ("rc3.d/S24clvmd", "clvmd starts without DRBD"),
+        ("rc2.d/S02lvm2-monitor", "lvm2-monitor starts without DRBD [rc2.d/S02lvm2-monitor]"),
+    ],
+)
 def test_what_a_boot_would_start_is_named_and_taken_out_of_it(link: str, words: str) -> None:
-    """lvm2-monitor is the node's own, for other volumes: it stays, and finds no volume of ours, since `up` hides the disk from LVM."""
+    """lvm2-monitor is the node's own, for other volumes: it stays, and finds no volume of ours, since `up` hides the
+    disk from LVM."""
     seen: list[str] = []
 
     async def act(scene: Scene) -> None:
@@ -283,7 +303,9 @@ def test_what_a_boot_would_start_is_named_and_taken_out_of_it(link: str, words: 
         assert (await scene.up()).code == 0
         assert (link[6:] in files.names(f"/etc/{link[:5]}")) is ("lvm2-monitor" in link)
         await scene.down()
-        assert "/dev/vda3" not in await typed(scene, 1, f"pvs --config 'global {{ locking_type = 0 }}' --noheadings -o {COLUMNS}")
+        assert "/dev/vda3" not in await typed(
+            scene, 1, f"pvs --config 'global {{ locking_type = 0 }}' --noheadings -o {COLUMNS}"
+        )
 
     played(28, act)
     assert words in seen[0], seen[0]

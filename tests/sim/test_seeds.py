@@ -17,10 +17,10 @@ from fixtures.sim.bringup import bring_up
 from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import run_seed
 from fixtures.sim.world import Tempo
-from orchestrator.node.remote import Remote
-from orchestrator.transport import Exited, Outcome
-from states.facts import Generation
-from states.goal import Direction
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.transport import CommandExited, Outcome
+from states.model.facts import DrbdGeneration
+from states.model.goal import Direction
 
 SEEDS = 100
 
@@ -68,16 +68,19 @@ def test_a_seed_is_the_same_whatever_the_hash_seed() -> None:
     seen = set()
     for hashes in ("0", "1", "4711"):
         env = {**os.environ, "PYTHONHASHSEED": hashes}
-        seen.add(subprocess.run([sys.executable, "-c", script], env=env, capture_output=True, text=True, check=True).stdout)
+        seen.add(
+            subprocess.run([sys.executable, "-c", script], env=env, capture_output=True, text=True, check=True).stdout
+        )
     assert len(seen) == 1
 
 
 def test_a_node_that_cannot_write_down_what_is_wanted_of_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its shell was killed: the run ends with a sentence and exit 4, not as a bug."""
-    async def killed(remote: Remote, node: str, words: str, mark: str = "maintenance") -> Outcome:
-        return Exited(137, b"", b"")
 
-    monkeypatch.setattr(Remote, "set_mark", killed)
+    async def killed(remote: NodeScriptRunner, node: str, words: str, mark: str = "maintenance") -> Outcome:
+        return CommandExited(137, b"", b"")
+
+    monkeypatch.setattr(NodeScriptRunner, "set_maintenance_mark", killed)
     monkeypatch.setattr(Operator, "run", partialmethod(Operator.run, Direction.DOWN))
     said = bring_up(tmp_path)
     assert said.code == 4
@@ -85,8 +88,8 @@ def test_a_node_that_cannot_write_down_what_is_wanted_of_it(tmp_path: Path, monk
     assert all(f"{name}: its shell ended with exit 137" in said.text for name in ("linux-nas01", "linux-nas02"))
 
 
-@pytest.mark.parametrize("generation", [Generation.V84, Generation.V9])
-def test_blank_disks_are_brought_up(tmp_path: Path, generation: Generation) -> None:
+@pytest.mark.parametrize("generation", [DrbdGeneration.V84, DrbdGeneration.V9])
+def test_blank_disks_are_brought_up(tmp_path: Path, generation: DrbdGeneration) -> None:
     said = bring_up(tmp_path, 1, generation)
     assert (said.code, said.text) == (0, "")
     assert said.sent[-1] == "promote:r0:linux-nas02"
@@ -99,10 +102,14 @@ def test_a_copy_that_takes_longer_than_the_stall_limit_is_not_stalled(tmp_path: 
 
 
 def test_a_long_run_is_resumed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fixtures.sim.__main__.bring_ups", lambda count: 1.0)  # a figure, with which `totals` ends as well
+    monkeypatch.setattr(
+        "fixtures.sim.__main__.bring_ups", lambda count: 1.0
+    )  # a figure, with which `totals` ends as well
     state = tmp_path / "state.json"
     for expected in (20, 40):
-        done = CliRunner().invoke(main, ["--seeds", "20" if expected == 20 else "40", "--jobs", "1", "--state", str(state)])
+        done = CliRunner().invoke(
+            main, ["--seeds", "20" if expected == 20 else "40", "--jobs", "1", "--state", str(state)]
+        )
         assert done.exit_code == 0, done.output
         assert json.loads(state.read_text())["next"] == expected
         assert json.loads(state.read_text())["seeds"] == expected

@@ -1,4 +1,5 @@
-"""A service on the simulator: it starts on one node, moves to the other, and is taken over; no write that a client was promised is lost."""
+"""A service on the simulator: it starts on one node, moves to the other, and is taken over; no write that a client was
+promised is lost."""
 
 from __future__ import annotations
 
@@ -11,7 +12,7 @@ from fixtures.sim.runs import Life
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, ServiceStack, service_config
 from fixtures.sim.stack.stage import Scene, play
-from orchestrator.config.service import goal_of_move
+from orchestrator.config.service import goal_for_service_move
 
 ONE, OTHER = NAMES
 STARTS = (f"mount {WHERE}", *(f"start {unit}" for unit in UNITS), "address add")
@@ -37,8 +38,8 @@ async def client(scene, gaps):
 
 
 def served(seed, act, config=None, harms=()):
-    """Play `act` on a service that was brought up, with a client that writes. Nothing is lost, and never do both nodes have the address.
-    `harms`: what the judges are to find."""
+    """Play `act` on a service that was brought up, with a client that writes. Nothing is lost, and never do both nodes
+    have the address. `harms`: what the judges are to find."""
     gaps = []
 
     async def live(scene: Scene) -> None:
@@ -63,7 +64,7 @@ def served(seed, act, config=None, harms=()):
 @pytest.mark.parametrize("seed", range(2))
 def test_up_from_blank_disks_starts_it_on_one_node_and_down_stops_it(seed):
     async def act(scene):
-        assert on(scene, ONE)[-len(STARTS):] == list(STARTS)
+        assert on(scene, ONE)[-len(STARTS) :] == list(STARTS)
         assert "mkfs.ext4 /dev/drbd1" in on(scene, ONE)
         assert not set(STARTS) & set(on(scene, OTHER))
         assert (await scene.up()).sent == ()
@@ -79,7 +80,7 @@ def test_up_from_blank_disks_starts_it_on_one_node_and_down_stops_it(seed):
 def test_a_move_stops_it_here_and_starts_it_there(seed):
     async def act(scene):
         since = len(scene.stack.log)
-        said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert (said.code, said.text) == (0, "")
         assert on(scene, ONE, since) == [*STOPS, "drbdadm secondary r0"]
         assert on(scene, OTHER, since) == ["drbdadm primary r0", *STARTS]
@@ -93,7 +94,7 @@ def test_a_move_stops_it_here_and_starts_it_there(seed):
 @pytest.mark.parametrize("moment", range(4, POINTS, 15))
 def test_a_move_killed_anywhere_is_finished_by_up(moment):
     async def act(scene):
-        await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER), Life(moment))
+        await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER), Life(moment))
         await sleep(25)
         said = await scene.up()
         assert said.code == 0, said.text
@@ -105,9 +106,9 @@ def test_a_move_killed_anywhere_is_finished_by_up(moment):
 async def cannot_move(scene):
     """A unit fails on the other node, and the service is started again where it was."""
     scene.stack.broken[1].add(UNITS[1])
-    said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+    said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
     assert (said.code, f"Job for {UNITS[1]}.service failed" in said.text) == (4, True)
-    said = await scene.operator.go(goal_of_move(scene.world.config, "files", ONE))
+    said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", ONE))
     assert (said.code, said.text) == (0, "")
     assert scene.stack.answering == [0]
 
@@ -122,10 +123,11 @@ def test_where_it_cannot_start_there_it_is_started_again_where_it_was():
 @pytest.mark.parametrize("seed", range(2))
 def test_a_service_leaves_a_node_that_has_lost_its_disk(seed):
     """DRBD reads and writes through the other node's disk until then."""
+
     async def act(scene):
         scene.world.each("world:disk-failed", lambda pair: kernel.fail_disk(pair, 0))
         since = len(scene.stack.log)
-        said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert (said.code, said.text) == (0, "")
         assert on(scene, ONE, since) == [*STOPS, "drbdadm secondary r0"]
         assert scene.stack.answering == [1]
@@ -149,7 +151,7 @@ def test_nothing_is_stopped_for_a_node_that_has_lost_its_disk():
     async def act(scene):
         scene.world.each("world:disk-failed", lambda pair: kernel.fail_disk(pair, 1))
         since = len(scene.stack.log)
-        said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert (said.code, "its disk is Diskless" in said.text) == (3, True)
         assert scene.stack.log[since:] == []
         assert scene.stack.answering == [0]
@@ -161,9 +163,12 @@ def test_nothing_is_stopped_while_somebody_who_is_logged_in_uses_it():
     async def act(scene):
         scene.stack.people[0] = f"/proc/1/cwd {WHERE}/letters\n"
         live = scene.world.machines[0].files.live
-        live |= {"/proc/1/cgroup": lambda: "0::/user.slice/user-0.slice/session-1.scope\n", "/proc/1/comm": lambda: "bash\n"}
+        live |= {
+            "/proc/1/cgroup": lambda: "0::/user.slice/user-0.slice/session-1.scope\n",
+            "/proc/1/comm": lambda: "bash\n",
+        }
         since = len(scene.stack.log)
-        said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert said.code == 4
         assert f"process 1 (bash) uses {WHERE}/letters" in said.text
         assert scene.stack.log[since:] == []

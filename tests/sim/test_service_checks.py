@@ -9,12 +9,12 @@ from attrs import evolve
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.checks import Clients
 from fixtures.sim.stack.serving import UNITS, service_config
-from orchestrator.config.checks import CheckSection
+from orchestrator.config.service_checks import CheckSection
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.node.checking import checked
-from states.advice.services import services
-from states.checks import first_aid
-from states.goal import Direction
+from orchestrator.node.health_checks import add_health_check_results
+from states.advice.service_status import service_statuses
+from states.model.goal import Direction
+from states.model.service_checks import failed_check_advice
 from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
 
 
@@ -22,7 +22,9 @@ def watched(tmp_path, act, *, fencing=True, policy="repair", **keys):
     """The check has passed before `act` begins."""
     config = service_config(fencing=fencing)
     check = CheckSection(urls=["http://files.example/health"], **keys)
-    config = evolve(config, service={"files": evolve(config.service["files"], check=check)}, supervise=SuperviseSection(policy))
+    config = evolve(
+        config, service={"files": evolve(config.service["files"], check=check)}, supervise=SuperviseSection(policy)
+    )
 
     async def play(scene, watchman):
         await sleep(10)
@@ -57,9 +59,9 @@ def test_a_program_that_hangs_is_restarted_where_it_runs(tmp_path):
 def test_status_and_supervise_tell_a_busy_server_from_one_that_hangs(tmp_path, busy, runs):
     async def act(scene, watchman, clients):
         clients.busy, remote = busy, watchman.supervisor.remote
-        facts = await checked(remote, watchman.supervisor.observer.facts)
-        assert services(remote.config.goal(Direction.UP), facts)[0].runs is runs
-        assert runs or first_aid(facts).command == ("orchestrate", "move", "files", "--to", OTHER)
+        facts = await add_health_check_results(remote, watchman.supervisor.observer.facts)
+        assert service_statuses(remote.config.build_goal(Direction.UP), facts)[0].runs is runs
+        assert runs or failed_check_advice(facts).command == ("orchestrate", "move", "files", "--to", OTHER)
         await sleep(70)
         assert bool(critical(watchman)) is not runs
 
@@ -130,7 +132,9 @@ def test_one_cable_for_clients_and_ssh_is_pulled(tmp_path, fencing):
             return
         await sleep(90)
         assert not watchman.sent()
-        assert any("gets no answer" in alarm.evidence and f"switch {ONE} off" in alarm.remedy for alarm in critical(watchman))
+        assert any(
+            "gets no answer" in alarm.evidence and f"switch {ONE} off" in alarm.remedy for alarm in critical(watchman)
+        )
 
     watched(tmp_path, act, fencing=fencing)
 

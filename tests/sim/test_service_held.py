@@ -6,7 +6,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import UNITS, WHERE, service_config
-from orchestrator.config.service import goal_of_move
+from orchestrator.config.service import goal_for_service_move
 from tests.sim.test_service import served
 from tests.sim.test_service_quorum import replication, voted
 from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
@@ -88,13 +88,15 @@ def test_a_move_needs_no_tie_breaker():
     async def act(scene):
         scene.world.power_off(2)
         await sleep(20)
-        said = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert (said.code, scene.stack.answering) == (0, [1]), said.text
 
     served(1, act, voted())
 
 
-@pytest.mark.parametrize("config", [service_config(), service_config(fencing=False), voted()], ids=["agents", "manual", "quorum"])
+@pytest.mark.parametrize(
+    "config", [service_config(), service_config(fencing=False), voted()], ids=["agents", "manual", "quorum"]
+)
 def test_no_alarm_is_about_a_layer_of_the_healthy_node(tmp_path, config):
     async def act(scene, watchman):
         scene.stack.cut(0)
@@ -116,9 +118,15 @@ def test_a_user_of_the_mount_does_not_stop_a_take_over(tmp_path, kind):
     supervised(tmp_path, act, voted())
 
 
-@pytest.mark.parametrize("fault", [
-    lambda stack: stack.gave_up.add(0), lambda stack: stack.unplugged.add(0), lambda stack: stack.crashing[0].add(UNITS[1]),
-], ids=["mount-gave-up", "no-carrier", "restart-loop"])
+@pytest.mark.parametrize(
+    "fault",
+    [
+        lambda stack: stack.gave_up.add(0),
+        lambda stack: stack.unplugged.add(0),
+        lambda stack: stack.crashing[0].add(UNITS[1]),
+    ],
+    ids=["mount-gave-up", "no-carrier", "restart-loop"],
+)
 def test_the_service_moves_if_the_other_node_could_serve(tmp_path, fault):
     async def act(scene, watchman):
         fault(scene.stack)

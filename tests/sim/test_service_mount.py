@@ -7,7 +7,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import WHERE
-from orchestrator.config.service import goal_of_move
+from orchestrator.config.service import goal_for_service_move
 from tests.sim.test_service import OTHER, served
 from tests.sim.test_service_supervised import supervised
 
@@ -33,7 +33,7 @@ def test_a_move_that_cannot_succeed_stops_nothing(cause, said):
         else:
             scene.stack.unplugged.add(1)
         since = len(scene.stack.log)
-        answer = await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))
+        answer = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
         assert (answer.code, said in answer.text, scene.stack.log[since:]) == (4, True, [])
 
     served(1, act)
@@ -43,7 +43,7 @@ def test_a_service_leaves_a_file_system_that_has_given_up():
     async def act(scene):
         scene.stack.gave_up.add(0)
         await sleep(1)
-        assert (await scene.operator.go(goal_of_move(scene.world.config, "files", OTHER))).code == 0
+        assert (await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))).code == 0
         assert scene.stack.write(1)
 
     served(1, act)

@@ -1,4 +1,5 @@
-"""A service with a tie-breaker on the simulator: the other node takes over without fencing, because the lost one cannot write."""
+"""A service with a tie-breaker on the simulator: the other node takes over without fencing, because the lost one cannot
+write."""
 
 from __future__ import annotations
 
@@ -8,14 +9,16 @@ from attrs import evolve
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import service_config
 from orchestrator.config import NodeSection
-from orchestrator.config.service import with_services
+from orchestrator.config.service import apply_service_defaults
 from tests.sim.test_service_supervised import supervised, until_answered
 
 
 def voted(*, fencing=False, **resource):
     config = service_config(fencing=fencing)
     third = {"linux-nas03": NodeSection("10.99.0.13", "10.99.1.13", storage=False)}
-    return with_services(evolve(config, node={**config.node, **third}, resource={"r0": evolve(config.resource["r0"], **resource)}))
+    return apply_service_defaults(
+        evolve(config, node={**config.node, **third}, resource={"r0": evolve(config.resource["r0"], **resource)})
+    )
 
 
 def replication(scene, works):
@@ -72,10 +75,16 @@ def test_a_node_without_any_network_is_stopped_when_it_is_back(tmp_path):
     supervised(tmp_path, act, voted())
 
 
-@pytest.mark.parametrize("fault", [
-    lambda scene: scene.wires(False), lambda scene: scene.world.power_off(2), lambda scene: scene.world.reach.__setitem__(0, False),
-    lambda scene: (scene.wires(False), scene.world.reach.__setitem__(0, False)),
-], ids=["link", "tie-breaker", "ssh", "link-and-ssh"])
+@pytest.mark.parametrize(
+    "fault",
+    [
+        lambda scene: scene.wires(False),
+        lambda scene: scene.world.power_off(2),
+        lambda scene: scene.world.reach.__setitem__(0, False),
+        lambda scene: (scene.wires(False), scene.world.reach.__setitem__(0, False)),
+    ],
+    ids=["link", "tie-breaker", "ssh", "link-and-ssh"],
+)
 def test_a_node_that_keeps_its_quorum_keeps_the_service(tmp_path, fault):
     async def act(scene, watchman):
         fault(scene)
@@ -88,6 +97,7 @@ def test_a_node_that_keeps_its_quorum_keeps_the_service(tmp_path, fault):
 
 def test_nobody_takes_over_from_a_node_whose_writes_only_wait(tmp_path):
     """With suspend-io it may confirm one of them later, which no copy keeps."""
+
     async def act(scene, watchman):
         scene.stack.cut(0)
         await sleep(60)

@@ -1,4 +1,5 @@
-"""A service under a supervisor on the simulator: whatever happens to the node that serves, no write that a client was promised is lost."""
+"""A service under a supervisor on the simulator: whatever happens to the node that serves, no write that a client was
+promised is lost."""
 
 from __future__ import annotations
 
@@ -12,9 +13,9 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import UNITS, service_config
 from fixtures.sim.supervising import Watchman
-from orchestrator.config.service import goal_of_move
+from orchestrator.config.service import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
-from states.goal import Direction
+from states.model.goal import Direction
 from tests.sim.test_service import served
 
 ONE, OTHER = NAMES
@@ -27,7 +28,7 @@ def supervised(tmp_path, act, config=None, seed=1, harms=(), before=lambda scene
     async def live(scene):
         before(scene)
         watchman = Watchman(scene, tmp_path)
-        scene.world.goals[watchman.name] = scene.world.config.goal(Direction.UP, degraded=True)  # for the judges
+        scene.world.goals[watchman.name] = scene.world.config.build_goal(Direction.UP, degraded=True)  # for the judges
         watchmen.append(watchman)
         async with anyio.create_task_group() as group:
             group.start_soon(watchman.run)
@@ -52,7 +53,9 @@ async def until_answered(scene, index, limit):
 def test_a_power_cut_of_the_node_that_serves_is_followed_by_a_take_over(tmp_path, seed):
     async def act(scene, watchman):
         scene.stack.cut(0)
-        await until_answered(scene, 1, 12)  # 3 s until it is noticed, and the simulated switch, mount and units are slow
+        await until_answered(
+            scene, 1, 12
+        )  # 3 s until it is noticed, and the simulated switch, mount and units are slow
         assert watchman.sent()[:2] == [f"fence-peer:r0:{OTHER}", f"promote-alone:r0:{OTHER}"]
         scene.world.power_on(0)
         await sleep(90)
@@ -96,7 +99,9 @@ def test_a_node_that_only_the_supervisor_cannot_reach_goes_on_serving(tmp_path):
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_node_without_network_is_replaced_and_what_it_wrote_alone_is_left_to_people(tmp_path, seed):
-    """A file system writes without a client, and DRBD does not stop it: the other node has everything that a client was promised."""
+    """A file system writes without a client, and DRBD does not stop it: the other node has everything that a client was
+    promised."""
+
     async def act(scene, watchman):
         scene.stack.alone.add(0)
         scene.world.reach[0] = False
@@ -120,6 +125,7 @@ def test_a_node_without_network_is_replaced_and_what_it_wrote_alone_is_left_to_p
 @pytest.mark.parametrize("seed", range(3))
 def test_a_node_that_only_its_clients_reach_is_not_replaced(tmp_path, seed):
     """Neither its peer nor the supervisor hears of it, and it goes on promising."""
+
     async def act(scene, watchman):
         scene.world.reach[0] = False
         scene.wires(False)
@@ -251,7 +257,7 @@ async def trouble(scene, rng):
     elif event == "unit":
         scene.stack.running[index].discard(rng.choice(UNITS))
     elif event == "move":
-        await scene.operator.go(goal_of_move(scene.world.config, "files", NAMES[index]))
+        await scene.operator.go(goal_for_service_move(scene.world.config, "files", NAMES[index]))
     for each in (0, 1):  # somebody switches on what is off
         scene.world.power_on(each)
     await sleep(rng.uniform(0, 60))
@@ -272,6 +278,7 @@ def test_whatever_goes_wrong_one_node_serves_in_the_end_and_nothing_is_lost(tmp_
 
 def test_what_a_node_wrote_alone_during_a_repair_is_not_left_behind(tmp_path):
     """Both had the same data when the repair began."""
+
     async def act(scene, watchman):
         machine = scene.stack.machines[0]
         systemctl = machine.tools["systemctl"]
@@ -300,6 +307,7 @@ def test_what_a_node_wrote_alone_during_a_repair_is_not_left_behind(tmp_path):
 
 def test_a_standby_supervisor_does_not_start_older_data(tmp_path):
     """Its journal is empty: the node itself has to know."""
+
     async def act(scene, watchman):
         scene.wires(False)
         await sleep(40)
@@ -325,6 +333,7 @@ def test_a_standby_supervisor_does_not_start_older_data(tmp_path):
 @pytest.mark.parametrize("lasts", [4.5, 5.5])
 def test_a_node_that_is_back_when_it_is_switched_off_is_replaced(tmp_path, lasts):
     """DRBD has connected again by then, and takes some seconds to notice."""
+
     async def act(scene, watchman):
         scene.stack.alone.add(0)
         scene.world.reach[0] = False

@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from fixtures.sim.clock import sleep
-from states.vocabulary import DiskState
+from states.model.state_enums import DiskState
 from tests.sim.test_service_supervised import supervised, until_answered
 
 
@@ -20,7 +20,9 @@ def test_the_first_node_takes_over_again(tmp_path, after):
         systemctl = busy.tools["systemctl"]
 
         async def slow(call):
-            await call.process.spend(3)  # so that no look ends between the resync and the fault, as on a node with clients
+            await call.process.spend(
+                3
+            )  # so that no look ends between the resync and the fault, as on a node with clients
             return await systemctl(call)
 
         busy.tools["systemctl"] = slow

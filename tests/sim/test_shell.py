@@ -17,18 +17,77 @@ from fixtures.sim.machine import Ended, Machine
 from fixtures.sim.shell import Shell, ShellError, ShellSyntaxError, compile_script, register_library
 from orchestrator.drbd import steps
 from orchestrator.probes import look
-from orchestrator.probes.sections import Sections
+from orchestrator.probes.sections import OutputSections
 
 SNIPPETS = (Path(__file__).with_name("shell_snippets.txt")).read_text().split("\n----\n")
 UNKNOWN = (
-    "x=`date`", "sleep 1 &", "[[ a ]]", "function f { :; }", "a=(1 2)", "cat <<<x", "echo ~", "x=~/a", "eval 'a=1'", "cd /run", "set -e",
-    "echo $'a'", "echo $\"a\"", "${x:?no}", "echo ${x/a/b}", "echo ${x:1:2}", "echo ${@#x}", "echo $((x = 1))", "echo $((x++))",
-    "echo $((1 ? 2 : 3))", "break", "f() { continue; }", "for i in 1; do (break); done", "break 2", "exec cat >f", "x >&",
-    "echo >|f", "case a in a) b ;& esac", "a |& b", "if true; fi", "fi", "echo )", "(", "{ echo", "'", "\"", "echo ${x", "echo $((1",
-    "echo $(", "a && ", "| a", "cat <<E", "cat <<E\nx\n", "test() { :; }", "printf '%q' x", "printf '%05d' 1", "echo -n x", "[ a == a ]",
-    "[ -t 0 ]", ". /etc/profile", "time ls", "! ! true", "select x in a; do :; done", "export x=$y", "coproc a", "trap 'echo x' EXIT",
-    "command ls", "while do :; done", "for 1 in a; do :; done", "echo $!", "echo $-", "umask 002", "wait", "f() echo x", "echo a\\",
-    "case [[:alpha:]] in [[:alpha:]]) ;; esac", "x=a; echo ${x#$(true)}",
+    "x=`date`",
+    "sleep 1 &",
+    "[[ a ]]",
+    "function f { :; }",
+    "a=(1 2)",
+    "cat <<<x",
+    "echo ~",
+    "x=~/a",
+    "eval 'a=1'",
+    "cd /run",
+    "set -e",
+    "echo $'a'",
+    'echo $"a"',
+    "${x:?no}",
+    "echo ${x/a/b}",
+    "echo ${x:1:2}",
+    "echo ${@#x}",
+    "echo $((x = 1))",
+    "echo $((x++))",
+    "echo $((1 ? 2 : 3))",
+    "break",
+    "f() { continue; }",
+    "for i in 1; do (break); done",
+    "break 2",
+    "exec cat >f",
+    "x >&",
+    "echo >|f",
+    "case a in a) b ;& esac",
+    "a |& b",
+    "if true; fi",
+    "fi",
+    "echo )",
+    "(",
+    "{ echo",
+    "'",
+    '"',
+    "echo ${x",
+    "echo $((1",
+    "echo $(",
+    "a && ",
+    "| a",
+    "cat <<E",
+    "cat <<E\nx\n",
+    "test() { :; }",
+    "printf '%q' x",
+    "printf '%05d' 1",
+    "echo -n x",
+    "[ a == a ]",
+    "[ -t 0 ]",
+    ". /etc/profile",
+    "time ls",
+    "! ! true",
+    "select x in a; do :; done",
+    "export x=$y",
+    "coproc a",
+    "trap 'echo x' EXIT",
+    "command ls",
+    "while do :; done",
+    "for 1 in a; do :; done",
+    "echo $!",
+    "echo $-",
+    "umask 002",
+    "wait",
+    "f() echo x",
+    "echo a\\",
+    "case [[:alpha:]] in [[:alpha:]]) ;; esac",
+    "x=a; echo ${x#$(true)}",
 )
 
 
@@ -57,14 +116,29 @@ def simulate(machine: Machine, script: str, args: tuple[str, ...] = ("sh",), std
 def really(script: str, args: tuple[str, ...] = ("sh",), stdin: str = "") -> tuple[int, str]:
     """Code and stdout of the same script in this machine's own sh."""
     done = subprocess.run(
-        ("sh", "-c", script, *args), input=stdin, capture_output=True, text=True, timeout=20, env={"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
+        ("sh", "-c", script, *args),
+        input=stdin,
+        capture_output=True,
+        text=True,
+        timeout=20,
+        env={"PATH": "/usr/bin:/bin", "LC_ALL": "C"},
     )
     return done.returncode, done.stdout
 
 
 TREE = {
-    "two": "one two\nthree\n", "empty": "", "noeol": "first\n last \\line", "table": "/dev/a /mnt x y\n/dev/b  /srv\nc d e\n",
-    "d/b1": "", "d/b2": "", "d/c3": "", "d/S70d": "", "d/S7x": "", "d/.hidden": "", "d/m.wants/xyz": "", "d/sp ace": "",
+    "two": "one two\nthree\n",
+    "empty": "",
+    "noeol": "first\n last \\line",
+    "table": "/dev/a /mnt x y\n/dev/b  /srv\nc d e\n",
+    "d/b1": "",
+    "d/b2": "",
+    "d/c3": "",
+    "d/S70d": "",
+    "d/S7x": "",
+    "d/.hidden": "",
+    "d/m.wants/xyz": "",
+    "d/sp ace": "",
 }
 LINKS = {"link": "two", "dangling": "nowhere"}
 
@@ -114,12 +188,19 @@ def test_the_script_is_read_before_anything_runs(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("stdin", ["", "one\n", "one\ntwo\nthree", " a  b \n\n"])
-@pytest.mark.parametrize("script", [
-    "read -r x; echo $? \"$x\"; read -r y; echo $? \"$y\"; cat", "while read -r l; do echo \"<$l>\"; done", "cat | tr a-z A-Z; cat",
-    "f() { read -r x && echo $x; }; f; f; f || echo none", "read -r x </dev/null; read -r y; echo $y",
-    "sh -c 'read -r x; echo $x'; read -r y; echo $y",
-    "{ read -r x; } <<E\nhere\nE\nread -r y; echo $x $y", "echo $0 $1 \"$2\" $#; shift; echo $1",
-])
+@pytest.mark.parametrize(
+    "script",
+    [
+        'read -r x; echo $? "$x"; read -r y; echo $? "$y"; cat',
+        'while read -r l; do echo "<$l>"; done',
+        "cat | tr a-z A-Z; cat",
+        "f() { read -r x && echo $x; }; f; f; f || echo none",
+        "read -r x </dev/null; read -r y; echo $y",
+        "sh -c 'read -r x; echo $x'; read -r y; echo $y",
+        "{ read -r x; } <<E\nhere\nE\nread -r y; echo $x $y",
+        'echo $0 $1 "$2" $#; shift; echo $1',
+    ],
+)
 def test_stdin_and_arguments(script: str, stdin: str, machine: Machine) -> None:
     args = ("name", "a", "b  c")
     assert simulate(machine, script, args, stdin)[:2] == really(script, args, stdin)
@@ -165,7 +246,7 @@ def test_arithmetic_as_the_real_shell(parts: list[str]) -> None:
         assert expected[0] == 2  # no expression to dash either
 
 
-# -- the project's scripts --------------------------------------------------------------------------------------------------
+# -- the project's scripts ---------------------------------------------------------------------------------------------
 
 CALLS = "which_generation\nlease_take me 60 -\nkeep=yes\nlook r0 0 /dev/vdb 7788 0 r1 1 /dev/vdc 7789 -"
 
@@ -173,16 +254,26 @@ CALLS = "which_generation\nlease_take me 60 -\nkeep=yes\nlook r0 0 /dev/vdb 7788
 def test_the_projects_scripts_run(machine: Machine) -> None:
     code, out, err = simulate(machine, f"{look.SCRIPT}\n{steps.SCRIPT}\n{CALLS}")
     assert (code, err) == (0, "")
-    sections = Sections.cut(out)
+    sections = OutputSections.parse(out)
     assert sections.whole
-    assert {"node", "proc-drbd", "boot", "firewall", "claims", "lease", "resource r0", "disk r1", "lease-taken 1"} <= set(sections.found)
+    assert {
+        "node",
+        "proc-drbd",
+        "boot",
+        "firewall",
+        "claims",
+        "lease",
+        "resource r0",
+        "disk r1",
+        "lease-taken 1",
+    } <= set(sections.found)
     assert machine.files.read("/var/lib/orchestrate/lease").startswith("1 me ")
     assert machine.locks == {}
     assert machine.unknown == []
 
 
 def test_libraries_are_compiled_once(machine: Machine) -> None:
-    first, second = "double() { echo $(($1 * 2)); }", "say() { echo \"$*\"; }\n"
+    first, second = "double() { echo $(($1 * 2)); }", 'say() { echo "$*"; }\n'
     register_library(first)
     register_library(second)
     one = compile_script(f"{first}\n{second}\nsay x")
@@ -193,7 +284,8 @@ def test_libraries_are_compiled_once(machine: Machine) -> None:
     assert len(compile_script(first + " | cat").parts) == 1  # the library's text, but another command
 
 
-# -- on a machine ------------------------------------------------------------------------------------------------------------
+# -- on a machine ------------------------------------------------------------------------------------------------------
+
 
 def test_a_lock_is_held_while_its_descriptor_is_open(machine: Machine) -> None:
     script = "exec 8>/run/lock; flock 8; {}; exec 8>&-; {}"
@@ -207,7 +299,10 @@ def test_a_full_disk_is_said_and_not_more(machine: Machine) -> None:
     """As dash with /dev/full: the command that writes fails, the ones around it do not."""
     machine.files.write("/var/log/there", "")
     machine.files.fails = errno.ENOSPC
-    script = "printf x >{0}; echo $?; { printf x || echo failed >&2; true; } >{0}; echo $?; f() { echo a || return 7; }; f >{0}; echo $?"
+    script = (
+        "printf x >{0}; echo $?; { printf x || echo failed >&2; true; } >{0}; echo $?; f() { echo a || return 7; }; f "
+        ">{0}; echo $?"
+    )
     assert simulate(machine, script.replace("{0}", "/var/log/new"))[1] == "2\n2\n2\n"
     code, out, err = simulate(machine, script.replace(">{0}", ">>/var/log/there"))
     assert (code, out) == really(script.replace("{0}", "/dev/full")) == (0, "1\n0\n7\n")
@@ -240,4 +335,6 @@ def test_time_goes_by_in_tools_only(machine: Machine) -> None:
     script = "sleep 3; x=$(echo a | { read -r y; echo $y; }); timeout 5 sleep 9; code=$?; echo $x $code"
     assert drive(Shell(process, out=out.append).run(script)) == 0
     assert "".join(out) == "a 124\n"
-    assert sum(spent) == pytest.approx(8 + 2 * machine.fork_cost)  # sleep's and timeout's; that of the second sleep is in the 5 s
+    assert sum(spent) == pytest.approx(
+        8 + 2 * machine.fork_cost
+    )  # sleep's and timeout's; that of the second sleep is in the 5 s

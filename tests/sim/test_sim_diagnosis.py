@@ -12,19 +12,29 @@ import pytest
 
 from fixtures.sim.drbd import kernel
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.facts import ClusterFacts, Generation
-from states.goal import Ledger, Wanted
-from states.machines.pair import Pair
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, DrbdGeneration
+from states.model.goal import RunLedger, WantedResource
 from tests.sim.drbd_stage import BOTH, NODES, Stage
 
-WANTED = Wanted("r0", (NODES[0], NODES[1]), net=tuple(sorted({
-    "protocol": "C", "allow-two-primaries": "yes", **{f"after-sb-{number}pri": "disconnect" for number in range(3)},
-}.items())))
+WANTED = WantedResource(
+    "r0",
+    (NODES[0], NODES[1]),
+    net=tuple(
+        sorted(
+            {
+                "protocol": "C",
+                "allow-two-primaries": "yes",
+                **{f"after-sb-{number}pri": "disconnect" for number in range(3)},
+            }.items()
+        )
+    ),
+)
 ONE, OTHER = NODES
 Act = Callable[[Stage], Awaitable[None]]
 
 
-def found(generation: Generation, act: Act, policy: str = "disconnect") -> Diagnosis:
+def found(generation: DrbdGeneration, act: Act, policy: str = "disconnect") -> Diagnosis:
     """What is diagnosed after this was done."""
     stage = Stage(generation, policy=policy)
 
@@ -33,7 +43,7 @@ def found(generation: Generation, act: Act, policy: str = "disconnect") -> Diagn
         return ClusterFacts((await stage.look(0), await stage.look(1)))
 
     facts = anyio.run(play)
-    return diagnose(Pair.of(facts, WANTED, Ledger()), facts)
+    return diagnose(Pair.from_facts(facts, WANTED, RunLedger()), facts)
 
 
 async def quiet(stage: Stage) -> None:
@@ -43,12 +53,12 @@ async def quiet(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("generation", BOTH, ids=str)
-def test_a_good_pair_is_healthy(generation: Generation) -> None:
+def test_a_good_pair_is_healthy(generation: DrbdGeneration) -> None:
     assert found(generation, Stage.synced).kind is Cause.HEALTHY
 
 
 @pytest.mark.parametrize("generation", BOTH, ids=str)
-def test_a_hand_is_told_from_a_broken_link(generation: Generation) -> None:
+def test_a_hand_is_told_from_a_broken_link(generation: DrbdGeneration) -> None:
     async def by_hand(stage: Stage) -> None:
         await quiet(stage)
         await stage.must(0, "drbdadm disconnect r0")
@@ -68,19 +78,19 @@ def test_a_hand_is_told_from_a_broken_link(generation: Generation) -> None:
 
 
 @pytest.mark.parametrize("generation", BOTH, ids=str)
-def test_a_node_that_is_down(generation: Generation) -> None:
+def test_a_node_that_is_down(generation: DrbdGeneration) -> None:
     async def act(stage: Stage) -> None:
         await quiet(stage)
         await stage.must(1, "drbdadm down r0")
         stage.world()
 
     seen = found(generation, act)
-    assert (seen.kind, seen.type_next) == (Cause.PEER_DOWN, "orchestrate up")
+    assert (seen.kind, seen.advice_text) == (Cause.PEER_DOWN, "orchestrate up")
     assert OTHER in seen.summary
 
 
 @pytest.mark.parametrize("generation", BOTH, ids=str)
-def test_a_split_brain(generation: Generation) -> None:
+def test_a_split_brain(generation: DrbdGeneration) -> None:
     seen = found(generation, Stage.split)
     assert seen.kind is Cause.SPLIT_BRAIN, seen
     lines = "\n".join(seen.evidence)
@@ -90,15 +100,19 @@ def test_a_split_brain(generation: Generation) -> None:
 
 
 @pytest.mark.parametrize("generation", BOTH, ids=str)
-def test_what_a_policy_would_discard_is_foretold(generation: Generation) -> None:
+def test_what_a_policy_would_discard_is_foretold(generation: DrbdGeneration) -> None:
     """Two Primaries: nothing. As soon as one is demoted, that one loses."""
     lines = "\n".join(found(generation, Stage.split, policy="discard-secondary").evidence)
     assert "left alone: split brain, unresolved" in lines
-    assert f"if {OTHER} is demoted, or rebooted and `drbdadm up` is typed: split brain, solved: {OTHER} LOSES its changes" in lines
+    assert (
+        f"if {OTHER} is demoted, or rebooted and `drbdadm up` is typed: split brain, solved: {OTHER} LOSES its changes"
+        in lines
+    )
 
 
 def test_diverged_on_nine() -> None:
     """Only one of two Primaries wrote while they were apart."""
+
     async def act(stage: Stage) -> None:
         await stage.synced()
         await stage.must(1, "drbdadm primary r0")
@@ -108,7 +122,9 @@ def test_diverged_on_nine() -> None:
         stage.wires(works=True)
         stage.world()
 
-    seen = found(Generation.V9, act)
+    seen = found(DrbdGeneration.V9, act)
     assert seen.kind is Cause.DIVERGED, seen
-    assert seen.type_next == "orchestrate up"
-    assert found(Generation.V84, act).kind is Cause.SPLIT_BRAIN  # there the loss of the link alone makes new identifiers
+    assert seen.advice_text == "orchestrate up"
+    assert (
+        found(DrbdGeneration.V84, act).kind is Cause.SPLIT_BRAIN
+    )  # there the loss of the link alone makes new identifiers

@@ -11,11 +11,11 @@ from attrs import evolve
 from fixtures.handshake.cases import HERE, Case, captured, load
 from fixtures.handshake.live import KEPT, recorded
 from fixtures.sim.drbd.handshake import Decision, Greeting, Move, greet, meet
-from orchestrator.probes.handshake_log import handshakes
-from orchestrator.probes.kernel_log import trouble
-from states.handshake import Verdict
-from states.identifiers import Identifiers
-from states.vocabulary import ConnectionState, DiskState, Role
+from orchestrator.probes.handshake_log import parse_handshakes
+from orchestrator.probes.kernel_log import last_disconnect_reason
+from states.handshake import HandshakeVerdict
+from states.model.generation_identifiers import Identifiers
+from states.model.state_enums import ConnectionState, DiskState, Role
 from tests.sim.handshake_pairs import Outcome, met
 
 STEP = 0x0001000000000000
@@ -29,9 +29,10 @@ SPOKEN = re.compile(r"(?:self|peer) [0-9A-F]{16}:|uuid_comp|Split-Brain|I shall|
 
 # --- what kernels did
 
+
 @pytest.mark.parametrize("case", [*LIVE, *READ, *CAPTURED], ids=str)
 def test_the_model_does_what_the_case_says(case: Case) -> None:
-    if case.verdict is Verdict.UNKNOWN:
+    if case.verdict is HandshakeVerdict.UNKNOWN:
         return
     one, two = ((False, True) if side.reconnecting is None else (side.reconnecting,) for side in case.sides)
     backs = list(product(one, two))
@@ -39,7 +40,10 @@ def test_the_model_does_what_the_case_says(case: Case) -> None:
         ends = [Outcome.of(case.sides, met(case.sides, case.terms, first, back=back)) for back in backs]
         assert {(seen.verdict, seen.full) for seen in ends} == {(case.verdict, case.full)}
         assert case.source is None or {seen.source for seen in ends} == {case.source}
-        found = [all(rule == "" or mine in rule.split("|") for rule, mine in zip(case.rules, seen.rules, strict=True)) for seen in ends]
+        found = [
+            all(rule == "" or mine in rule.split("|") for rule, mine in zip(case.rules, seen.rules, strict=True))
+            for seen in ends
+        ]
         assert any(found)  # of a side that does not say whether it was connected before, the rule may hang on that
 
 
@@ -47,12 +51,14 @@ def test_the_model_does_what_the_case_says(case: Case) -> None:
 def test_both_kernels_log_what_they_logged_live(case: Case) -> None:
     """Line by line, up to the state they enter or drop to; each of the two race winners where chance decides."""
     logs = [[STAMP.sub("", line) for line in log.splitlines()] for log in RECORDED[case.name]]
-    silent = [index for index in (0, 1) if not any("uuid_comp" in line or "incompatible" in line for line in logs[index])]
+    silent = [
+        index for index in (0, 1) if not any("uuid_comp" in line or "incompatible" in line for line in logs[index])
+    ]
     tries = []
     for first in (0, 1):
         pair = met(case.sides, case.terms, first, late=silent[0] if silent else None)
         tries.append([device_lines(list(each.log)) == device_lines(log) for each, log in zip(pair, logs, strict=True)])
-    chance = case.verdict in (Verdict.BITMAP_SYNC, Verdict.SPLIT_AUTO) and case.source is None
+    chance = case.verdict in (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.SPLIT_AUTO) and case.source is None
     assert [True, True] in tries if chance else tries == [[True, True]] * 2, (logs, [each.log for each in pair])
 
 
@@ -61,7 +67,11 @@ def device_lines(log: list[str]) -> list[str]:
     kept = []
     for line in log:
         words = line.replace("{name}", "r0").replace("{minor}", "1").rstrip()
-        if not KEPT.search(words) or "helper" in words or (not words.startswith("block") and "incompatible" not in words):
+        if (
+            not KEPT.search(words)
+            or "helper" in words
+            or (not words.startswith("block") and "incompatible" not in words)
+        ):
             continue
         kept.append(words)
         if "WFReportParams ->" in words:
@@ -101,7 +111,9 @@ STAND_ALONE, CONNECTING = ConnectionState.STAND_ALONE, ConnectionState.CONNECTIN
 
 def having(side: Greeting, **words: str) -> Greeting:
     """The side with settings of its own (underscores for dashes)."""
-    return evolve(side, settings={**dict(side.settings), **{name.replace("_", "-"): value for name, value in words.items()}})
+    return evolve(
+        side, settings={**dict(side.settings), **{name.replace("_", "-"): value for name, value in words.items()}}
+    )
 
 
 def text(decision: Decision) -> str:
@@ -110,24 +122,30 @@ def text(decision: Decision) -> str:
 
 
 @pytest.mark.parametrize("generation", ["8.4", "9"])
-@pytest.mark.parametrize(("words", "setting", "ends"), [
-    ({"protocol": "A"}, "protocol", (STAND_ALONE, STAND_ALONE)),
-    ({"after_sb_0pri": "discard-zero-changes"}, "after-sb-0pri", (STAND_ALONE, STAND_ALONE)),
-    ({"after_sb_2pri": "violently-as0p"}, "after-sb-2pri", (STAND_ALONE, STAND_ALONE)),
-    ({"allow_two_primaries": "yes"}, "allow-two-primaries", (STAND_ALONE, STAND_ALONE)),
-    ({"data_integrity_alg": "crc32c"}, "data-integrity-alg", (STAND_ALONE, STAND_ALONE)),
-    ({"verify_alg": "md5"}, "verify-alg", (STAND_ALONE, STAND_ALONE)),
-    ({"shared_secret": "x", "cram_hmac_alg": "sha1"}, "shared-secret", (CONNECTING, STAND_ALONE)),
-])
+@pytest.mark.parametrize(
+    ("words", "setting", "ends"),
+    [
+        ({"protocol": "A"}, "protocol", (STAND_ALONE, STAND_ALONE)),
+        ({"after_sb_0pri": "discard-zero-changes"}, "after-sb-0pri", (STAND_ALONE, STAND_ALONE)),
+        ({"after_sb_2pri": "violently-as0p"}, "after-sb-2pri", (STAND_ALONE, STAND_ALONE)),
+        ({"allow_two_primaries": "yes"}, "allow-two-primaries", (STAND_ALONE, STAND_ALONE)),
+        ({"data_integrity_alg": "crc32c"}, "data-integrity-alg", (STAND_ALONE, STAND_ALONE)),
+        ({"verify_alg": "md5"}, "verify-alg", (STAND_ALONE, STAND_ALONE)),
+        ({"shared_secret": "x", "cram_hmac_alg": "sha1"}, "shared-secret", (CONNECTING, STAND_ALONE)),
+    ],
+)
 def test_settings_that_differ(
-    generation: str, words: dict[str, str], setting: str, ends: tuple[ConnectionState, ConnectionState],
+    generation: str,
+    words: dict[str, str],
+    setting: str,
+    ends: tuple[ConnectionState, ConnectionState],
 ) -> None:
     """The orchestrator's own reader finds the setting in what the side that gave up logs (captures `wrong_*`)."""
     pair = meet(generation, SAME, having(OTHER, **words))
     assert {each.move for each in pair} == {Move.DROP}
     assert tuple(each.to for each in pair) == ends
     for each in pair:
-        found = trouble(text(each))
+        found = last_disconnect_reason(text(each))
         assert (found.setting if found else "") == (setting if each.to is STAND_ALONE else "")
     swapped = meet(generation, having(OTHER, **words), SAME)
     assert tuple(each.to for each in swapped) == ends[::-1]
@@ -149,8 +167,10 @@ def test_captured_ends_of_differing_settings_are_the_models() -> None:
     both = meet("8.4", SAME, having(OTHER, after_sb_0pri="discard-zero-changes"))
     for each in both:
         assert [line.format(**NAMES) for line in each.log[2:]][:5] == [
-            "drbd r0: conn( WFConnection -> WFReportParams ) ", "drbd r0: incompatible after-sb-0pri settings",
-            "drbd r0: conn( WFReportParams -> Disconnecting ) ", "drbd r0: error receiving ReportProtocol, e: -5 l: 1!",
+            "drbd r0: conn( WFConnection -> WFReportParams ) ",
+            "drbd r0: incompatible after-sb-0pri settings",
+            "drbd r0: conn( WFReportParams -> Disconnecting ) ",
+            "drbd r0: error receiving ReportProtocol, e: -5 l: 1!",
             "drbd r0: Connection closed",
         ]
     late, quick = meet("8.4", having(SAME, verify_alg="md5"), OTHER, 0)
@@ -166,7 +186,7 @@ def test_sizes(generation: str) -> None:
     big, small = SAME, evolve(OTHER, size=512)
     pair = meet(generation, big, small)
     assert [each.to for each in pair] == [STAND_ALONE, CONNECTING]
-    found = trouble(text(pair[0]))
+    found = last_disconnect_reason(text(pair[0]))
     assert found is not None
     assert found.setting == "disk size"
     shrinking = evolve(big, disk=DiskState.INCONSISTENT)
@@ -182,7 +202,7 @@ def test_a_declining_side_leaves_its_peer_trying_on_8_4_and_alone_on_9() -> None
         refusing, lost = meet(generation, older, newer)
         assert (refusing.reason, refusing.to) == ("primary", STAND_ALONE)
         assert (lost.move, lost.reason, lost.to) == (Move.DROP, "peer", end)
-        assert handshakes(text(lost).encode())[0].rule == lost.rule
+        assert parse_handshakes(text(lost).encode())[0].rule == lost.rule
     starts, declines = evolve(newer, node_id=0), evolve(older, node_id=1)
     assert "drbd r0: Declined by peer nas02 (id: 1), see the kernel log there" in text(meet("9", starts, declines)[0])
 

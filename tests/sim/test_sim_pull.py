@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from fixtures.sim.stack.stage import Scene, play
 from fixtures.sim.transport import SimTransport
-from orchestrator.commands import Command
-from orchestrator.transport import Exited, Outcome, Why
+from orchestrator.remote_command import Command
+from orchestrator.transport import CommandExited, Outcome, TransportFailure
 from tests.ssh.helpers import unknown
 
 
@@ -15,14 +15,14 @@ def test_bytes_code_and_limit() -> None:
     async def act(scene: Scene) -> None:
         nodes = SimTransport(scene.world, "one")
         for script, most in (("printf abc; exit 3", 10), ("printf abc", 2), ("true", 0)):
-            async with nodes.pull(Command("linux-nas01", ("sh", "-c", script)), most) as pulled:
+            async with nodes.stream_bytes(Command("linux-nas01", ("sh", "-c", script)), most) as pulled:
                 assert pulled.outcome is None
                 data = b"".join([piece async for piece in pulled])
                 found.append((data, pulled.outcome))
 
     play(0, act)
-    assert found[0] == (b"abc", Exited(3, b"", b""))
+    assert found[0] == (b"abc", CommandExited(3, b"", b""))
     assert found[1][0] == b"ab"
     assert found[1][1] is not None
-    unknown(found[1][1], Why.TOO_LONG)
-    assert found[2] == (b"", Exited(0, b"", b""))
+    unknown(found[1][1], TransportFailure.TOO_LONG)
+    assert found[2] == (b"", CommandExited(0, b"", b""))

@@ -12,8 +12,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Call
 from fixtures.sim.supervising import Watchman
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from states.goal import Direction
-from states.vocabulary import ConnectionState, Resource
+from states.model.goal import Direction
+from states.model.state_enums import ConnectionState, Resource
 from tests.sim.bare_pair import Bare, play
 
 NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
@@ -21,7 +21,9 @@ CONNECTED = ConnectionState.CONNECTED
 
 
 def config() -> Config:
-    nodes = {name: NodeSection(f"10.99.0.{11 + at}", f"10.99.1.{11 + at}", storage=at < 2) for at, name in enumerate(NAMES)}
+    nodes = {
+        name: NodeSection(f"10.99.0.{11 + at}", f"10.99.1.{11 + at}", storage=at < 2) for at, name in enumerate(NAMES)
+    }
     return Config(ClusterSection("sim"), nodes, {"r0": ResourceSection(disk="/dev/vda3", minor=1, primaries=1)})
 
 
@@ -57,6 +59,7 @@ def test_up_and_down() -> None:
 
 def test_a_primary_without_quorum_gets_it_back_from_the_other_copy() -> None:
     """The tie-breaker was lost, then the other copy. Both are there again."""
+
     async def act(scene: Bare) -> None:
         assert (await scene.operator.run()).code == 0
         for index in (2, 1):
@@ -98,7 +101,8 @@ def test_a_command_that_drbdadm_gave_up_on_is_sent_again() -> None:
 
 
 def supervised(act: Callable[[Bare, Watchman], Awaitable[None]]) -> tuple[Bare, list[str]]:
-    """What a supervisor tells while something happens; at the end all is well again, and nothing was done that cannot be undone."""
+    """What a supervisor tells while something happens; at the end all is well again, and nothing was done that cannot
+    be undone."""
     told: list[str] = []
 
     async def live(scene: Bare) -> None:
@@ -111,7 +115,7 @@ def supervised(act: Callable[[Bare, Watchman], Awaitable[None]]) -> tuple[Bare, 
             assert not watchman.sent()
             await act(scene, watchman)
             with anyio.fail_after(120):
-                while watchman.told.pictures[-1].state("r0") is not Resource.PRIMARY or watchman.told.alarms:
+                while watchman.told.pictures[-1].state_of_machine("r0") is not Resource.PRIMARY or watchman.told.alarms:
                     await sleep(0.5)
             assert not watchman.destructive()
             group.cancel_scope.cancel()
@@ -136,7 +140,9 @@ async def serves(scene: Bare, name: str, limit: float = 60) -> float:
 def test_the_primary_loses_power() -> None:
     async def act(scene: Bare, watchman: Watchman) -> None:
         scene.world.power_off(0)
-        assert await serves(scene, NAMES[1]) < 6, "three seconds of silence, and nobody waits for the lost node once more"
+        assert await serves(scene, NAMES[1]) < 6, (
+            "three seconds of silence, and nobody waits for the lost node once more"
+        )
         scene.write(1)
         await anyio.sleep(10)
         assert "repair-failed" not in "".join(watchman.told.lines)

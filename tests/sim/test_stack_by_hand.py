@@ -1,4 +1,5 @@
-"""The lab's scenarios of the same name on the simulator: a human as the fence, a dead BMC, and what a node that was away may not do."""
+"""The lab's scenarios of the same name on the simulator: a human as the fence, a dead BMC, and what a node that was
+away may not do."""
 
 from __future__ import annotations
 
@@ -12,13 +13,13 @@ from fixtures.sim.drbd.kernel import Written
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
+from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
-from orchestrator.config.stack import FenceSection
-from orchestrator.node.remote import Remote
-from orchestrator.run.journal import open_intents, read
-from orchestrator.written import FENCE_PATH
-from states.goal import Direction, Kind
+from orchestrator.config.stack_sections import FenceSection
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.journal import intents_without_outcome, read_records
+from orchestrator.text.file_templates import FENCE_PATH
+from states.model.goal import Direction, RefusalKind
 
 ONE, OTHER = NAMES
 
@@ -63,7 +64,9 @@ def test_a_human_is_the_fence() -> None:
             first, *who = machine.files.read(f"/run/orchestrate/asked.{NAMES[1 - index]}").split()
             assert int(first) > 0
             assert set(who) == {"DRBD", "r0", "dlm"}
-        seen = await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now))
+        seen = await look_at_all_nodes(
+            NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+        )
         assert [[fact.victim for fact in node.fencing] for node in seen.nodes] == [[OTHER], [ONE]]
         scene.world.power_off(1)
         assert await fence(scene, 0, "--ack", OTHER) == 0
@@ -105,7 +108,7 @@ def test_a_node_that_was_away_does_not_serve_what_it_has_left() -> None:
         for run in (scene.up, alone):
             said = await run()
             assert said.refused is not None
-            assert said.refused.kind is Kind.UNREACHABLE, said.text
+            assert said.refused.kind is RefusalKind.UNREACHABLE, said.text
         assert await fence(scene, 1, "--ack", ONE) == 0
         said = await alone()
         assert said.refused is not None
@@ -126,7 +129,9 @@ def test_one_node_after_the_other_and_its_peer_serves() -> None:
                 before = scene.stack.volumes.acked.count[peer]
                 said = await scene.operator.run(Direction.DOWN, only=name)
                 assert said.code == 0, said.text
-                assert not open_intents(read(scene.operator.folder / "one.jsonl")), "what came of each step is known"
+                assert not intents_without_outcome(read_records(scene.operator.folder / "one.jsonl")), (
+                    "what came of each step is known"
+                )
                 said = await scene.up()
                 assert said.code == 0, said.text
                 assert scene.stack.volumes.acked.count[peer] > before + 5
@@ -139,7 +144,9 @@ def test_one_node_after_the_other_and_its_peer_serves() -> None:
 
 
 def test_a_node_that_was_off_once_is_not_called_off_when_it_is_silent() -> None:
-    """The other one keeps for a while that it was shot. Then it is back, and later cut off from everything but its power."""
+    """The other one keeps for a while that it was shot. Then it is back, and later cut off from everything but its
+    power."""
+
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         assert await fence(scene, 0, "--node", OTHER) == 0
@@ -149,7 +156,7 @@ def test_a_node_that_was_off_once_is_not_called_off_when_it_is_silent() -> None:
         scene.wires(False)
         await anyio.sleep(40)  # of the virtual clock: everybody has noticed
         said = await scene.operator.run(degraded=True)
-        assert (said.code, said.facts.off) == (Kind.UNREACHABLE.value, frozenset())
+        assert (said.code, said.facts.nodes_known_off) == (RefusalKind.UNREACHABLE.value, frozenset())
         assert scene.power() == (True, True)
 
     assert not play(3, act).oracles.harms

@@ -1,4 +1,5 @@
-"""Two nodes that serve lose each other: exactly one is switched off, the other goes on, and nothing that was promised is gone."""
+"""Two nodes that serve lose each other: exactly one is switched off, the other goes on, and nothing that was promised
+is gone."""
 
 from __future__ import annotations
 
@@ -8,8 +9,8 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.parting import Parting, parting
 from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
-from orchestrator.node.remote import Remote
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
 
 SEEDS = 12
 
@@ -48,7 +49,8 @@ def test_without_the_head_start_some_kill_each_other() -> None:
 
 
 def test_without_fencing_promises_are_broken() -> None:
-    """The judge of lost writes can fail: where nobody is switched off both go on, and what one side promised the other never had."""
+    """The judge of lost writes can fail: where nobody is switched off both go on, and what one side promised the other
+    never had."""
     found = parting(1, stack_config(fencing=False))
     assert found.on == (True, True)
     assert all(count > 0 for count in found.written)
@@ -57,7 +59,8 @@ def test_without_fencing_promises_are_broken() -> None:
 
 
 def test_a_question_that_was_answered_long_ago_is_nobody_s() -> None:
-    """What a killed helper left behind: the node it names is a member and connected. `status` is silent, and `up` clears it."""
+    """What a killed helper left behind: the node it names is a member and connected. `status` is silent, and `up`
+    clears it."""
     config, (one, other) = stack_config(), NAMES
     seen: list[tuple[object, bool]] = []
 
@@ -68,7 +71,9 @@ def test_a_question_that_was_answered_long_ago_is_nobody_s() -> None:
         files.makedirs("/run/orchestrate")
         for asked in ("100  dlm DRBD r0\n", "100 DRBD\n"):
             files.write(mark, asked)
-            facts = await look_at_all(Remote(config, SimTransport(scene.world, "somebody"), scene.world.now))
+            facts = await look_at_all_nodes(
+                NodeScriptRunner(config, SimTransport(scene.world, "somebody"), scene.world.now)
+            )
             seen.append((facts.node(one).fencing, files.exists(mark)))
             assert (await scene.up()).code == 0
             assert not files.exists(mark)

@@ -1,4 +1,5 @@
-"""A file system that grows on the simulator: also where `up` is killed on the way, and where a node is switched off meanwhile."""
+"""A file system that grows on the simulator: also where `up` is killed on the way, and where a node is switched off
+meanwhile."""
 
 from __future__ import annotations
 
@@ -10,7 +11,7 @@ from fixtures.sim.stack.contents import FileSystem, content_of, token_of
 from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.stack.volumes import HEAD
 from orchestrator.config import Config
-from states.rules import stack as stack_rules
+from states.rules import stack_layers as stack_rules
 
 MIB = 2**20
 CELL = 64 * 1024
@@ -93,7 +94,7 @@ def test_a_file_system_made_for_one_node_gets_a_journal_for_the_other(seed: int)
         token, pair = token_of(evolve(head, journals=1)), volume.pair
         for index in (0, 1):  # as if somebody had made it so before they used us
             cells = pair.halves[index].cells
-            pair = pair.change(index, cells=(*cells[:HEAD], token, *cells[HEAD + 1:]))
+            pair = pair.change(index, cells=(*cells[:HEAD], token, *cells[HEAD + 1 :]))
         world.drbd.become(volume, pair, "under:somebody")
         said = await scene.up()
         assert (said.code, said.text) == (0, "")
@@ -105,8 +106,10 @@ def test_a_file_system_made_for_one_node_gets_a_journal_for_the_other(seed: int)
 
 def test_without_the_guards_a_node_writes_past_the_end_and_withdraws(monkeypatch: pytest.MonkeyPatch) -> None:
     """Both of them taken away: the wait in the decision, and the rule that is asked again before the step is sent."""
-    monkeypatch.setattr("states.planning.stack._Way._ready_everywhere", lambda *_: True)
-    monkeypatch.setattr(stack_rules, "LAYER_RULES", tuple(rule for rule in stack_rules.LAYER_RULES if rule.name != "all-see-the-size"))
+    monkeypatch.setattr("states.planning.stack_layers._StackPlanner._is_ready_on_all_nodes", lambda *_: True)
+    monkeypatch.setattr(
+        stack_rules, "LAYER_RULES", tuple(rule for rule in stack_rules.LAYER_RULES if rule.name != "all-see-the-size")
+    )
     withdrawn: list[bool] = []
 
     async def act(scene: Scene) -> None:

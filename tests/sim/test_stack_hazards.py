@@ -1,4 +1,5 @@
-"""What the simulated stack does where things go wrong, held to what was captured on real nodes; and LVM behind DRBD's back."""
+"""What the simulated stack does where things go wrong, held to what was captured on real nodes; and LVM behind DRBD's
+back."""
 
 from __future__ import annotations
 
@@ -12,7 +13,7 @@ from fixtures.sim.drbd.kernel import Written
 from fixtures.sim.machine import Finished
 from fixtures.sim.stack.shooting import Bmc
 from fixtures.sim.stack.stage import Scene, play
-from states.vocabulary import DiskState
+from states.model.state_enums import DiskState
 
 CAPTURES = Path(__file__).parents[2] / "fixtures" / "captures" / "stack"
 OPEN = "devices { global_filter = [ ] }"
@@ -64,7 +65,10 @@ def test_a_shared_group_with_its_locks_active_behind_drbd_is_let_go_too() -> Non
         for index in (0, 1):
             for unit in ("corosync", "dlm", "lvmlockd"):
                 assert (await typed(scene, index, "systemctl", "start", unit)).code == 0
-        for words in (("vgchange", "--lock-start", "--config", OPEN, "vg_opt"), ("lvchange", "-asy", "--config", OPEN, "vg_opt/opt")):
+        for words in (
+            ("vgchange", "--lock-start", "--config", OPEN, "vg_opt"),
+            ("lvchange", "-asy", "--config", OPEN, "vg_opt/opt"),
+        ):
             assert (await typed(scene, 0, *words)).code == 0
         assert scene.world.drbd.volumes[0].half(0).holder == "dm-0"
         said = await scene.up()
@@ -83,7 +87,9 @@ def test_a_group_mounted_behind_drbd_is_refused_and_stays_refused() -> None:
     async def act(scene: Scene) -> None:
         await behind(scene)
         scene.world.machines[0].files.makedirs("/mnt")
-        assert (await typed(scene, 0, "mount", "-t", "gfs2", "-o", "lockproto=lock_nolock", "/dev/vg_opt/opt", "/mnt")).code == 0
+        assert (
+            await typed(scene, 0, "mount", "-t", "gfs2", "-o", "lockproto=lock_nolock", "/dev/vg_opt/opt", "/mnt")
+        ).code == 0
         said = await scene.up()
         assert said.refused is not None
         assert (said.refused.rule, said.sent) == ("no-lvm-under-drbd", ("note-use:r0:linux-nas01",))
@@ -117,7 +123,11 @@ def test_corosync_alone_has_no_quorum_and_a_join_waits_for_it() -> None:
         scene.world.power_off(1)
         await typed(scene, 0, "systemctl", "start", "corosync")
         alone, real = await typed(scene, 0, "corosync-quorumtool", "-s"), captured("corosync-alone", "quorumtool")
-        for line in ("Quorate:          No", "Quorum:           1 Activity blocked", "Flags:            2Node WaitForAll"):
+        for line in (
+            "Quorate:          No",
+            "Quorum:           1 Activity blocked",
+            "Flags:            2Node WaitForAll",
+        ):
             assert line in real
             assert line in alone.stdout
         assert f"rc={alone.code} " in real
@@ -141,6 +151,7 @@ def test_corosync_alone_has_no_quorum_and_a_join_waits_for_it() -> None:
 
 def test_where_nobody_can_be_fenced_nothing_moves_not_even_after_the_link_is_back() -> None:
     """Captures fencing and healed-unfenced."""
+
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         scene.stack.shooting.addresses.clear()  # no BMC answers
@@ -172,6 +183,7 @@ def test_where_nobody_can_be_fenced_nothing_moves_not_even_after_the_link_is_bac
 
 def test_a_human_who_says_that_the_other_is_off_lets_it_go_on() -> None:
     """Capture partner-off."""
+
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         scene.stack.shooting.addresses.clear()
@@ -181,7 +193,9 @@ def test_a_human_who_says_that_the_other_is_off_lets_it_go_on() -> None:
         await typed(scene, 0, "dlm_tool", "fence_ack", "2")
         await anyio.sleep(3)
         assert scene.world.machines[0].files.read("/sys/kernel/dlm/opt/recover_status") == "ff\n"
-        assert scene.world.machines[0].files.read("/sys/fs/gfs2/sim:opt/lock_module/block") == "1\n"  # the journal is behind a frozen DRBD
+        assert (
+            scene.world.machines[0].files.read("/sys/fs/gfs2/sim:opt/lock_module/block") == "1\n"
+        )  # the journal is behind a frozen DRBD
 
     play(4, act)
 

@@ -1,4 +1,5 @@
-"""The whole stack on the simulator: from blank disks to Samba on both nodes, silence, down again; and an orchestrator that is killed."""
+"""The whole stack on the simulator: from blank disks to Samba on both nodes, silence, down again; and an orchestrator
+that is killed."""
 
 from __future__ import annotations
 
@@ -12,14 +13,31 @@ from fixtures.sim.machine import Call
 from fixtures.sim.runs import KILLED, Life, Said
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene, play, stack_config
-from orchestrator.config.stack import NfsSection
+from orchestrator.config.stack_sections import NfsSection
 
-STARTS = ("start corosync", "start dlm", "start lvmlockd", "vgchange --lock-start vg_opt", "lvchange -asy vg_opt/opt", "mount /opt",
-          "start smbd")
-STOPS = ("stop smbd", "umount /opt", "lvchange -an vg_opt/opt", "vgchange --lock-stop vg_opt", "stop lvmlockd", "stop dlm",
-         "stop corosync")
-MADE = ("vgcreate --shared -y vg_opt /dev/drbd1", "lvcreate -an -Wn -Zn -l 100%FREE -n opt vg_opt",
-        "mkfs.gfs2 -q -O -K -p lock_dlm -t sim:opt -j 2 -J 32 /dev/vg_opt/opt")
+STARTS = (
+    "start corosync",
+    "start dlm",
+    "start lvmlockd",
+    "vgchange --lock-start vg_opt",
+    "lvchange -asy vg_opt/opt",
+    "mount /opt",
+    "start smbd",
+)
+STOPS = (
+    "stop smbd",
+    "umount /opt",
+    "lvchange -an vg_opt/opt",
+    "vgchange --lock-stop vg_opt",
+    "stop lvmlockd",
+    "stop dlm",
+    "stop corosync",
+)
+MADE = (
+    "vgcreate --shared -y vg_opt /dev/drbd1",
+    "lvcreate -an -Wn -Zn -l 100%FREE -n opt vg_opt",
+    "mkfs.gfs2 -q -O -K -p lock_dlm -t sim:opt -j 2 -J 32 /dev/vg_opt/opt",
+)
 POINTS = 160
 """An `up` from blank disks passes more of the points at which it may be killed than this."""
 
@@ -37,11 +55,16 @@ def in_order(log: list[str], wanted: tuple[str, ...]) -> bool:
 def serves(scene: Scene, index: int) -> bool:
     """The share's file system is there and takes writes, and smbd runs."""
     volumes = scene.stack.volumes
-    return "/opt" in volumes.mounts[index] and not volumes.mounts[index]["/opt"].blocked and scene.stack.services.running(index, "smbd")
+    return (
+        "/opt" in volumes.mounts[index]
+        and not volumes.mounts[index]["/opt"].blocked
+        and scene.stack.services.running(index, "smbd")
+    )
 
 
 def test_unmounting_may_take_minutes() -> None:
     """All that applications have written goes to both disks first, which may be gigabytes."""
+
     async def act(scene: Scene) -> None:
         await scene.brought_up()
         tools = scene.world.machines[0].tools
@@ -72,7 +95,9 @@ def test_up_from_blank_disks_then_silence_then_down(seed: int) -> None:
             log = on(scene, node)
             starts = [words.replace(MADE[0], STARTS[3]) for words in log]  # vgcreate starts the locks as well
             assert in_order(starts, STARTS), log
-            assert log.index("drbdadm primary r0") < min(log.index(words) for words in log if words.startswith(("vgc", "vgchange")))
+            assert log.index("drbdadm primary r0") < min(
+                log.index(words) for words in log if words.startswith(("vgc", "vgchange"))
+            )
         assert in_order([one.words for one in scene.stack.log], MADE)
         steps.append(len(scene.stack.log))
         said.append(await scene.up())
@@ -97,7 +122,9 @@ def test_up_from_blank_disks_then_silence_then_down(seed: int) -> None:
 def test_what_was_written_is_there_after_down_and_up() -> None:
     async def act(scene: Scene) -> None:
         await scene.brought_up()
-        assert all(scene.stack.volumes.write(index, "/opt", file).value == "done" for index, file in ((0, 0), (1, 1), (0, 1)))
+        assert all(
+            scene.stack.volumes.write(index, "/opt", file).value == "done" for index, file in ((0, 0), (1, 1), (0, 1))
+        )
         await scene.down()
         made = [one.words for one in scene.stack.log if one.words in MADE]
         await scene.brought_up()

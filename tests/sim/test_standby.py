@@ -9,48 +9,53 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all
-from orchestrator.config.digest import digest_of
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
-from orchestrator.node.remote import Remote
-from orchestrator.supervisor.observe.lock import Standby
-from states.goal import Direction
-from states.supervision import supervision
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.supervisor.observe.supervisor_lock import Standby
+from states.model.goal import Direction
+from states.model.supervisor_status import describe_supervisor_status
 from tests.sim.test_service_supervised import supervised, until_answered
 
 
 def second(scene, watchman, tmp_path):
     (tmp_path / "other").mkdir()
     other = Watchman(scene, tmp_path / "other", "watch:2:0")
-    scene.world.goals[other.name] = scene.world.config.goal(Direction.UP, degraded=True)
+    scene.world.goals[other.name] = scene.world.config.build_goal(Direction.UP, degraded=True)
     return other
 
 
 def give_no_signs(watchman):
     """As after a power cut of its machine, no command of it arrives, and its followers stay on the nodes."""
+
     async def never(command):
         await anyio.sleep_forever()
 
     watchman.supervisor.remote.transport = mute = type("Mute", (), {"run": staticmethod(never)})()
     for follower in watchman.supervisor.observer._followers.values():
-        mute.follow, follower.transport = follower.transport.follow, mute
+        mute.stream_lines, follower.transport = follower.transport.stream_lines, mute
 
 
 async def seen(scene, config=None):
-    facts = await look_at_all(Remote(scene.world.config, SimTransport(scene.world, "looks"), scene.world.now))
-    return supervision([node.watcher for node in facts.nodes], digest_of(config or scene.world.config))
+    facts = await look_at_all_nodes(
+        NodeScriptRunner(scene.world.config, SimTransport(scene.world, "looks"), scene.world.now)
+    )
+    return describe_supervisor_status(
+        [node.watcher for node in facts.nodes], config_digest(config or scene.world.config)
+    )
 
 
 def test_a_standby_waits_for_a_living_one_and_takes_over_from_one_that_vanished_with_the_serving_node(tmp_path):
     async def act(scene, watchman):
         standby = Standby(SimTransport(scene.world, "standby"), NAMES)
         with anyio.move_on_after(60) as waited:
-            await standby.wait()
+            await standby.wait_until_lock_free()
         assert waited.cancelled_caught
         give_no_signs(watchman)
         scene.stack.cut(0)
         with anyio.fail_after(12):
-            assert list(await standby.wait()) == [NAMES[0]]
+            assert list(await standby.wait_until_lock_free()) == [NAMES[0]]
         async with anyio.create_task_group() as group:
             group.start_soon(second(scene, watchman, tmp_path).run)
             await until_answered(scene, 1, 60)
@@ -64,7 +69,7 @@ def test_a_standby_knows_when_it_reaches_no_node(tmp_path):
     async def act(scene, watchman):
         standby = Standby(SimTransport(scene.world, "standby"), NAMES)
         async with anyio.create_task_group() as group:
-            group.start_soon(standby.wait)
+            group.start_soon(standby.wait_until_lock_free)
             await sleep(30)
             assert not standby.is_cut_off
             standby.transport.dead = True

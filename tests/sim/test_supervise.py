@@ -1,4 +1,5 @@
-"""The supervisor on simulated nodes: for each fault what it sees, what it decides, and what comes of it; and nothing is ever lost.
+"""The supervisor on simulated nodes: for each fault what it sees, what it decides, and what comes of it; and nothing is
+ever lost.
 
 Every `sleep` here is on the virtual clock.
 """
@@ -22,10 +23,10 @@ from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.config import Config
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.run.journal import read
-from states.alarm import Severity
-from states.vocabulary import Layer, Resource
-from states.watch.picture import Picture
+from orchestrator.run.journal import read_records
+from states.model.alarm import Severity
+from states.model.state_enums import Layer, Resource
+from states.watch.cluster_snapshot import ClusterSnapshot
 
 ONE, OTHER = NAMES
 HERE = Path(__file__).parent / "supervised"
@@ -61,8 +62,8 @@ def supervised(
 def whole(watchman: Watchman) -> bool:
     """The last picture shows a cluster that is as it should be, and nobody is alarmed."""
     picture = watchman.told.pictures[-1]
-    layers = all(picture.state(machine) is Layer.UP for machine in SERVED)
-    return picture.state("r0") is Resource.DUAL_PRIMARY and layers and not watchman.told.alarms
+    layers = all(picture.state_of_machine(machine) is Layer.UP for machine in SERVED)
+    return picture.state_of_machine("r0") is Resource.DUAL_PRIMARY and layers and not watchman.told.alarms
 
 
 async def until_whole(watchman: Watchman, limit: float) -> None:
@@ -128,14 +129,16 @@ def test_a_power_cut_is_seen_and_the_node_is_brought_back(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_an_alarm_stays_until_its_cause_was_seen_to_be_gone(tmp_path: Path, seed: int) -> None:
-    """While the node comes back r0 is Unknown at times, then copied, and the repair is our own: it is not whole before two serve it."""
+    """While the node comes back r0 is Unknown at times, then copied, and the repair is our own: it is not whole before
+    two serve it."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.stack.cut(1)
         await anyio.sleep(60)
         assert "degraded:r0" in watchman.told.alarms
         scene.world.power_on(1)
         with anyio.fail_after(180):
-            while watchman.told.pictures[-1].state("r0") is not Resource.DUAL_PRIMARY:
+            while watchman.told.pictures[-1].state_of_machine("r0") is not Resource.DUAL_PRIMARY:
                 assert any(key.endswith(":r0") for key in watchman.told.alarms), watchman.told.lines[-5:]
                 await sleep(0.05)
         await until_whole(watchman, 60)
@@ -143,10 +146,12 @@ def test_an_alarm_stays_until_its_cause_was_seen_to_be_gone(tmp_path: Path, seed
     supervised(tmp_path, act, seed=seed)
 
 
-# -- each fault: seen, decided, and what came of it ------------------------------------------------------------------------
+# -- each fault: seen, decided, and what came of it --------------------------------------------------------------------
+
 
 def test_a_replication_cut_costs_one_node_which_is_brought_back(tmp_path: Path) -> None:
     """Both lose each other: one is switched off by the other, and comes back once the wire works."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.wires(False)
         await anyio.sleep(60)
@@ -178,6 +183,7 @@ def test_a_management_cut_is_alarmed_and_nothing_is_done(tmp_path: Path) -> None
 
 def test_what_fails_where_it_cannot_be_seen_waits_until_it_can(tmp_path: Path) -> None:
     """smbd dies on a node that cannot be reached; beside it nothing shared is touched, either."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.world.management(1, False)
         await anyio.sleep(30)
@@ -194,6 +200,7 @@ def test_what_fails_where_it_cannot_be_seen_waits_until_it_can(tmp_path: Path) -
 
 def test_both_networks_cut(tmp_path: Path) -> None:
     """One node is shot by the other, and nobody sees the other one for a while."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         for index in (0, 1):
             scene.world.management(index, False)
@@ -215,6 +222,7 @@ def test_both_networks_cut(tmp_path: Path) -> None:
 
 def test_the_lock_manager_killed(tmp_path: Path) -> None:
     """dlm ends and leaves its lockspaces: the node hangs, is shot by the other, and brought back when it has booted."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.stack.kill_corosync(1)
         with anyio.fail_after(60):
@@ -240,12 +248,15 @@ def test_a_lost_disk_is_attached_again(tmp_path: Path) -> None:
 @pytest.mark.parametrize("late", [0, 1])
 def test_one_sides_news_of_a_lost_disk_is_no_reason_to_fear_for_the_data(tmp_path: Path, late: int) -> None:
     """Blocks are out of sync from then on. Who has the disk may say so before who has lost it says anything."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         assert watchman.supervisor is not None
         transport = watchman.supervisor.remote.transport
         assert isinstance(transport, SimTransport)
         transport.late[late] = 0.1
-        scene.world.each("world:disk-failed-by-a-write", lambda pair: kernel.write(kernel.fail_disk(pair, 1), 0, 0, 77)[0])
+        scene.world.each(
+            "world:disk-failed-by-a-write", lambda pair: kernel.write(kernel.fail_disk(pair, 1), 0, 0, 77)[0]
+        )
         await until_whole_again(watchman, 120)
 
     _, watchman = supervised(tmp_path, act)
@@ -254,7 +265,8 @@ def test_one_sides_news_of_a_lost_disk_is_no_reason_to_fear_for_the_data(tmp_pat
     assert not [line for line in story if "uspect" in line]
 
 
-# -- what is no supervisor's business ------------------------------------------------------------------------------------
+# -- what is no supervisor's business ----------------------------------------------------------------------------------
+
 
 def test_what_does_not_stay_up_is_given_up(tmp_path: Path) -> None:
     async def act(scene: Scene, watchman: Watchman) -> None:
@@ -304,12 +316,13 @@ def test_a_layer_that_is_only_watched(tmp_path: Path, policy: str) -> None:
     supervised(tmp_path, act, config)
 
 
-# -- those who are told --------------------------------------------------------------------------------------------------
+# -- those who are told ------------------------------------------------------------------------------------------------
+
 
 class Broken:
     """A Listener with a bug in each of its parts."""
 
-    def picture(self, picture: Picture) -> None:
+    def on_picture(self, picture: ClusterSnapshot) -> None:
         """See Listener."""
         raise KeyError(picture.cluster)
 
@@ -336,7 +349,8 @@ def test_a_listeners_bug_is_kept_whole_and_supervision_goes_on(tmp_path: Path) -
     supervised(tmp_path, act)
 
 
-# -- commands go first ---------------------------------------------------------------------------------------------------
+# -- commands go first -------------------------------------------------------------------------------------------------
+
 
 def test_a_command_gets_the_lease_at_once_from_a_supervisor_at_rest(tmp_path: Path) -> None:
     async def act(scene: Scene, watchman: Watchman) -> None:
@@ -349,7 +363,9 @@ def test_a_command_gets_the_lease_at_once_from_a_supervisor_at_rest(tmp_path: Pa
 
 @pytest.mark.parametrize("after", [2.0, 5.0, 8.0, 12.0])
 def test_a_command_gets_the_lease_in_the_middle_of_a_repair(tmp_path: Path, after: float) -> None:
-    """Within 2 s of asking, or of the end of the step in flight; and what the supervisor had begun the command brings to its end."""
+    """Within 2 s of asking, or of the end of the step in flight; and what the supervisor had begun the command brings
+    to its end."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.stack.cut(1)
         await anyio.sleep(40)
@@ -357,7 +373,11 @@ def test_a_command_gets_the_lease_in_the_middle_of_a_repair(tmp_path: Path, afte
         await anyio.sleep(after)
         asked = anyio.current_time()
         said = await scene.up()
-        records = [record for record in read(scene.operator.folder / f"{scene.operator.machine}.jsonl") if record["at"] >= asked - 0.01]
+        records = [
+            record
+            for record in read_records(scene.operator.folder / f"{scene.operator.machine}.jsonl")
+            if record["at"] >= asked - 0.01
+        ]
         looked = next(record["at"] for record in records if record["kind"] == "looked")
         in_flight = [record["at"] for record in watchman.records("outcome") if asked < record["at"] < looked]
         assert looked - max([asked, *in_flight]) < 2

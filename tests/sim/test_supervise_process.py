@@ -1,4 +1,5 @@
-"""`orchestrate supervise` as a process, on simulated nodes behind real SSH: signals, what systemd hears, a second one, a bad file."""
+"""`orchestrate supervise` as a process, on simulated nodes behind real SSH: signals, what systemd hears, a second one,
+a bad file."""
 
 from __future__ import annotations
 
@@ -17,7 +18,7 @@ from typing import Any
 import pytest
 
 from fixtures.sim.stage import Staging, staged
-from orchestrator.supervisor.tell.http import KEPT
+from orchestrator.supervisor.listeners.http_server import METRICS_CACHE_SECONDS
 
 ORCHESTRATE = [sys.executable, "-m", "orchestrator"]
 PATIENCE = 60.0
@@ -45,7 +46,9 @@ class Process:
         env.pop("WATCHDOG_PID", None)
         with self.log.open("w") as out:
             named = [word for config in configs for word in ("-c", str(config))]
-            self.process = subprocess.Popen([*ORCHESTRATE, "supervise", "--log-format", "json", *named, *options], stderr=out, env=env)
+            self.process = subprocess.Popen(
+                [*ORCHESTRATE, "supervise", "--log-format", "json", *named, *options], stderr=out, env=env
+            )
 
     def told(self, word: str) -> str:
         """What systemd is told that has this word in it; TimeoutError if it is not."""
@@ -74,7 +77,8 @@ class Process:
         self.logged(lambda record: record.get("machine") == "r0")
 
     def end(self) -> tuple[int, float]:
-        """SIGTERM: its exit code, and the seconds it took. Those in which it only waited for a core, which others had, do not count."""
+        """SIGTERM: its exit code, and the seconds it took. Those in which it only waited for a core, which others had,
+        do not count."""
         queued = waited = self._queued()
         gone = os.pidfd_open(self.process.pid)
         began = time.monotonic()
@@ -92,7 +96,8 @@ class Process:
         self.socket.close()
 
     def _queued(self) -> float:
-        """Seconds for which it was ready to run and had no core, so far (proc/PID/schedstat, second field); 0 where nobody counts."""
+        """Seconds for which it was ready to run and had no core, so far (proc/PID/schedstat, second field); 0 where
+        nobody counts."""
         try:
             return int(Path(f"/proc/{self.process.pid}/schedstat").read_text().split()[1]) / 1e9
         except (OSError, IndexError):
@@ -119,7 +124,9 @@ def test_it_ends_within_a_second(supervisor: Process) -> None:
 
 
 def test_a_second_one_is_refused(supervisor: Process, cluster: Path) -> None:
-    second = subprocess.run([*ORCHESTRATE, "-c", str(cluster), "supervise"], capture_output=True, text=True, timeout=PATIENCE, check=False)
+    second = subprocess.run(
+        [*ORCHESTRATE, "-c", str(cluster), "supervise"], capture_output=True, text=True, timeout=PATIENCE, check=False
+    )
     assert second.returncode == 75
     assert "watches linux-nas01 already" in second.stderr
 
@@ -153,7 +160,7 @@ def test_it_listens_where_it_is_told_to_from_then_on(supervisor: Process, cluste
             end = time.monotonic() + PATIENCE
             while b'orchestrate_supervised{cluster="simulated"} 1' not in page(port):
                 assert time.monotonic() < end, page(port)
-                time.sleep(KEPT)  # a page is handed out for so long
+                time.sleep(METRICS_CACHE_SECONDS)  # a page is handed out for so long
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", ports[0]))
     finally:
@@ -182,7 +189,9 @@ def test_maintenance_is_seen_at_once_and_shown(supervisor: Process, cluster: Pat
     subprocess.run([*command, "on", "linux-nas02", "--why", why], check=True, timeout=PATIENCE)
     supervisor.logged(lambda record: record["event"] == "maintenance" and record["nodes"] == ["linux-nas02"])
     status = [*ORCHESTRATE, "-c", str(cluster), "status"]
-    said = json.loads(subprocess.run([*status, "--json"], capture_output=True, text=True, timeout=PATIENCE, check=True).stdout)
+    said = json.loads(
+        subprocess.run([*status, "--json"], capture_output=True, text=True, timeout=PATIENCE, check=True).stdout
+    )
     assert said["nodes"]["linux-nas02"]["maintenance"] == kept
     assert kept in subprocess.run(status, capture_output=True, text=True, timeout=PATIENCE, check=True).stdout
     subprocess.run([*command, "off"], check=True, timeout=PATIENCE)
@@ -192,7 +201,9 @@ def test_maintenance_is_seen_at_once_and_shown(supervisor: Process, cluster: Pat
 def test_a_command_goes_first_and_what_it_took_down_stays_down(supervisor: Process, cluster: Path) -> None:
     subprocess.run([*ORCHESTRATE, "-c", str(cluster), "down", "-q"], check=True, timeout=PATIENCE)
     supervisor.logged(lambda record: record["event"] == "maintenance" and len(record["nodes"]) == 2)
-    check = subprocess.run([*ORCHESTRATE, "-c", str(cluster), "supervise", "--check"], capture_output=True, text=True, timeout=PATIENCE)
+    check = subprocess.run(
+        [*ORCHESTRATE, "-c", str(cluster), "supervise", "--check"], capture_output=True, text=True, timeout=PATIENCE
+    )
     assert (check.returncode, "would repair nothing" in check.stdout) == (0, True)
     subprocess.run([*ORCHESTRATE, "-c", str(cluster), "up", "-q"], check=True, timeout=PATIENCE)
     supervisor.logged(lambda record: record["event"] == "maintenance" and record["nodes"] == [])
@@ -212,14 +223,18 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 def test_a_clusters_trouble_is_its_own(folder: Path, tmp_path: Path) -> None:
-    """The second one's journal is damaged, then mended; its file cannot be read, then is gone, then there again. The first is watched."""
+    """The second one's journal is damaged, then mended; its file cannot be read, then is gone, then there again. The
+    first is watched."""
     other = sorted(folder.glob("*.toml"))[1]
     good, journal, damaged = other.read_text(), folder / "journal-2.jsonl", "no record\n" * 2
     journal.write_text(damaged)
     found = Process(tmp_path, folder)
     try:
         found.told("READY=1")
-        assert "damaged" in found.logged(lambda record: record["event"] == "ended" and record["cluster"] == "simulated-2")["seen"]
+        assert (
+            "damaged"
+            in found.logged(lambda record: record["event"] == "ended" and record["cluster"] == "simulated-2")["seen"]
+        )
         found.logged(lambda record: record.get("machine") == "r0" and record["cluster"] == "simulated-1")
         journal.unlink()
         found.logged(lambda record: record.get("machine") == "r0" and record["cluster"] == "simulated-2")
@@ -232,10 +247,14 @@ def test_a_clusters_trouble_is_its_own(folder: Path, tmp_path: Path) -> None:
         found.process.send_signal(signal.SIGHUP)
         found.logged(lambda record: record.get("machine") == "r0" and record["cluster"] == "simulated-2", seen)
         assert found.end()[0] == 0
-        begun = [json.loads(line) for line in found.log.read_text().splitlines() if '"first_seen"' in line and '"r0"' in line]
+        begun = [
+            json.loads(line) for line in found.log.read_text().splitlines() if '"first_seen"' in line and '"r0"' in line
+        ]
         clusters = [record["cluster"] for record in begun]
         assert clusters.count("simulated-1") == 1, "the first was never disturbed"
-        assert clusters.count("simulated-2") == 2, "the second was begun when its journal was whole, and when its file was there again"
+        assert clusters.count("simulated-2") == 2, (
+            "the second was begun when its journal was whole, and when its file was there again"
+        )
     finally:
         found.over()
 
@@ -276,8 +295,12 @@ def alerting(path: Path) -> str:
     return f'\n[supervise.alerts]\ncommand = ["sh", "-c", "(cat; echo) >>{path}"]\n'
 
 
-@pytest.mark.parametrize(("typo", "name"), [(("listen", "lissen"), "simulated-2"), (('"simulated-2"', '"two words"'), "typo.toml")])
-def test_a_file_with_a_typo_is_a_metric_a_503_and_an_alert(folder: Path, tmp_path: Path, typo: tuple[str, str], name: str) -> None:
+@pytest.mark.parametrize(
+    ("typo", "name"), [(("listen", "lissen"), "simulated-2"), (('"simulated-2"', '"two words"'), "typo.toml")]
+)
+def test_a_file_with_a_typo_is_a_metric_a_503_and_an_alert(
+    folder: Path, tmp_path: Path, typo: tuple[str, str], name: str
+) -> None:
     """It has no alerts of its own, so those of the other file are used."""
     one, other = (path.read_text() for path in sorted(folder.glob("*.toml")))
     good, bad, port, told = tmp_path / "good.toml", tmp_path / "typo.toml", free_port(), tmp_path / "alerts"
@@ -302,7 +325,12 @@ def test_a_file_with_a_typo_is_a_metric_a_503_and_an_alert(folder: Path, tmp_pat
 def test_the_only_file_has_a_typo_and_its_own_channel_hears_of_it(cluster: Path, tmp_path: Path) -> None:
     bad, told = tmp_path / "typo.toml", tmp_path / "alerts"
     bad.write_text(f"{cluster.read_text()}flap = 3\n{alerting(told)}")
-    assert subprocess.run([*ORCHESTRATE, "supervise", "-c", str(bad)], capture_output=True, timeout=PATIENCE, check=False).returncode == 2
+    assert (
+        subprocess.run(
+            [*ORCHESTRATE, "supervise", "-c", str(bad)], capture_output=True, timeout=PATIENCE, check=False
+        ).returncode
+        == 2
+    )
     assert alerts_in(told) == [("not-watched", "simulated", "raised")]
 
 
@@ -316,7 +344,9 @@ def test_a_changed_file_is_an_alarm(supervisor: Process, cluster: Path) -> None:
     supervisor.logged(lambda record: record["event"] == "alarm_cleared" and record["alarm"] == "config-changed")
 
 
-def test_a_standby_takes_over_from_a_paused_one_which_then_steps_back(supervisor: Process, cluster: Path, tmp_path: Path) -> None:
+def test_a_standby_takes_over_from_a_paused_one_which_then_steps_back(
+    supervisor: Process, cluster: Path, tmp_path: Path
+) -> None:
     (tmp_path / "standby").mkdir()
     standby = Process(tmp_path / "standby", cluster, options=("--standby",))
     try:

@@ -1,4 +1,5 @@
-"""What a supervisor itself may meet: a second one, a clock that is set, a command that is at work for hours, a full disk.
+"""What a supervisor itself may meet: a second one, a clock that is set, a command that is at work for hours, a full
+disk.
 
 Every `sleep` here is on the virtual clock.
 """
@@ -18,11 +19,11 @@ from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.errors import LeaseHeldError
-from orchestrator.node.lease import SUPERVISOR
-from orchestrator.node.remote import Remote
-from orchestrator.supervisor.supervisor import remembered
-from states.advice.served import Answer, served
-from states.watch.picture import Picture
+from orchestrator.node.lease import SUPERVISOR_SUFFIX
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.supervisor.supervisor import repair_history_from_journal
+from states.advice.serving_summary import ServingState, summarize_serving
+from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.sim.test_supervise import supervised, until_whole, until_whole_again
 from tests.unit.test_journal import file_size_limit
 
@@ -31,7 +32,9 @@ SOMEBODY = "somebody:9:9"
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_of_two_supervisors_one_is_left_after_a_power_cut_of_both_nodes(tmp_path: Path, seed: int) -> None:
-    """One stands by, and tries every 10 s. While nothing answers nobody refuses it; once the nodes are back somebody has to."""
+    """One stands by, and tries every 10 s. While nothing answers nobody refuses it; once the nodes are back somebody
+    has to."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         others: list[Watchman] = []
 
@@ -76,14 +79,19 @@ def test_a_clock_that_is_set_back_puts_no_repair_off(tmp_path: Path) -> None:
 
 def test_a_clock_that_was_behind_at_the_start_gives_nothing_up() -> None:
     """Repairs of half a year, and a machine that begins with its clock a year behind: none of them was just now."""
-    past = [{"kind": "run", "run": "1", "holder": f"me:1:0{SUPERVISOR}", "at": 0.0}]
-    past += [{"kind": "intent", "run": "1", "key": f"start-layer:samba:{NAMES[0]}", "at": 1e9 + days * 86400} for days in (0, 60, 120)]
-    assert len(remembered(past, 1e9 + 120 * 86400 + 60, 3, 600).tried) == 1
-    assert not remembered(past, 1e9 - 365 * 86400, 3, 600).tried
+    past = [{"kind": "run", "run": "1", "holder": f"me:1:0{SUPERVISOR_SUFFIX}", "at": 0.0}]
+    past += [
+        {"kind": "intent", "run": "1", "key": f"start-layer:samba:{NAMES[0]}", "at": 1e9 + days * 86400}
+        for days in (0, 60, 120)
+    ]
+    assert len(repair_history_from_journal(past, 1e9 + 120 * 86400 + 60, 3, 600).tried) == 1
+    assert not repair_history_from_journal(past, 1e9 - 365 * 86400, 3, 600).tried
 
 
 def test_what_nobody_can_see_has_not_ended_with_a_restart(tmp_path: Path) -> None:
-    """smbd is dead on a node that then cannot be reached, and the supervisor begins anew: the alarm stands until somebody has looked."""
+    """smbd is dead on a node that then cannot be reached, and the supervisor begins anew: the alarm stands until
+    somebody has looked."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
         dead = f"layer-down:samba on {NAMES[1]}"
         scene.stack.services.end(1, "smbd")
@@ -108,15 +116,17 @@ def test_what_nobody_can_see_has_not_ended_with_a_restart(tmp_path: Path) -> Non
 
 
 def test_trouble_that_lasts_is_told_whoever_is_at_work(tmp_path: Path) -> None:
-    """A command that holds the lease for hours, and all that while smbd is dead on both: nobody serves, and that is critical."""
+    """A command that holds the lease for hours, and all that while smbd is dead on both: nobody serves, and that is
+    critical."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
-        remote = Remote(scene.world.config, SimTransport(scene.world, SOMEBODY), scene.world.now)
-        epochs = {name: (await remote.lease(name, SOMEBODY)).epoch or 0 for name in NAMES}
+        remote = NodeScriptRunner(scene.world.config, SimTransport(scene.world, SOMEBODY), scene.world.now)
+        epochs = {name: (await remote.take_lease_and_look(name, SOMEBODY)).epoch or 0 for name in NAMES}
 
         async def renew() -> None:
             while True:
                 for name, epoch in epochs.items():
-                    await remote.renew(name, SOMEBODY, epoch)
+                    await remote.renew_lease(name, SOMEBODY, epoch)
                 await sleep(5)
 
         async with anyio.create_task_group() as group:
@@ -132,7 +142,7 @@ def test_trouble_that_lasts_is_told_whoever_is_at_work(tmp_path: Path) -> None:
             assert {alarm.severity.value for alarm in watchman.told.pictures[-1].alarms} == {"critical"}
             group.cancel_scope.cancel()
         for name in NAMES:
-            await remote.release(name, SOMEBODY)
+            await remote.release_lease(name, SOMEBODY)
         await until_whole(watchman, 60)
 
     supervised(tmp_path, act)
@@ -140,7 +150,9 @@ def test_trouble_that_lasts_is_told_whoever_is_at_work(tmp_path: Path) -> None:
 
 def test_who_begins_anew_knows_that_a_node_that_is_off_is_in_maintenance(tmp_path: Path) -> None:
     async def act(scene: Scene, watchman: Watchman) -> None:
-        await Remote(scene.world.config, SimTransport(scene.world, SOMEBODY), scene.world.now).set_mark(NAMES[1], "new memory")
+        await NodeScriptRunner(
+            scene.world.config, SimTransport(scene.world, SOMEBODY), scene.world.now
+        ).set_maintenance_mark(NAMES[1], "new memory")
         await anyio.sleep(5)  # the mark is heard
         scene.stack.cut(1)
         await anyio.sleep(60)  # the node is missed, fenced, and would be told of
@@ -199,13 +211,14 @@ def test_a_down_that_was_refused_has_changed_nothing(tmp_path: Path) -> None:
 
 def test_the_end_of_maintenance_is_no_up(tmp_path: Path) -> None:
     """Taken down for new memory: whoever ends the maintenance has not yet closed the case."""
+
     async def act(scene: Scene, watchman: Watchman) -> None:
-        remote = Remote(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
+        remote = NodeScriptRunner(scene.world.config, SimTransport(scene.world, "somebody"), scene.world.now)
         for name in NAMES:
-            await remote.set_mark(name, "new memory")
+            await remote.set_maintenance_mark(name, "new memory")
         assert (await scene.down()).code == 0
         for name in NAMES:
-            await remote.set_mark(name, "-")
+            await remote.set_maintenance_mark(name, "-")
         await anyio.sleep(400)  # of the virtual clock: far longer than any repair waits
         assert watchman.sent() == []
         assert (await scene.up()).code == 0
@@ -219,8 +232,8 @@ def test_it_is_not_said_that_nobody_serves_while_a_command_has_begun_to(tmp_path
     said: list[tuple[bool, bool]] = []
 
     class Listener:
-        def picture(self, picture: Picture) -> None:
-            serves = served(picture.goal, picture.facts).answer is Answer.YES
+        def on_picture(self, picture: ClusterSnapshot) -> None:
+            serves = summarize_serving(picture.goal, picture.facts).answer is ServingState.YES
             said.append((serves, any(alarm.name == "not-served" for alarm in picture.alarms)))
 
         async def run(self) -> None:

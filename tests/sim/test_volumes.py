@@ -19,17 +19,17 @@ from fixtures.sim.seeds import run_seed, with_two_volumes
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.world import World
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, VolumeSection
-from states.evolve import evolve
-from states.facts import ClusterFacts, Generation
-from states.goal import Direction, Ledger
-from states.machines.pair import Pair
-from states.machines.resource import classify
-from states.planning.assessment import consent_for
-from states.vocabulary import DiskState, Resource
-from states.volumes import by_volume
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, DrbdGeneration
+from states.model.fast_evolve import evolve
+from states.model.goal import Direction, RunLedger
+from states.model.state_enums import DiskState, Resource
+from states.model.volume_views import facts_per_volume
+from states.planning.split_brain_assessment import build_consent
 
 N1, N2 = "linux-nas01", "linux-nas02"
-V84, V9 = Generation.V84, Generation.V9
+V84, V9 = DrbdGeneration.V84, DrbdGeneration.V9
 
 
 def config() -> Config:
@@ -86,12 +86,16 @@ class Scene:
 
     def states(self) -> list[Resource]:
         """The resource's state, then that of each volume, as the last run saw them."""
-        wanted = self.world.config.wanted("r0")
-        return [classify(Pair.of(facts, wanted, Ledger())) for facts in (self.facts, *by_volume(self.facts, "r0"))]
+        wanted = self.world.config.wanted_resource_state("r0")
+        return [
+            classify_pair(Pair.from_facts(facts, wanted, RunLedger()))
+            for facts in (self.facts, *facts_per_volume(self.facts, "r0"))
+        ]
 
 
-def play(folder: Path, generation: Generation, scene: Callable[[Scene], Awaitable[None]]) -> None:
+def play(folder: Path, generation: DrbdGeneration, scene: Callable[[Scene], Awaitable[None]]) -> None:
     """A scene on a virtual clock."""
+
     async def main() -> None:
         async with anyio.create_task_group() as group:
             pairs = {"r0": blank(16, generation), "r0/1": blank(16, generation)}
@@ -104,7 +108,7 @@ def play(folder: Path, generation: Generation, scene: Callable[[Scene], Awaitabl
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_up_and_down(tmp_path: Path, generation: Generation) -> None:
+def test_up_and_down(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         steps = await on.run()
         assert {f"create-metadata:volume-{number}:r0:{node}" for number in (0, 1) for node in (N1, N2)} <= set(steps)
@@ -119,7 +123,7 @@ def test_up_and_down(tmp_path: Path, generation: Generation) -> None:
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_a_volume_without_its_disk_gets_it_back(tmp_path: Path, generation: Generation) -> None:
+def test_a_volume_without_its_disk_gets_it_back(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         await on.run()
         await on.type(N2, "drbdadm detach r0/1")
@@ -132,8 +136,9 @@ def test_a_volume_without_its_disk_gets_it_back(tmp_path: Path, generation: Gene
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_one_volume_in_split_brain_takes_the_connection_of_all(tmp_path: Path, generation: Generation) -> None:
+def test_one_volume_in_split_brain_takes_the_connection_of_all(tmp_path: Path, generation: DrbdGeneration) -> None:
     """Recorded: 8.4.11 d1/05 and 9.2.18 a/07."""
+
     async def scene(on: Scene) -> None:
         await on.run()
         on.world.wire(0, works=False)
@@ -143,7 +148,9 @@ def test_one_volume_in_split_brain_takes_the_connection_of_all(tmp_path: Path, g
         on.write(N2, 1, 4)
         await on.type(N2, "drbdadm secondary r0")
         on.world.wire(0, works=True)
-        await on.until(lambda halves: not any(half.connected for half in halves) and any(half.link in APART for half in halves))
+        await on.until(
+            lambda halves: not any(half.connected for half in halves) and any(half.link in APART for half in halves)
+        )
         for one, other in zip(*(volume.pair.halves for volume in on.world.drbd.volumes), strict=True):
             assert one.link is other.link
         assert await on.run(code=3) == []
@@ -155,7 +162,7 @@ def test_one_volume_in_split_brain_takes_the_connection_of_all(tmp_path: Path, g
 
 @pytest.mark.parametrize("generation", [V84, V9])
 @pytest.mark.parametrize("victim", [N1, N2])
-def test_the_split_of_one_volume_is_recovered_for_all(tmp_path: Path, generation: Generation, victim: str) -> None:
+def test_the_split_of_one_volume_is_recovered_for_all(tmp_path: Path, generation: DrbdGeneration, victim: str) -> None:
     async def scene(on: Scene) -> None:
         await on.run()
         on.world.wire(0, works=False)
@@ -168,7 +175,7 @@ def test_the_split_of_one_volume_is_recovered_for_all(tmp_path: Path, generation
         on.world.wire(0, works=True)
         await on.run(code=3)
         kept = [volume.half(1 - on.world.index(victim)).cells for volume in on.world.drbd.volumes]
-        consent = consent_for(on.world.config.goal(Direction.UP), on.facts, "r0", victim, "somebody")
+        consent = build_consent(on.world.config.build_goal(Direction.UP), on.facts, "r0", victim, "somebody")
         assert consent is not None
         said = await on.operator.run(consents=(consent,))
         assert said.code == 0, said
@@ -181,6 +188,7 @@ def test_the_split_of_one_volume_is_recovered_for_all(tmp_path: Path, generation
 
 def test_volumes_newer_on_different_sides_are_copied_in_both_directions(tmp_path: Path) -> None:
     """Recorded with 9.2.18, a/09 and a/10: a Primary refuses, two Secondaries copy."""
+
     async def scene(on: Scene) -> None:
         await on.run()
         on.world.wire(0, works=False)
@@ -199,7 +207,7 @@ def test_volumes_newer_on_different_sides_are_copied_in_both_directions(tmp_path
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_after_a_power_cut_both_volumes_are_copied(tmp_path: Path, generation: Generation) -> None:
+def test_after_a_power_cut_both_volumes_are_copied(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         await on.run()
         on.world.power_off(1)
@@ -215,7 +223,7 @@ def test_after_a_power_cut_both_volumes_are_copied(tmp_path: Path, generation: G
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_a_supervisor_brings_both_volumes_back(tmp_path: Path, generation: Generation) -> None:
+def test_a_supervisor_brings_both_volumes_back(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         await on.run()
         watchman = Watchman(on, tmp_path)
@@ -237,7 +245,7 @@ def test_a_supervisor_brings_both_volumes_back(tmp_path: Path, generation: Gener
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_a_volume_is_added(tmp_path: Path, generation: Generation) -> None:
+def test_a_volume_is_added(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         whole = on.world.config
         section = whole.resource["r0"]
@@ -257,13 +265,14 @@ def test_a_volume_is_added(tmp_path: Path, generation: Generation) -> None:
 
 
 @pytest.mark.parametrize("generation", [V84, V9])
-def test_a_first_copy_can_be_skipped_for_each(tmp_path: Path, generation: Generation) -> None:
+def test_a_first_copy_can_be_skipped_for_each(tmp_path: Path, generation: DrbdGeneration) -> None:
     async def scene(on: Scene) -> None:
         config = on.world.config
         on.world.config = evolve(config, resource={"r0": evolve(config.resource["r0"], skip_initial_sync=True)})
         steps = await on.run()
-        assert [step for step in steps if "primary" in step or "bitmap" in step] == [f"clear-bitmap:volume-{number}:r0:{N1}"
-                                                                                     for number in (0, 1)]
+        assert [step for step in steps if "primary" in step or "bitmap" in step] == [
+            f"clear-bitmap:volume-{number}:r0:{N1}" for number in (0, 1)
+        ]
         assert on.states() == [Resource.PRIMARY] * 3
 
     play(tmp_path, generation, scene)

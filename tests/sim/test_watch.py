@@ -24,8 +24,8 @@ from attrs import define
 
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.stage import Scene
-from orchestrator.cli.watch import Shown
-from orchestrator.render import console
+from orchestrator.cli.watch import WatchDisplay
+from orchestrator.render import make_console
 from tests.sim.test_observer import Watched, watching
 from tests.sim.test_sim_sshd import ONE, TWO, nodes
 
@@ -88,9 +88,12 @@ def on_a_terminal(argv: list[str]) -> Iterator[Terminal]:
     fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, COLUMNS, 0, 0))
     environment = {**os.environ, "TERM": "xterm-256color"}
     environment.pop("NO_COLOR", None)
-    # a shell that starts the tests in the background has SIGINT ignored, and programs inherit that: a handler is not inherited
+    # a shell that starts the tests in the background has SIGINT ignored, and programs inherit that: a handler is not
+    # inherited
     with heard(signal.SIGINT):
-        process = subprocess.Popen(argv, stdin=slave, stdout=slave, stderr=slave, env=environment, start_new_session=True)
+        process = subprocess.Popen(
+            argv, stdin=slave, stdout=slave, stderr=slave, env=environment, start_new_session=True
+        )
     os.close(slave)
     try:
         yield Terminal(process, master)
@@ -118,12 +121,12 @@ def test_without_a_terminal_every_move_is_a_line() -> None:
     stream = io.StringIO()
 
     async def act(scene: Scene, watched: Watched) -> None:
-        shown = Shown(console(stream), scene.world.now)
-        shown.take(watched.pictures[-1])
+        shown = WatchDisplay(make_console(stream), scene.world.now)
+        shown.set_latest_picture(watched.pictures[-1])
         async with anyio.create_task_group() as group:
-            group.start_soon(shown.lines)
+            group.start_soon(shown.print_changes_as_lines)
             await anyio.sleep(1)
-            watched.also = shown.take
+            watched.also = shown.set_latest_picture
             scene.stack.services.end(0, "smbd")
             await anyio.sleep(5)
             group.cancel_scope.cancel()

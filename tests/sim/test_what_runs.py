@@ -1,4 +1,5 @@
-"""What runs is the truth, on the simulator: settings in the kernel, and parts of a service that cluster.toml has dropped."""
+"""What runs is the truth, on the simulator: settings in the kernel, and parts of a service that cluster.toml has
+dropped."""
 
 from __future__ import annotations
 
@@ -10,8 +11,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Call
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, service_config
-from orchestrator.config.service import goal_of_move
-from states.goal import Direction
+from orchestrator.config.service import goal_for_service_move
+from states.model.goal import Direction
 from tests.sim.test_service import on, served
 from tests.sim.test_service_quorum import replication, voted
 from tests.sim.test_service_supervised import supervised, until_answered
@@ -43,7 +44,7 @@ async def go(scene, goal):
 
 
 async def up(scene, **flags):
-    return await go(scene, scene.world.config.goal(Direction.UP, **flags))
+    return await go(scene, scene.world.config.build_goal(Direction.UP, **flags))
 
 
 def alarms(watchman):
@@ -57,6 +58,7 @@ def cut_off(scene):
 
 
 # -- guards ------------------------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("change", [QUORUM_OFF, "drbdsetup resource-options r0 --on-no-quorum=suspend-io"])
 def test_nothing_is_taken_over_from_a_node_that_was_seen_without_its_quorum(tmp_path, change):
@@ -91,6 +93,7 @@ def test_up_puts_the_quorum_back_and_the_other_node_takes_over_again(tmp_path):
 
 # -- settings ----------------------------------------------------------------------------------------------------------
 
+
 @pytest.mark.parametrize("config", [service_config(), voted()], ids=["8.4", "9"])
 def test_changed_options_are_in_force_when_up_ends(config):
     async def act(scene):
@@ -122,6 +125,7 @@ def test_a_changed_port_is_in_force_when_up_ends(config):
 
 
 # -- leftovers ---------------------------------------------------------------------------------------------------------
+
 
 def test_the_old_address_goes_before_the_new_one_comes():
     async def act(scene):
@@ -157,12 +161,14 @@ def test_a_changed_mount_is_mounted_once():
     served(1, act)
 
 
-@pytest.mark.parametrize("change", [{"units": [UNITS[0]]}, {"address": "10.99.0.51/24"}, {"mount": "/srv/new", "units": []}], ids=str)
+@pytest.mark.parametrize(
+    "change", [{"units": [UNITS[0]]}, {"address": "10.99.0.51/24"}, {"mount": "/srv/new", "units": []}], ids=str
+)
 def test_a_move_leaves_nothing_behind(change):
     async def act(scene):
         before = scene.world.config
         edit_service(scene, **change)
-        await go(scene, goal_of_move(scene.world.config, "files", OTHER))
+        await go(scene, goal_for_service_move(scene.world.config, "files", OTHER))
         assert not scene.stack.addresses[0] | scene.stack.running[0] | set(scene.stack.mounted[0])
         scene.world.config = before
         await up(scene)

@@ -18,14 +18,15 @@ from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import furnish, make
 from orchestrator.errors import RefusedError
-from orchestrator.node.remote import Remote
-from orchestrator.recovery.withdraw import withdraw
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.recovery.withdraw_victim import withdraw_victim
 from orchestrator.run.journal import Journal
-from orchestrator.run.watch import Silent
+from orchestrator.run.progress_listener import SilentProgressListener
 
 
 def taken_back(name: str, folder: Path, *, run_first: bool) -> tuple[list[tuple[str, ...]], list[Said], Oracles]:
-    """Run a situation or not, have its record withdrawn, and run it again: whom that named, how the runs ended, who saw what was lost."""
+    """Run a situation or not, have its record withdrawn, and run it again: whom that named, how the runs ended, who saw
+    what was lost."""
     situation = load(HERE / name)
     made = make(situation)
     named: list[tuple[str, ...]] = []
@@ -34,7 +35,14 @@ def taken_back(name: str, folder: Path, *, run_first: bool) -> tuple[list[tuple[
 
     async def live() -> None:
         async with anyio.create_task_group() as group:
-            world = World(made.config, made.generation, random.Random(7), group, dict(made.pairs), Tempo(cell=(0.01, 0.02), fork=0.001))
+            world = World(
+                made.config,
+                made.generation,
+                random.Random(7),
+                group,
+                dict(made.pairs),
+                Tempo(cell=(0.01, 0.02), fork=0.001),
+            )
             await furnish(world, situation)
             oracles = Oracles(world, accepts_discard=False)
             seen.append(oracles)
@@ -44,12 +52,16 @@ def taken_back(name: str, folder: Path, *, run_first: bool) -> tuple[list[tuple[
             operator = Operator(world, "one", folder, archives=oracles.archives)
             if run_first:
                 ended.append(await operator.run(consents=situation.goal.consents))
-            remote = Remote(world.config, SimTransport(world, "somebody"), world.now)
+            remote = NodeScriptRunner(world.config, SimTransport(world, "somebody"), world.now)
             with Journal(folder / "withdrawn.jsonl", world.now) as journal:
                 goal = evolve(situation.goal, consents=())
                 try:
                     for _ in range(2):
-                        named.append(await withdraw(remote, journal, goal, goal.resources[0], "one:9:0", "run", Silent()))
+                        named.append(
+                            await withdraw_victim(
+                                remote, journal, goal, goal.resources[0], "one:9:0", "run", SilentProgressListener()
+                            )
+                        )
                     ended.append(await operator.run(consents=situation.goal.consents))
                 finally:
                     group.cancel_scope.cancel()

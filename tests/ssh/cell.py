@@ -1,4 +1,5 @@
-"""One cell of the matrix: a real sshd behind a relay, one operation, its journal, and the files that witness what it did.
+"""One cell of the matrix: a real sshd behind a relay, one operation, its journal, and the files that witness what it
+did.
 
 The operation appends a line to `started`, waits at a gate (a named pipe), and appends a line to `ended`: so every start
 and every end is counted, and it can be caught while it runs. A DESTRUCTIVE one goes through the project's own lease,
@@ -18,13 +19,13 @@ import pytest
 from attrs import define, field, frozen
 
 from fixtures.sshd import LOCALHOST, READY, Sshd
-from orchestrator.commands import Command, Effect
 from orchestrator.drbd import steps
-from orchestrator.node.lease import TTL
+from orchestrator.node.lease import LEASE_TTL_SECONDS
 from orchestrator.probes import look
-from orchestrator.run.journal import Intent, Journal, JournalError, open_intents, read
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.run.journal import Journal, JournalError, UnfinishedStep, intents_without_outcome, read_records
 from orchestrator.ssh import Identity, SshTransport, Target, Timing
-from orchestrator.transport import Exited, NotSent, Outcome, Signalled, Unknown
+from orchestrator.transport import CommandExited, CommandNotSent, KilledBySignal, Outcome, OutcomeUnknown
 from tests.ssh.helpers import until
 from tests.ssh.relay import Relay
 from tests.unit.test_journal import file_size_limit
@@ -45,7 +46,9 @@ ACTION = """action() {
 	printf '%s\\n' $$ >>{folder}/ended
 }"""
 # a node whose login gives us no shell to keep warm: every command has a session of its own
-NO_SHELL = 'ForceCommand case "$SSH_ORIGINAL_COMMAND" in "exec /bin/sh") exit 1;; *) eval "$SSH_ORIGINAL_COMMAND";; esac'
+NO_SHELL = (
+    'ForceCommand case "$SSH_ORIGINAL_COMMAND" in "exec /bin/sh") exit 1;; *) eval "$SSH_ORIGINAL_COMMAND";; esac'
+)
 
 
 class WallClock:
@@ -84,13 +87,13 @@ class Sent:
         match self.outcome:
             case None:
                 return "not sent; JournalError"
-            case Exited(code):
+            case CommandExited(code):
                 return f"Exited {code}{journal}"
-            case Signalled(name):
+            case KilledBySignal(name):
                 return f"Signalled {name}{journal}"
-            case NotSent(why):
+            case CommandNotSent(why):
                 return f"NotSent, {why.value}{journal}"
-            case Unknown(why):
+            case OutcomeUnknown(why):
                 return f"Unknown, {why.value}{journal}"
 
 
@@ -99,7 +102,7 @@ class Cell:
     """Server, relay, transport, journal, and the one operation."""
 
     folder: Path
-    effect: Effect
+    effect: CommandEffect
     server: Sshd
     relay: Relay
     nodes: SshTransport
@@ -114,7 +117,7 @@ class Cell:
 
     @classmethod
     @asynccontextmanager
-    async def open(cls, folder: Path, effect: Effect, timing: Timing, *options: str) -> AsyncIterator[Cell]:
+    async def open(cls, folder: Path, effect: CommandEffect, timing: Timing, *options: str) -> AsyncIterator[Cell]:
         """Everything is up, and the connection is made; all of it has ended afterwards."""
         bin_folder = folder / "bin"
         bin_folder.mkdir()
@@ -132,7 +135,9 @@ class Cell:
                     target = Target(NODE, LOCALHOST, relay.port, server.user)
                     nodes = SshTransport([target], Identity(server.known_hosts, server.client_key), timing)
                     cell = cls(folder, effect, server, relay, nodes, clock, held)
-                    cell._gate = os.open(folder / "gate", os.O_RDWR | os.O_NONBLOCK)  # so that no reader waits for a writer
+                    cell._gate = os.open(
+                        folder / "gate", os.O_RDWR | os.O_NONBLOCK
+                    )  # so that no reader waits for a writer
                     opened.callback(os.close, cell._gate)
                     cell.trust()
                     async with nodes:
@@ -147,9 +152,15 @@ class Cell:
     def command(self) -> Command:
         folder = shlex.quote(str(self.folder))
         lines = [ACTION.replace("{folder}", folder)]
-        if self.effect is Effect.DESTRUCTIVE:
+        if self.effect is CommandEffect.DESTRUCTIVE:
             call = shlex.join(("act", "witness:r0:a", HOLDER, "1", "once", OP, "witness", "r0", "action"))
-            lines = [self._ours(look.SCRIPT), self._ours(steps.SCRIPT), *lines, f"lease_take {HOLDER} {TTL} -", call]
+            lines = [
+                self._ours(look.SCRIPT),
+                self._ours(steps.SCRIPT),
+                *lines,
+                f"lease_take {HOLDER} {LEASE_TTL_SECONDS} -",
+                call,
+            ]
         else:
             lines.append("action")
         return Command(NODE, ("sh", "-c", "\n".join(lines)), self.effect, LIMIT, OP)
@@ -170,7 +181,9 @@ class Cell:
             outcome = await self.nodes.run(self.command())
             assert time.monotonic() - began < PROMISED, outcome
             try:
-                self._write(journal, {"kind": "outcome", "op": OP, "key": "witness:r0:a", "said": type(outcome).__name__})
+                self._write(
+                    journal, {"kind": "outcome", "op": OP, "key": "witness:r0:a", "said": type(outcome).__name__}
+                )
             except JournalError:
                 return Sent(outcome, recorded=False)
         return Sent(outcome, recorded=True)
@@ -186,9 +199,9 @@ class Cell:
     def journal(self) -> Path:
         return self.folder / "journal"
 
-    def intents(self) -> tuple[Intent, ...]:
+    def intents(self) -> tuple[UnfinishedStep, ...]:
         """Those that the next run would find open."""
-        return open_intents(read(self.journal))
+        return intents_without_outcome(read_records(self.journal))
 
     # -- what it did, seen from beside it ------------------------------------------------------------------------------
 
@@ -206,11 +219,18 @@ class Cell:
 
     def _pids(self, name: str) -> list[int]:
         path = self.folder / name
-        return [int(line) for line in path.read_text().splitlines(keepends=True) if line.endswith("\n")] if path.exists() else []
+        return (
+            [int(line) for line in path.read_text().splitlines(keepends=True) if line.endswith("\n")]
+            if path.exists()
+            else []
+        )
 
     async def gone(self) -> None:
         """Until no process of the operation is left."""
-        await until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in self.starts()), "the operation's processes are gone")
+        await until(
+            lambda: not any(Path(f"/proc/{pid}").exists() for pid in self.starts()),
+            "the operation's processes are gone",
+        )
 
     async def old_sessions_gone(self) -> None:
         """Until the server has nothing more to say or do on the connections that the fault struck."""
@@ -218,11 +238,14 @@ class Cell:
 
     async def look(self) -> str:
         """A fresh look, again until one arrives, as the engine does: the node's claims, and the lines of `ended`."""
-        script = f"{self._ours(look.SCRIPT)}\nlook_claims\nsay ended\n[ -e {self.folder}/ended ] && copy {self.folder}/ended || :"
+        script = (
+            f"{self._ours(look.SCRIPT)}\nlook_claims\nsay ended\n[ -e {self.folder}/ended ] && copy "
+            f"{self.folder}/ended || :"
+        )
         end = time.monotonic() + READY
         while True:
-            outcome = await self.nodes.run(Command(NODE, ("sh", "-c", script), Effect.READ, LIMIT))
-            if isinstance(outcome, Exited):
+            outcome = await self.nodes.run(Command(NODE, ("sh", "-c", script), CommandEffect.READ, LIMIT))
+            if isinstance(outcome, CommandExited):
                 assert outcome.code == 0, outcome
                 text = outcome.stdout.decode()
                 assert [int(line) for line in text.rpartition("==ended\n")[2].split()] == self.ends(), text

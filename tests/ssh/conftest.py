@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.sshd import Sshd, available, wait_for
-from orchestrator.ssh import library
+from orchestrator.ssh import import_asyncssh
 from tests.ssh.helpers import listens
 from tests.ssh.home import Home
 
@@ -55,8 +55,8 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Home:
     (tmp_path / "etc").mkdir()
     monkeypatch.setenv("HOME", str(folder))
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
-    library.load()
-    monkeypatch.setattr("orchestrator.ssh.openssh.SYSTEM", tmp_path / "etc")
+    import_asyncssh.import_connect_module()
+    monkeypatch.setattr("orchestrator.ssh.openssh_config.SYSTEM", tmp_path / "etc")
     return Home(folder)
 
 

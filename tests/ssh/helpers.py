@@ -10,9 +10,9 @@ import anyio
 from attrs import evolve
 
 from fixtures.sshd import LOCALHOST, READY, Sshd
-from orchestrator.commands import Command, Effect
+from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.ssh import Identity, SshTransport, Target, Timing
-from orchestrator.transport import NotSent, Outcome, Unknown, Why
+from orchestrator.transport import CommandNotSent, Outcome, OutcomeUnknown, TransportFailure
 
 QUICK = Timing(connect=3, login=5, session=3, keepalive=0.1, keepalive_count=2, answer=1, stop=0.5, linger=0.2)
 PATIENT = evolve(QUICK, keepalive=30)
@@ -34,7 +34,7 @@ def transport(
     return SshTransport([target(server, **changes)], identity, timing)
 
 
-def sh(script: str, effect: Effect = Effect.READ, limit: float = 20.0) -> Command:
+def sh(script: str, effect: CommandEffect = CommandEffect.READ, limit: float = 20.0) -> Command:
     return Command("a", ("sh", "-c", script), effect, limit)
 
 
@@ -64,14 +64,14 @@ def left(server: Sshd) -> list[int]:
     return found
 
 
-def not_sent(outcome: Outcome | None, why: Why, *words: str) -> None:
-    assert isinstance(outcome, NotSent), outcome
+def not_sent(outcome: Outcome | None, why: TransportFailure, *words: str) -> None:
+    assert isinstance(outcome, CommandNotSent), outcome
     assert outcome.why is why, outcome
     for word in words:
         assert word in outcome.detail
 
 
-def unknown(outcome: Outcome, why: Why) -> Unknown:
-    assert isinstance(outcome, Unknown), outcome
+def unknown(outcome: Outcome, why: TransportFailure) -> OutcomeUnknown:
+    assert isinstance(outcome, OutcomeUnknown), outcome
     assert outcome.why is why, outcome
     return outcome

@@ -63,10 +63,17 @@ class Home:
 
 def way(server: Sshd, host: str = "nas", *more: str) -> str:
     """The lines that lead to a server."""
-    return "\n".join((
-        f"Host {host}", f"HostName {LOCALHOST}", f"Port {server.port}", f"IdentityFile {server.client_key}",
-        f"UserKnownHostsFile {server.known_hosts}", *more, "",
-    ))
+    return "\n".join(
+        (
+            f"Host {host}",
+            f"HostName {LOCALHOST}",
+            f"Port {server.port}",
+            f"IdentityFile {server.client_key}",
+            f"UserKnownHostsFile {server.known_hosts}",
+            *more,
+            "",
+        )
+    )
 
 
 def add_to(agent: Path, key: Path) -> None:

@@ -32,9 +32,9 @@ import pytest
 from attrs import define, evolve, field, frozen
 
 from fixtures.sshd import LOCALHOST, wait_for
-from orchestrator.commands import Effect
+from orchestrator.remote_command import CommandEffect
 from orchestrator.ssh import Timing
-from orchestrator.transport import Exited, Outcome, Why
+from orchestrator.transport import CommandExited, Outcome, TransportFailure
 from tests.ssh.cell import DAY, Cell
 from tests.ssh.helpers import not_sent, sh, until
 
@@ -47,7 +47,9 @@ class Moment(Enum):
     EXITED = "exited"
 
 
-PATIENT = Timing(connect=3, login=5, session=5, keepalive=30, answer=1, stop=0.2, linger=0.2, retries=1, retry_wait=0.05)
+PATIENT = Timing(
+    connect=3, login=5, session=5, keepalive=30, answer=1, stop=0.2, linger=0.2, retries=1, retry_wait=0.05
+)
 WATCHFUL = evolve(PATIENT, keepalive=0.2, keepalive_count=3)  # where only silence tells: 0.8 s
 IMPATIENT = evolve(WATCHFUL, login=1.5)  # where new connections are silent too
 
@@ -61,7 +63,8 @@ async def nothing(cell: Cell) -> None:
 
 @frozen
 class Fault:
-    """`strike` makes it, `heal` ends it. `kinds`: what a send comes to, by moment. `cuts`: the answer under way is lost."""
+    """`strike` makes it, `heal` ends it. `kinds`: what a send comes to, by moment. `cuts`: the answer under way is
+    lost."""
 
     name: str
     kinds: tuple[str, str, str]
@@ -70,7 +73,7 @@ class Fault:
     cuts: bool = True
     timing: Timing = PATIENT
     options: tuple[str, ...] = ()
-    until_healed: Why | None = None
+    until_healed: TransportFailure | None = None
     """Why a new command is not sent either, before it is healed (`before`: always; later: if it cuts)."""
 
     def kind(self, moment: Moment) -> str:
@@ -122,10 +125,10 @@ async def speak(cell: Cell) -> None:
 async def take_the_session(cell: Cell, moment: Moment) -> None:
     """Before: another command has the connection's only session. Later: the operation has it, another command asks."""
     if moment is Moment.BEFORE:
-        lines = await cell.held.enter_async_context(cell.nodes.follow(sh("echo there; exec sleep 20")))
+        lines = await cell.held.enter_async_context(cell.nodes.stream_lines(sh("echo there; exec sleep 20")))
         assert await anext(lines) == "there"
     elif moment is Moment.RUNNING:
-        assert isinstance(await cell.nodes.run(sh("true")), Exited)
+        assert isinstance(await cell.nodes.run(sh("true")), CommandExited)
     else:  # its refusal comes behind the operation's answer, with which the session becomes free
         held = cell.relay.held
         outcomes: list[Outcome] = []
@@ -137,8 +140,8 @@ async def take_the_session(cell: Cell, moment: Moment) -> None:
             group.start_soon(other)
             await until(lambda: cell.relay.held > held, "sshd refused")
             cell.relay.release()
-        if outcomes != [Exited(0, b"other\n", b"")]:
-            not_sent(outcomes[0], Why.NO_SESSION, "refused")
+        if outcomes != [CommandExited(0, b"other\n", b"")]:
+            not_sent(outcomes[0], TransportFailure.NO_SESSION, "refused")
 
 
 async def drop_held(cell: Cell) -> None:
@@ -197,8 +200,8 @@ FAULTS = (
     Fault("half-open", ("NotSent, unreachable", LOST, LOST), fall_silent, speak, timing=IMPATIENT),
     Fault("max-sessions", (RAN, RAN, RAN), take_the_session, drop_held, cuts=False, options=("MaxSessions 1",)),
     Fault("max-startups", ("NotSent, unreachable", LOST, LOST), hang_in_login, stop_hanging,
-          options=("MaxStartups 1",), until_healed=Why.UNREACHABLE),
-    Fault("host-key", ("NotSent, host key", LOST, LOST), change_host_key, trust_it, until_healed=Why.HOST_KEY),
+          options=("MaxStartups 1",), until_healed=TransportFailure.UNREACHABLE),
+    Fault("host-key", ("NotSent, host key", LOST, LOST), change_host_key, trust_it, until_healed=TransportFailure.HOST_KEY),
     Fault("journal-full", ("not sent; JournalError", f"{RAN}; JournalError", f"{RAN}; JournalError"), fill_disk, make_room, cuts=False),
     Fault("clock-jump", (RAN, RAN, RAN), jump_ahead, jump_back, cuts=False),
 )  # fmt: skip
@@ -223,7 +226,7 @@ class Tally:
         rows = []
         for fault in FAULTS:
             for path in PATHS:
-                for effect in Effect:
+                for effect in CommandEffect:
                     cells = [self.kinds.get(cell_id(fault, moment, effect, path), Counter()) for moment in Moment]
                     if any(cells):
                         words = (", ".join(f"{kind} x{count}" for kind, count in cell.items()) for cell in cells)
@@ -238,7 +241,7 @@ EVERYTHING = "ORCHESTRATE_SSH_MATRIX_EVERYTHING"
 """Environment: if set, every fault meets both paths, and not only `reset` the second."""
 
 
-def cell_id(fault: Fault, moment: Moment, effect: Effect, path: str) -> str:
+def cell_id(fault: Fault, moment: Moment, effect: CommandEffect, path: str) -> str:
     """As in `half-open-running-destructive`; the shell is what is used where nothing is said."""
     return f"{fault}-{moment.value}-{effect.value}" + ("" if path == PATHS[0] else f"-{path}")
 
@@ -249,7 +252,9 @@ QUIET = ("-q", "--no-header", "-p", "no:cacheprovider", "-W", "ignore::pytest.Py
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.ssh.matrix", description="the SSH matrix, many times over")
     parser.add_argument("--times", type=int, default=1)
-    parser.add_argument("--everything", action="store_true", help="every fault in both paths, not only one of them in the second")
+    parser.add_argument(
+        "--everything", action="store_true", help="every fault in both paths, not only one of them in the second"
+    )
     parser.add_argument("-k", default="", help="only the cells whose names have this in them, as pytest's -k")
     chosen = parser.parse_args()
     if chosen.everything:
@@ -259,11 +264,19 @@ def main() -> int:
         began = time.monotonic()
         code = pytest.main([*QUIET, "-k", chosen.k, str(Path(__file__).with_name("test_matrix.py"))], plugins=[tally])
         took.append(time.monotonic() - began)
-        print(f"pass {number + 1} of {chosen.times}: {took[-1]:.1f} s, {'passed' if code == 0 else f'pytest said {code}'}", flush=True)
+        print(
+            f"pass {number + 1} of {chosen.times}: {took[-1]:.1f} s, "
+            f"{'passed' if code == 0 else f'pytest said {code}'}",
+            flush=True,
+        )
         if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
             return int(code)
     print(tally.table())
-    print(f"{sum(map(Counter.total, tally.kinds.values()))} cells in {chosen.times} passes of {min(took):.1f}-{max(took):.1f} s; ", end="")
+    print(
+        f"{sum(map(Counter.total, tally.kinds.values()))} cells in {chosen.times} passes of "
+        f"{min(took):.1f}-{max(took):.1f} s; ",
+        end="",
+    )
     print(f"{len(tally.bad)} failed" + "".join(f"\n  {name}" for name in tally.bad))
     return 1 if tally.bad else 0
 

@@ -1,4 +1,5 @@
-"""A wire between a client and an sshd on this machine, that can hold answers back, lose them, break, and fall silent."""
+"""A wire between a client and an sshd on this machine, that can hold answers back, lose them, break, and fall
+silent."""
 
 from __future__ import annotations
 
@@ -38,8 +39,8 @@ class _Pair:
 class Relay:
     """TCP from `port` to the server's port. `held`: bytes that came from the server and are held back.
 
-        async with Relay.to(server.port) as relay:
-            ...relay.port...
+    async with Relay.to(server.port) as relay:
+        ...relay.port...
     """
 
     def __init__(self, upstream: int) -> None:
@@ -79,7 +80,8 @@ class Relay:
         self._answering.set()
 
     def lose(self) -> None:
-        """The server's words on the connections there are now never arrive, the held ones neither; an end still does."""
+        """The server's words on the connections there are now never arrive, the held ones neither; an end still
+        does."""
         for pair in self._pairs:
             pair.deaf = True
         self.release()
@@ -89,7 +91,8 @@ class Relay:
         self._speaking.clear()
 
     def speak(self) -> None:
-        """The silence ends: what both sides said meanwhile arrives now, late, as TCP sends again what was not answered."""
+        """The silence ends: what both sides said meanwhile arrives now, late, as TCP sends again what was not
+        answered."""
         self._speaking.set()
 
     def reset(self) -> None:
@@ -121,7 +124,9 @@ class Relay:
             for side in pair.sides:
                 side.close()
 
-    async def _listen(self, pair: _Pair, source: asyncio.StreamReader, said: MemoryObjectSendStream[bytes], answers: bool) -> None:
+    async def _listen(
+        self, pair: _Pair, source: asyncio.StreamReader, said: MemoryObjectSendStream[bytes], answers: bool
+    ) -> None:
         async with said:
             try:
                 while data := await source.read(SIZE):
@@ -131,7 +136,9 @@ class Relay:
             except (OSError, anyio.BrokenResourceError):  # one end broke: so does the other
                 pair.reset()
 
-    async def _pass_on(self, pair: _Pair, sink: asyncio.StreamWriter, heard: MemoryObjectReceiveStream[bytes], answers: bool) -> None:
+    async def _pass_on(
+        self, pair: _Pair, sink: asyncio.StreamWriter, heard: MemoryObjectReceiveStream[bytes], answers: bool
+    ) -> None:
         async with heard:
             try:
                 async for data in heard:

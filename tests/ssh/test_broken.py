@@ -12,20 +12,20 @@ import pytest
 from attrs import evolve
 
 from fixtures.sshd import LOCALHOST, Sshd, free_port, make_key
-from orchestrator.commands import Effect
+from orchestrator.remote_command import CommandEffect
 from orchestrator.ssh import Identity, SshTransport
-from orchestrator.transport import Exited, NotSent, Outcome, Why
+from orchestrator.transport import CommandExited, CommandNotSent, Outcome, TransportFailure
 from tests.ssh.helpers import PATIENT, QUICK, listens, not_sent, sh, target, transport, unknown, until
 
 pytestmark = pytest.mark.anyio
 NewSshd = Callable[..., Sshd]
-NEXT = Exited(0, b"next\n", b"")
+NEXT = CommandExited(0, b"next\n", b"")
 
 
-@pytest.mark.parametrize("effect", list(Effect))
+@pytest.mark.parametrize("effect", list(CommandEffect))
 @pytest.mark.parametrize("blow", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "half-open"])
 async def test_connection_lost_while_running(
-    new_sshd: NewSshd, tmp_path: Path, effect: Effect, blow: signal.Signals
+    new_sshd: NewSshd, tmp_path: Path, effect: CommandEffect, blow: signal.Signals
 ) -> None:
     server = new_sshd()
     mark = tmp_path / "started"
@@ -39,7 +39,10 @@ async def test_connection_lost_while_running(
             group.start_soon(one)
             await until(mark.exists, "command started")
             server.signal_sessions(blow)
-        assert unknown(outcomes[0], Why.LOST).stdout in (b"begun\n", b"")  # a busy sshd may be killed before it has handed it on
+        assert unknown(outcomes[0], TransportFailure.LOST).stdout in (
+            b"begun\n",
+            b"",
+        )  # a busy sshd may be killed before it has handed it on
         assert await nodes.run(sh("echo next", effect)) == NEXT
 
 
@@ -61,7 +64,7 @@ async def test_lost_before_the_command_is_sent(new_sshd: NewSshd) -> None:
     async with transport(server) as nodes:
         assert await nodes.run(sh("echo next")) == NEXT
         server.signal_sessions(signal.SIGKILL)
-        assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+        assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
 
 
 async def test_half_open_before_the_command_is_sent(new_sshd: NewSshd) -> None:
@@ -69,7 +72,7 @@ async def test_half_open_before_the_command_is_sent(new_sshd: NewSshd) -> None:
     async with transport(server, QUICK) as nodes:
         assert await nodes.connect("a") is None
         server.signal_sessions(signal.SIGSTOP)
-        assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+        assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
 
 
 async def test_sshd_that_never_opens_a_session(new_sshd: NewSshd) -> None:
@@ -86,46 +89,51 @@ async def test_sshd_restarts(new_sshd: NewSshd) -> None:
     async with transport(server) as nodes:
         assert await nodes.run(sh("echo next")) == NEXT
         server.down()
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "refused")
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "refused")
         server.up()
         assert await nodes.run(sh("echo next")) == NEXT
 
 
 async def test_nobody_listens(sshd: Sshd) -> None:
     async with transport(sshd, port=free_port()) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "refused", LOCALHOST)
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "refused", LOCALHOST)
 
 
 async def test_no_such_name(sshd: Sshd) -> None:
     async with transport(sshd, address="no-such-node.invalid") as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "no-such-node.invalid")
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "no-such-node.invalid")
 
 
 async def test_a_listener_that_says_nothing(sshd: Sshd) -> None:
     with socket.create_server((LOCALHOST, 0)) as silent:
         async with transport(sshd, evolve(QUICK, login=0.3), port=silent.getsockname()[1]) as nodes:
-            not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "imeout")
+            not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "imeout")
 
 
 @pytest.mark.parametrize("most", [1, 2, 3])
 async def test_max_sessions(new_sshd: NewSshd, tmp_path: Path, most: int) -> None:
-    """A stream that lasts, a command that lasts, and more: where one connection has no room, another one is made, and kept."""
+    """A stream that lasts, a command that lasts, and more: where one connection has no room, another one is made, and
+    kept."""
     server = new_sshd(f"MaxSessions {most}")
     mark, done = tmp_path / "started", tmp_path / "done"
     async with transport(server) as nodes:
         outcomes: list[Outcome] = []
 
         async def one() -> None:
-            outcomes.append(await nodes.run(sh(f"touch {mark}; until [ -e {done} ]; do sleep 0.01; done; echo next", Effect.IDEMPOTENT)))
+            outcomes.append(
+                await nodes.run(
+                    sh(f"touch {mark}; until [ -e {done} ]; do sleep 0.01; done; echo next", CommandEffect.IDEMPOTENT)
+                )
+            )
 
         assert await nodes.run(sh("echo next")) == NEXT
-        async with nodes.follow(sh("echo there; exec sleep 50")) as lines, anyio.create_task_group() as group:
+        async with nodes.stream_lines(sh("echo there; exec sleep 50")) as lines, anyio.create_task_group() as group:
             assert await anext(lines) == "there"
             group.start_soon(one)
             await until(mark.exists, "command started")
             for _ in range(5):
                 assert await nodes.run(sh("echo next")) == NEXT
-            async with nodes.pull(sh("printf x"), 10) as pulled:
+            async with nodes.stream_bytes(sh("printf x"), 10) as pulled:
                 assert [data async for data in pulled] == [b"x"]
             done.touch()
         assert outcomes == [NEXT]
@@ -136,10 +144,10 @@ async def test_max_sessions(new_sshd: NewSshd, tmp_path: Path, most: int) -> Non
 async def test_no_session_at_all(new_sshd: NewSshd) -> None:
     """The setting is named."""
     async with transport(new_sshd("MaxSessions 0")) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.NO_SESSION, "MaxSessions")
-        async with nodes.follow(sh("true")) as lines:
+        not_sent(await nodes.run(sh("true")), TransportFailure.NO_SESSION, "MaxSessions")
+        async with nodes.stream_lines(sh("true")) as lines:
             assert [line async for line in lines] == []
-            assert isinstance(lines.why_ended, NotSent)
+            assert isinstance(lines.why_ended, CommandNotSent)
 
 
 async def test_max_startups(new_sshd: NewSshd) -> None:
@@ -147,7 +155,7 @@ async def test_max_startups(new_sshd: NewSshd) -> None:
     with socket.create_connection((LOCALHOST, server.port)) as other:
         assert other.recv(100).startswith(b"SSH-")
         async with transport(server, evolve(QUICK, retries=0)) as nodes:
-            not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "MaxStartups")
+            not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "MaxStartups")
 
 
 async def test_max_startups_is_retried(new_sshd: NewSshd) -> None:
@@ -172,7 +180,7 @@ async def test_host_key_unknown(sshd: Sshd, tmp_path: Path) -> None:
     empty.write_text("# nobody\nnot a line\nelsewhere ssh-ed25519 AAAA\n")
     async with transport(sshd, known_hosts=empty) as nodes:
         name = f"[{LOCALHOST}]:{sshd.port}"
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, "unknown", str(empty), name, "SHA256:")
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, "unknown", str(empty), name, "SHA256:")
         empty.write_text(sshd.known_line())
         assert await nodes.run(sh("echo next")) == NEXT
 
@@ -184,7 +192,7 @@ async def test_host_key_changed(new_sshd: NewSshd) -> None:
         assert await nodes.run(sh("echo next")) == NEXT
         server.change_host_key()
         line = f"{server.known_hosts} line 2"
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, "CHANGED", line, "ssh-keygen -f", "SHA256:")
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, "CHANGED", line, "ssh-keygen -f", "SHA256:")
 
 
 async def test_host_key_of_another_type(new_sshd: NewSshd) -> None:
@@ -192,32 +200,32 @@ async def test_host_key_of_another_type(new_sshd: NewSshd) -> None:
     kind_and_key = other.known_line().split(maxsplit=1)[1]
     server.known_hosts.write_text(f"[{LOCALHOST}]:{server.port} {kind_and_key}")
     async with transport(server) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, "CHANGED", "line 1")
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, "CHANGED", "line 1")
 
 
 async def test_host_key_revoked(sshd: Sshd, tmp_path: Path) -> None:
     known = tmp_path / "known_hosts"
     known.write_text(f"{sshd.known_line()}@revoked {sshd.known_line()}")
     async with transport(sshd, known_hosts=known) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, "revoked", str(known))
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, "revoked", str(known))
 
 
 async def test_no_known_hosts_file(sshd: Sshd, tmp_path: Path) -> None:
     """Nobody has logged in anywhere yet: the same as an empty one."""
     missing = tmp_path / "nowhere"
     async with transport(sshd, known_hosts=missing) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, str(missing), "SHA256:")
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, str(missing), "SHA256:")
 
 
 async def test_wrong_key(sshd: Sshd, tmp_path: Path) -> None:
     async with transport(sshd, key=make_key(tmp_path / "other")) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, f"{sshd.user}@{LOCALHOST}")
+        not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, f"{sshd.user}@{LOCALHOST}")
 
 
 async def test_key_with_a_passphrase(sshd: Sshd, tmp_path: Path) -> None:
     key = make_key(tmp_path / "locked", passphrase="secret")  # noqa: S106
     async with transport(sshd, key=key) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, str(key), "passphrase", f"ssh-add {key}")
+        not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, str(key), "passphrase", f"ssh-add {key}")
 
 
 @pytest.mark.parametrize("content", [None, "nonsense"])
@@ -226,12 +234,12 @@ async def test_key_that_cannot_be_read(sshd: Sshd, tmp_path: Path, content: str 
     if content is not None:
         key.write_text(content)
     async with transport(sshd, key=key) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, str(key))
+        not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, str(key))
 
 
 async def test_neither_key_nor_agent(sshd: Sshd) -> None:
     async with SshTransport([target(sshd)], Identity(sshd.known_hosts)) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, "no private key")
+        not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, "no private key")
 
 
 @pytest.mark.parametrize("locked", [False, True], ids=["agent alone", "key with a passphrase"])
@@ -241,11 +249,11 @@ async def test_agent(sshd: Sshd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     key = make_key(tmp_path / "locked", passphrase="secret") if locked else None  # noqa: S106  # of a key that this test has just made
     identity = Identity(sshd.known_hosts, key, agent=str(path))
     async with SshTransport([target(sshd)], identity) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, str(path))
+        not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, str(path))
         agent = await anyio.open_process(["ssh-agent", "-D", "-a", str(path)])
         try:
             await until(lambda: listens(path), "agent is there")
-            not_sent(await nodes.run(sh("true")), Why.AUTHENTICATION, "ssh-add")
+            not_sent(await nodes.run(sh("true")), TransportFailure.AUTHENTICATION, "ssh-add")
             await anyio.run_process(["ssh-add", "-q", str(sshd.client_key)])
             assert await nodes.run(sh("echo next")) == NEXT
         finally:
@@ -259,7 +267,7 @@ async def test_legacy_algorithms_only_where_asked(new_sshd: NewSshd) -> None:
         "HostKeyAlgorithms ssh-rsa", host_key_kind="rsa",
     )  # fmt: skip
     async with transport(server) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "legacy = true")
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "legacy = true")
     async with transport(server, legacy=True) as nodes:
         assert await nodes.run(sh("echo next")) == NEXT
 
@@ -277,5 +285,5 @@ async def test_closing_while_a_command_runs(new_sshd: NewSshd, tmp_path: Path) -
         group.start_soon(one)
         await until(mark.exists, "command started")
         await nodes.aclose()
-    unknown(outcomes[0], Why.LOST)
+    unknown(outcomes[0], TransportFailure.LOST)
     await until(lambda: not server.sessions(), "no connection left")

@@ -1,6 +1,8 @@
-"""The follower's real script in a real sshd's session: what it says, that it is alone, and that nothing of it outlives its listener.
+"""The follower's real script in a real sshd's session: what it says, that it is alone, and that nothing of it outlives
+its listener.
 
-Its tools are stand-ins that last (`sleep`); what it reads of the kernel and keeps on the node is in a folder of the test.
+Its tools are stand-ins that last (`sleep`); what it reads of the kernel and keeps on the node is in a folder of the
+test.
 """
 
 from __future__ import annotations
@@ -17,13 +19,22 @@ import pytest
 from attrs import evolve, frozen
 
 from fixtures.sshd import Sshd
-from orchestrator.commands import Command
+from orchestrator.remote_command import Command
 from orchestrator.ssh import SshTransport, Timing
-from orchestrator.ssh.transport import Lines
-from orchestrator.supervisor.observe.follower import BEST_SHELL, SCRIPT, Follower, Wish
-from orchestrator.supervisor.observe.intake import Intake
-from orchestrator.supervisor.observe.probes import Probe
-from orchestrator.supervisor.observe.said import DrbdSeen, Following, Gap, Leased, Marked, NeedsLook, Said, WatchedBy
+from orchestrator.ssh.transport import SshLineStream
+from orchestrator.supervisor.observe.follower_messages import (
+    FollowerMessage,
+    FollowerStarted,
+    LeaseChanged,
+    MaintenanceMarkChanged,
+    NeedsLook,
+    OtherSupervisorFound,
+    ProcDrbdLine,
+    StreamBroken,
+)
+from orchestrator.supervisor.observe.message_queues import NodeMessageQueues
+from orchestrator.supervisor.observe.node_follower import BEST_SHELL, SCRIPT, FollowerSettings, NodeFollower
+from orchestrator.supervisor.observe.periodic_probes import PeriodicProbe
 from tests.ssh.helpers import PATIENT, QUICK, transport, until
 from tests.ssh.relay import Relay
 
@@ -31,8 +42,13 @@ pytestmark = pytest.mark.anyio
 SHELLS = [name for name in ("bash", "dash") if shutil.which(name)]
 LASTING = f"98765.{os.getpid()}"
 """Seconds a stand-in sleeps: how it is told from every other process."""
-PLACES = {"/var/lib/orchestrate": "lib", "/run/orchestrate": "run", "/proc/drbd": "drbd", "/sys/fs/cgroup": "cgroup",
-          "/run/systemd/system": "systemd"}
+PLACES = {
+    "/var/lib/orchestrate": "lib",
+    "/run/orchestrate": "run",
+    "/proc/drbd": "drbd",
+    "/sys/fs/cgroup": "cgroup",
+    "/run/systemd/system": "systemd",
+}
 PROC = """\
 version: 8.4.11 (api:1/proto:86-101)
  1: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
@@ -68,7 +84,8 @@ class Place:
         return evolve(command, argv=tuple(words.get(word, word) for word in command.argv))
 
     def processes(self) -> list[int]:
-        """What runs there: the follower's shell, what is around it, and its stand-ins. Not the oldest of them, `sshd`'s own."""
+        """What runs there: the follower's shell, what is around it, and its stand-ins. Not the oldest of them, `sshd`'s
+        own."""
         found = []
         for entry in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
@@ -79,7 +96,11 @@ class Place:
 
     def shells(self) -> list[int]:
         """The follower's shell itself."""
-        return [pid for pid in self.processes() if Path(f"/proc/{pid}/cmdline").read_bytes().startswith(f"{self.shell}\0".encode())]
+        return [
+            pid
+            for pid in self.processes()
+            if Path(f"/proc/{pid}/cmdline").read_bytes().startswith(f"{self.shell}\0".encode())
+        ]
 
     def tools(self) -> list[int]:
         """The stand-ins that run."""
@@ -99,41 +120,50 @@ class Elsewhere:
     def __init__(self, nodes: SshTransport, place: Place) -> None:
         self._nodes = nodes
         self._place = place
-        self.run, self.pull, self.aclose = nodes.run, nodes.pull, nodes.aclose
+        self.run, self.pull, self.aclose = nodes.run, nodes.stream_bytes, nodes.aclose
 
-    def follow(self, command: Command) -> AbstractAsyncContextManager[Lines]:
+    def stream_lines(self, command: Command) -> AbstractAsyncContextManager[SshLineStream]:
         """See Transport."""
-        return self._nodes.follow(self._place.moved(command))
+        return self._nodes.stream_lines(self._place.moved(command))
 
 
 class Heard:
     """What a follower's intake was given, in order."""
 
-    def __init__(self, follower: Follower) -> None:
+    def __init__(self, follower: NodeFollower) -> None:
         self.follower = follower
-        self.said: list[Said] = []
+        self.said: list[FollowerMessage] = []
 
-    async def until(self, fits: Callable[[Said], bool]) -> Said:
+    async def until(self, fits: Callable[[FollowerMessage], bool]) -> FollowerMessage:
         """The first that fits, of all that was said."""
         with anyio.fail_after(20):
             while True:
                 for said in self.said:
                     if fits(said):
                         return said
-                await self.follower.intake.wait()
-                self.said += [said for said in self.follower.intake.take() if not hasattr(said, "facts")]  # type: ignore[misc]
+                await self.follower.intake.wait_for_message()
+                self.said += [said for said in self.follower.intake.take_batch() if not hasattr(said, "facts")]  # type: ignore[misc]
 
-    async def kind(self, wanted: type[Said]) -> Said:
+    async def kind(self, wanted: type[FollowerMessage]) -> FollowerMessage:
         """The first of a kind."""
         return await self.until(lambda said: isinstance(said, wanted))
 
 
 @asynccontextmanager
 async def following(
-    nodes: SshTransport, place: Place, wish: Wish | None = None, dead: Callable[[str], bool] = lambda _: False
+    nodes: SshTransport,
+    place: Place,
+    wish: FollowerSettings | None = None,
+    dead: Callable[[str], bool] = lambda _: False,
 ) -> AsyncIterator[Heard]:
     """A follower at work."""
-    follower = Follower(Elsewhere(nodes, place), "a", wish or Wish("me:1:1", 0.2, ("smbd",), ("smbd",)), Intake(), dead)
+    follower = NodeFollower(
+        Elsewhere(nodes, place),
+        "a",
+        wish or FollowerSettings("me:1:1", 0.2, ("smbd",), ("smbd",)),
+        NodeMessageQueues(),
+        dead,
+    )
     async with anyio.create_task_group() as group:
         group.start_soon(follower.run)
         yield Heard(follower)
@@ -152,32 +182,38 @@ def uptime() -> int:
 
 async def test_it_says_what_it_knows_and_then_what_changes(sshd: Sshd, place: Place) -> None:
     async with transport(sshd) as nodes, following(nodes, place) as heard:
-        began = await heard.kind(Following)
-        assert isinstance(began, Following)
+        began = await heard.kind(FollowerStarted)
+        assert isinstance(began, FollowerStarted)
         assert began.boot_id == boot_id()
-        await heard.until(lambda said: said == Leased("a", "", 0))
-        await heard.until(lambda said: said == Marked("a", ""))
-        await heard.until(lambda said: said == DrbdSeen("a", 1, "1: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r----- oos:0"))
+        await heard.until(lambda said: said == LeaseChanged("a", "", 0))
+        await heard.until(lambda said: said == MaintenanceMarkChanged("a", ""))
+        await heard.until(
+            lambda said: (
+                said == ProcDrbdLine("a", 1, "1: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r----- oos:0")
+            )
+        )
         await heard.until(lambda said: said == NeedsLook("a", "units", "smbd=-"))
         (place.folder / "lib" / "lease").write_text(f"7 other:2:3 {began.boot_id} {uptime() + 20}\n")
-        await heard.until(lambda said: said == Leased("a", "other:2:3", 7))
+        await heard.until(lambda said: said == LeaseChanged("a", "other:2:3", 7))
         (place.folder / "lib" / "lease").write_text("7 - - 0\n")
-        await heard.until(lambda said: said == Leased("a", "", 7))
+        await heard.until(lambda said: said == LeaseChanged("a", "", 7))
         (place.folder / "lib" / "maintenance").write_text("until noon\n")
-        await heard.until(lambda said: said == Marked("a", "until noon"))
+        await heard.until(lambda said: said == MaintenanceMarkChanged("a", "until noon"))
         (place.folder / "drbd").write_text(PROC.format(oos=4096))
-        await heard.until(lambda said: isinstance(said, DrbdSeen) and said.text.endswith("oos:4096"))
+        await heard.until(lambda said: isinstance(said, ProcDrbdLine) and said.text.endswith("oos:4096"))
         unit = place.folder / "cgroup" / "system.slice" / "smbd.service"
         unit.mkdir(parents=True)
         (unit / "cgroup.procs").write_text("4711\n4712\n")
         await heard.until(lambda said: said == NeedsLook("a", "units", "smbd=4711"))
 
 
-async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_nothing_up(sshd: Sshd, place: Place) -> None:
+async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_nothing_up(
+    sshd: Sshd, place: Place
+) -> None:
     sign, runs = place.folder / "sign", place.folder / "runs"
     sign.write_text("mounted *\nwritable\n")
-    probes = (Probe("slow", "sleep 3", 1), Probe("files", f"echo >>{runs}; cat {sign}", 1))
-    async with transport(sshd) as nodes, following(nodes, place, Wish("-", 0.2, probes=probes)) as heard:
+    probes = (PeriodicProbe("slow", "sleep 3", 1), PeriodicProbe("files", f"echo >>{runs}; cat {sign}", 1))
+    async with transport(sshd) as nodes, following(nodes, place, FollowerSettings("-", 0.2, probes=probes)) as heard:
         await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 mounted * writable"))
         await until(lambda: len(runs.read_text()) >= 3, "it ran again")
         sign.write_text("gone\n")
@@ -188,8 +224,8 @@ async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_not
 async def test_a_lease_that_has_run_out_is_nobodys(sshd: Sshd, place: Place) -> None:
     (place.folder / "lib" / "lease").write_text(f"7 other:2:3 {boot_id()} {uptime() + 2}\n")
     async with transport(sshd) as nodes, following(nodes, place) as heard:
-        await heard.until(lambda said: said == Leased("a", "other:2:3", 7))
-        await heard.until(lambda said: said == Leased("a", "", 7))
+        await heard.until(lambda said: said == LeaseChanged("a", "other:2:3", 7))
+        await heard.until(lambda said: said == LeaseChanged("a", "", 7))
 
 
 async def _leave(server: Sshd, place: Place, relay: Relay) -> None:
@@ -228,15 +264,15 @@ async def test_nothing_outlives_its_listener(
     server = new_sshd()
     async with Relay.to(server.port) as relay, through(server, relay, PATIENT) as nodes:
         async with following(nodes, place) as heard:
-            await heard.kind(Following)
+            await heard.kind(FollowerStarted)
             await until(lambda: len(place.tools()) == 3, "its tools run")
             before = set(place.processes())
             await ends(server, place, relay)
             if ends is not _leave:
-                await heard.kind(Gap)
+                await heard.kind(StreamBroken)
                 await until(lambda: not before & set(place.processes()), "nothing is left of it")
                 heard.said.clear()
-                await heard.kind(Following)  # and it is begun again
+                await heard.kind(FollowerStarted)  # and it is begun again
         await until(lambda: not place.processes(), "nothing is left")
 
 
@@ -244,8 +280,11 @@ async def test_at_rest_it_starts_no_process(sshd: Sshd, tmp_path: Path) -> None:
     """Of a process that was waited for, its page faults would be counted here (proc(5), cminflt)."""
     place = Place(tmp_path / "node")
     place.make()
-    async with transport(sshd) as nodes, following(nodes, place, Wish("-", 0.1, ("smbd", "corosync", "dlm"))) as heard:
-        await heard.kind(Following)
+    async with (
+        transport(sshd) as nodes,
+        following(nodes, place, FollowerSettings("-", 0.1, ("smbd", "corosync", "dlm"))) as heard,
+    ):
+        await heard.kind(FollowerStarted)
         await until(lambda: len(place.tools()) == 2, "its tools run")
         await heard.until(lambda said: isinstance(said, NeedsLook) and said.what == "fence")
         (shell,) = place.shells()
@@ -255,82 +294,92 @@ async def test_at_rest_it_starts_no_process(sshd: Sshd, tmp_path: Path) -> None:
 
         with anyio.fail_after(20):
             (place.folder / "lib" / "maintenance").write_text("one\n")
-            await heard.until(lambda said: said == Marked("a", "one"))
+            await heard.until(lambda said: said == MaintenanceMarkChanged("a", "one"))
             before = faults()
             for count in range(10):  # each is another sweep at least
                 (place.folder / "lib" / "maintenance").write_text(f"again {count}\n")
-                await heard.until(lambda said, count=count: said == Marked("a", f"again {count}"))  # type: ignore[misc]
+                await heard.until(lambda said, count=count: said == MaintenanceMarkChanged("a", f"again {count}"))  # type: ignore[misc]
         assert faults() == before
 
 
 async def test_one_supervisor_watches(sshd: Sshd, place: Place) -> None:
     who = "supervise root@admin1 1766412120"
-    async with transport(sshd) as nodes, following(nodes, place, Wish("one:1:1", 0.2, who=who)) as first:
-        await first.kind(Following)
-        async with following(nodes, place, Wish("two:2:2", 0.2)) as second:
-            assert await second.kind(WatchedBy) == WatchedBy("a", "one:1:1", who)
-        async with following(nodes, place, Wish("-", 0.2)) as reader:
-            await reader.kind(Following)
+    async with transport(sshd) as nodes, following(nodes, place, FollowerSettings("one:1:1", 0.2, who=who)) as first:
+        await first.kind(FollowerStarted)
+        async with following(nodes, place, FollowerSettings("two:2:2", 0.2)) as second:
+            assert await second.kind(OtherSupervisorFound) == OtherSupervisorFound("a", "one:1:1", who)
+        async with following(nodes, place, FollowerSettings("-", 0.2)) as reader:
+            await reader.kind(FollowerStarted)
         await until(lambda: len(place.shells()) == 1, "the others' shells have ended")
         (shell,) = place.shells()
         os.kill(shell, signal.SIGKILL)  # its lock goes with it
-        async with following(nodes, place, Wish("two:2:2", 0.2)) as second:
-            await second.kind(Following)
+        async with following(nodes, place, FollowerSettings("two:2:2", 0.2)) as second:
+            await second.kind(FollowerStarted)
 
 
 async def test_a_watcher_whose_connection_hangs_takes_over_from_itself(sshd: Sshd, place: Place) -> None:
-    async with transport(sshd) as nodes, transport(sshd) as others, following(nodes, place, Wish("one:1:1", 0.2)) as first:
-        await first.kind(Following)
-        async with following(others, place, Wish("one:1:1", 0.2)) as again:
-            await again.kind(Following)
-            await first.kind(Gap)
+    async with (
+        transport(sshd) as nodes,
+        transport(sshd) as others,
+        following(nodes, place, FollowerSettings("one:1:1", 0.2)) as first,
+    ):
+        await first.kind(FollowerStarted)
+        async with following(others, place, FollowerSettings("one:1:1", 0.2)) as again:
+            await again.kind(FollowerStarted)
+            await first.kind(StreamBroken)
 
 
 async def test_a_dead_watcher_is_passed_over(sshd: Sshd, place: Place) -> None:
-    async with transport(sshd) as nodes, transport(sshd) as others, following(nodes, place, Wish("one:1:1", 0.2)) as first:
-        await first.kind(Following)
-        async with following(others, place, Wish("two:2:2", 0.2), lambda name: name == "one:1:1") as second:
-            await second.kind(Following)
-            await first.kind(Gap)
+    async with (
+        transport(sshd) as nodes,
+        transport(sshd) as others,
+        following(nodes, place, FollowerSettings("one:1:1", 0.2)) as first,
+    ):
+        await first.kind(FollowerStarted)
+        async with following(others, place, FollowerSettings("two:2:2", 0.2), lambda name: name == "one:1:1") as second:
+            await second.kind(FollowerStarted)
+            await first.kind(StreamBroken)
 
 
 async def test_a_connection_that_falls_silent_is_given_up(
     new_sshd: Callable[..., Sshd], place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("orchestrator.supervisor.observe.follower.SILENCE", 4.0)
+    monkeypatch.setattr("orchestrator.supervisor.observe.node_follower.SILENCE", 4.0)
     server = new_sshd()
     async with Relay.to(server.port) as relay, through(server, relay, evolve(QUICK, keepalive=60)) as nodes:
         async with following(nodes, place) as heard:
-            await heard.kind(Following)
+            await heard.kind(FollowerStarted)
             relay.fall_silent()
-            gap = await heard.kind(Gap)
-            assert isinstance(gap, Gap)
+            gap = await heard.kind(StreamBroken)
+            assert isinstance(gap, StreamBroken)
             assert "said nothing" in gap.why
             assert gap.unreachable
             relay.speak()
             heard.said.clear()
-            await heard.kind(Following)
+            await heard.kind(FollowerStarted)
         await until(lambda: not place.processes(), "nothing is left")
 
 
-async def test_a_node_that_its_peer_has_lost_is_given_up_after_a_short_silence(new_sshd: Callable[..., Sshd], place: Place) -> None:
+async def test_a_node_that_its_peer_has_lost_is_given_up_after_a_short_silence(
+    new_sshd: Callable[..., Sshd], place: Place
+) -> None:
     """One that still speaks is kept."""
     server = new_sshd()
-    wish = Wish("me:1:1", 0.2, beat=2)
+    wish = FollowerSettings("me:1:1", 0.2, beat=2)
     async with Relay.to(server.port) as relay, through(server, relay, evolve(QUICK, keepalive=60)) as nodes:
         async with following(nodes, place, wish) as heard:
-            await heard.kind(Following)
-            heard.follower.doubt()
+            await heard.kind(FollowerStarted)
+            heard.follower.shorten_silence_timeout()
             heard.said.clear()
             with anyio.move_on_after(7) as kept:
-                await heard.kind(Gap)
+                await heard.kind(StreamBroken)
             assert kept.cancelled_caught
             relay.fall_silent()
             began = anyio.current_time()
-            heard.follower.doubt()
-            await heard.kind(Gap)
+            heard.follower.shorten_silence_timeout()
+            await heard.kind(StreamBroken)
             assert anyio.current_time() - began < 9  # SILENCE is 10
             relay.speak()
             heard.said.clear()
-            await heard.kind(Following)
+            await heard.kind(FollowerStarted)
         await until(lambda: not place.processes(), "nothing is left")

@@ -8,10 +8,10 @@ from pathlib import Path
 import anyio
 import pytest
 
-from orchestrator.commands import Command
-from orchestrator.supervisor.tell import local
-from orchestrator.supervisor.tell.local import LocalTransport
-from orchestrator.transport import Exited, NotSent, Signalled, Transport, Why
+from orchestrator.remote_command import Command
+from orchestrator.supervisor.listeners import local
+from orchestrator.supervisor.listeners.local import LocalTransport
+from orchestrator.transport import CommandExited, CommandNotSent, KilledBySignal, Transport, TransportFailure
 from tests.ssh.helpers import sh, unknown, until
 
 pytestmark = pytest.mark.anyio
@@ -30,38 +30,38 @@ def here() -> Transport:
 
 async def test_outputs_code_and_stdin(here: Transport) -> None:
     command = Command("", ("sh", "-c", "cat; echo err >&2; exit 7"), stdin=b"x" * 300_000)
-    assert await here.run(command) == Exited(7, b"x" * 300_000, b"err\n")
-    assert await here.run(Command("", ("cat",))) == Exited(0, b"", b"")
-    assert await here.run(Command("", ("true",), stdin=b"x" * 300_000)) == Exited(0, b"", b"")
+    assert await here.run(command) == CommandExited(7, b"x" * 300_000, b"err\n")
+    assert await here.run(Command("", ("cat",))) == CommandExited(0, b"", b"")
+    assert await here.run(Command("", ("true",), stdin=b"x" * 300_000)) == CommandExited(0, b"", b"")
 
 
 async def test_limit_and_signal(here: Transport) -> None:
-    assert await here.run(Command("", ("sleep", "50"), limit=0.1)) == Exited(124, b"", b"")
-    assert await here.run(sh("kill -9 $PPID")) == Signalled("KILL", b"", b"")
+    assert await here.run(Command("", ("sleep", "50"), limit=0.1)) == CommandExited(124, b"", b"")
+    assert await here.run(sh("kill -9 $PPID")) == KilledBySignal("KILL", b"", b"")
 
 
 async def test_no_such_program(here: Transport) -> None:
     outcome = await here.run(Command("", ("/no/such",)))
-    assert isinstance(outcome, Exited)
+    assert isinstance(outcome, CommandExited)
     assert outcome.code == 127
 
 
 async def test_no_timeout_program(here: Transport, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    assert isinstance(await here.run(sh("true")), NotSent)
-    async with here.follow(sh("true")) as lines:
+    assert isinstance(await here.run(sh("true")), CommandNotSent)
+    async with here.stream_lines(sh("true")) as lines:
         assert [line async for line in lines] == []
 
 
 async def test_too_long(here: Transport) -> None:
     outcome = await here.run(Command("", ("head", "-c", "50000000", "/dev/zero")))
-    assert len(unknown(outcome, Why.TOO_LONG).stdout) <= local.MOST_OUTPUT
+    assert len(unknown(outcome, TransportFailure.TOO_LONG).stdout) <= local.MOST_OUTPUT
 
 
 async def test_a_daemon_does_not_hold_us(here: Transport, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local, "LINGER", 0.1)
     began = time.monotonic()
-    assert await here.run(sh("sleep 3 & echo started")) == Exited(0, b"started\n", b"")
+    assert await here.run(sh("sleep 3 & echo started")) == CommandExited(0, b"started\n", b"")
     assert time.monotonic() - began < 2
 
 
@@ -75,9 +75,9 @@ async def test_cancelled(here: Transport, tmp_path: Path) -> None:
 
 
 async def test_follow(here: Transport) -> None:
-    async with here.follow(sh("echo $$; echo two; exec sleep 50")) as lines:
+    async with here.stream_lines(sh("echo $$; echo two; exec sleep 50")) as lines:
         pid = await anext(lines)
         assert await anext(lines) == "two"
     assert not (Path("/proc") / pid).exists()
-    async with here.follow(sh("printf 'a\\nb'")) as lines:
+    async with here.stream_lines(sh("printf 'a\\nb'")) as lines:
         assert [line async for line in lines] == ["a", "b"]

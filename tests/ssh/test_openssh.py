@@ -14,21 +14,23 @@ from fixtures.sshd import LOCALHOST, Sshd, make_key
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
 from orchestrator.ssh import ASKED
-from orchestrator.ssh.values import Identity, Target
-from orchestrator.transport import Exited, Why
+from orchestrator.ssh.connection_settings import Identity, Target
+from orchestrator.transport import CommandExited, TransportFailure
 from tests.ssh.helpers import not_sent, sh, until
 from tests.ssh.home import CLUSTER, Home, add_to, keygen, way
 
 pytestmark = pytest.mark.anyio
 NewSshd = Callable[..., Sshd]
-YES = Exited(0, b"yes\n", b"")
+YES = CommandExited(0, b"yes\n", b"")
 
 
 # -- the way ---------------------------------------------------------------------------------------------------------
 
 
 async def test_an_alias_with_lines_that_asyncssh_refuses(home: Home, sshd: Sshd) -> None:
-    home.write("config", f"""
+    home.write(
+        "config",
+        f"""
 # Tom's file
 Host nas other # Tom's
   HostName={LOCALHOST} # the lab
@@ -41,7 +43,8 @@ Host nas other # Tom's
 Host *
   HostName 192.0.2.1
   Port 1
-""")
+""",
+    )
     assert await home.says() == YES
 
 
@@ -49,7 +52,7 @@ async def test_without_a_configuration_the_defaults_are_as_before(home: Home, ss
     home.write("known_hosts", sshd.known_line())
     home.write("id_ed25519", sshd.client_key.read_text())
     async with home.nodes(address=LOCALHOST) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, f"root@{LOCALHOST}:22")
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, f"root@{LOCALHOST}:22")
     home.write("config", f"Port {sshd.port}\n")
     assert await home.says(address=LOCALHOST) == YES
 
@@ -60,10 +63,12 @@ async def test_what_cluster_toml_writes_goes_first(home: Home, sshd: Sshd, tmp_p
     home.write("config", f"Host nas\nHostName {LOCALHOST}\nPort {sshd.port}\n{wrong}")
     ssh = f'user = "{sshd.user}"\nkey = "{sshd.client_key}"\nknown_hosts = "{sshd.known_hosts}"\nproxy_command = ""'
     assert await home.says(ssh) == YES
-    not_sent(await home.says(ssh.replace("user", "#")), Why.AUTHENTICATION, f"stranger@{LOCALHOST}:{sshd.port}")
-    not_sent(await home.says(ssh.replace("proxy", "#")), Why.UNREACHABLE, "'false' ended with 1")
-    not_sent(await home.says(ssh.replace("known", "#")), Why.HOST_KEY, "/dev/null")
-    not_sent(await home.says(ssh.replace("key =", "#")), Why.AUTHENTICATION, "refused our key")
+    not_sent(
+        await home.says(ssh.replace("user", "#")), TransportFailure.AUTHENTICATION, f"stranger@{LOCALHOST}:{sshd.port}"
+    )
+    not_sent(await home.says(ssh.replace("proxy", "#")), TransportFailure.UNREACHABLE, "'false' ended with 1")
+    not_sent(await home.says(ssh.replace("known", "#")), TransportFailure.HOST_KEY, "/dev/null")
+    not_sent(await home.says(ssh.replace("key =", "#")), TransportFailure.AUTHENTICATION, "refused our key")
 
 
 def test_an_alias_is_no_address_for_drbd(home: Home) -> None:
@@ -83,13 +88,22 @@ async def test_include_in_the_order_of_names(home: Home, sshd: Sshd, tmp_path: P
 
 
 async def test_match(home: Home, sshd: Sshd) -> None:
-    home.write("config", "\n".join((
-        'Match originalhost nas exec "exit 1"', "Port 1",
-        "Match !host nas", "Port 2",
-        "Match all", f"User {sshd.user}",
-        f"Match host nas user {sshd.user}", f"Port {sshd.port}",
-        way(sshd).replace("Port", "#"),
-    )))
+    home.write(
+        "config",
+        "\n".join(
+            (
+                'Match originalhost nas exec "exit 1"',
+                "Port 1",
+                "Match !host nas",
+                "Port 2",
+                "Match all",
+                f"User {sshd.user}",
+                f"Match host nas user {sshd.user}",
+                f"Port {sshd.port}",
+                way(sshd).replace("Port", "#"),
+            )
+        ),
+    )
     assert await home.says() == YES
 
 
@@ -97,14 +111,18 @@ async def test_a_condition_that_is_not_known_is_named_if_it_fails(home: Home, ss
     path = home.write("config", f"Match sessiontype shell\nPort 1\n{way(sshd)}")
     assert await home.says() == YES
     path.write_text(f"Match sessiontype shell\nPort {sshd.port}\n{way(sshd).replace('Port', '#')}")
-    not_sent(await home.says(), Why.UNREACHABLE, f"{path} line 1 is not used, because of its condition 'sessiontype'")
+    not_sent(
+        await home.says(),
+        TransportFailure.UNREACHABLE,
+        f"{path} line 1 is not used, because of its condition 'sessiontype'",
+    )
 
 
 @pytest.mark.parametrize("line", ["Port many", 'IdentityFile "half', "IdentitiesOnly perhaps", "Include config"])
 async def test_a_line_that_ssh_refuses_too_is_named(home: Home, sshd: Sshd, line: str) -> None:
     path = home.write("config", f"{way(sshd, 'other')}Host nas\n{line}\n")
     words = "too many files" if "Include" in line else "line 7"
-    not_sent(await home.says(), Why.UNREACHABLE, f"{path}", words)
+    not_sent(await home.says(), TransportFailure.UNREACHABLE, f"{path}", words)
 
 
 async def test_through_jump_hosts(home: Home, new_sshd: NewSshd) -> None:
@@ -122,16 +140,16 @@ async def test_a_jump_host_that_fails_is_named(home: Home, new_sshd: NewSshd) ->
     jump, node = new_sshd(), new_sshd()
     home.write("config", way(node, "nas", "ProxyJump jump") + way(jump, "jump"))
     jump.change_host_key()
-    not_sent(await home.says(), Why.HOST_KEY, "a, through its jump host", "host key of jump has CHANGED")
+    not_sent(await home.says(), TransportFailure.HOST_KEY, "a, through its jump host", "host key of jump has CHANGED")
     jump.down()
-    not_sent(await home.says(), Why.UNREACHABLE, "a, through its jump host", f"{LOCALHOST}:{jump.port}")
+    not_sent(await home.says(), TransportFailure.UNREACHABLE, "a, through its jump host", f"{LOCALHOST}:{jump.port}")
 
 
 async def test_a_node_that_is_down_behind_a_jump_host(home: Home, new_sshd: NewSshd) -> None:
     jump, node = new_sshd(), new_sshd()
     home.write("config", way(node, "nas", "ProxyJump jump") + way(jump, "jump"))
     node.down()
-    not_sent(await home.says(), Why.UNREACHABLE, f"a ({node.user}@{LOCALHOST}:{node.port})", "refused")
+    not_sent(await home.says(), TransportFailure.UNREACHABLE, f"a ({node.user}@{LOCALHOST}:{node.port})", "refused")
     await until(lambda: not jump.sessions(), "nothing is left")
 
 
@@ -140,7 +158,7 @@ async def test_through_a_command_with_the_names_of_a_later_file(home: Home, sshd
     script.write_text(f"echo $* >'{said}'; echo no way >&2")
     home.write("config", f"Include proxy\nHost *\nProxyJump nowhere\n{way(sshd)}")
     home.write("proxy", f"ProxyCommand sh '{script}' %n %h %p %r\n")
-    not_sent(await home.says(), Why.UNREACHABLE, "ended with 0: no way")
+    not_sent(await home.says(), TransportFailure.UNREACHABLE, "ended with 0: no way")
     assert said.read_text() == f"nas {LOCALHOST} {sshd.port} root\n"
 
 
@@ -151,11 +169,11 @@ async def test_the_agent_and_then_the_default_keys(
     home: Home, sshd: Sshd, agent: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home.write("config", way(sshd).replace("IdentityFile", "#"))
-    not_sent(await home.says(), Why.AUTHENTICATION, "no private key", "id_ed25519", "ssh-keygen")
+    not_sent(await home.says(), TransportFailure.AUTHENTICATION, "no private key", "id_ed25519", "ssh-keygen")
     monkeypatch.setenv("SSH_AUTH_SOCK", str(agent))
     add_to(agent, sshd.client_key)
     assert await home.says() == YES
-    not_sent(await home.says("agent = false"), Why.AUTHENTICATION, "no private key")
+    not_sent(await home.says("agent = false"), TransportFailure.AUTHENTICATION, "no private key")
     home.write("id_ed25519", sshd.client_key.read_text())
     assert await home.says("agent = false") == YES
 
@@ -167,11 +185,11 @@ async def test_the_agent_of_the_configuration(home: Home, sshd: Sshd, agent: Pat
     home.write("config", text)
     assert await home.says() == YES
     home.write("config", f"{text}IdentitiesOnly yes\n")
-    not_sent(await home.says(), Why.AUTHENTICATION, "refused our key")
+    not_sent(await home.says(), TransportFailure.AUTHENTICATION, "refused our key")
     home.write("config", f"{text}IdentitiesOnly yes\nIdentityFile {sshd.client_key}.pub\n")
     assert await home.says() == YES
     home.write("config", f"IdentityAgent none\n{text}")
-    not_sent(await home.says(), Why.AUTHENTICATION, "refused our key")
+    not_sent(await home.says(), TransportFailure.AUTHENTICATION, "refused our key")
 
 
 @pytest.mark.parametrize("where", ["cluster.toml", "configuration", "default"])
@@ -186,9 +204,11 @@ async def test_a_key_with_a_passphrase(
     text = way(server).replace("IdentityFile", "#")
     home.write("config", text + ('IdentityFile "%d/.ssh/mine"\n' if where == "configuration" else ""))
     ssh = f'key = "{key}"' if where == "cluster.toml" else ""
-    not_sent(await home.says(ssh), Why.AUTHENTICATION, f"private key {key} has a passphrase", f"ssh-add {key}")
+    not_sent(
+        await home.says(ssh), TransportFailure.AUTHENTICATION, f"private key {key} has a passphrase", f"ssh-add {key}"
+    )
     monkeypatch.setenv("SSH_AUTH_SOCK", str(agent))
-    not_sent(await home.says(ssh), Why.AUTHENTICATION, f"ssh-add {key}")
+    not_sent(await home.says(ssh), TransportFailure.AUTHENTICATION, f"ssh-add {key}")
     add_to(agent, server.client_key)
     assert await home.says(ssh) == YES
 
@@ -201,7 +221,7 @@ async def test_a_certificate(
     server = new_sshd(f"TrustedUserCAKeys {authority}.pub")
     text = way(server).replace(str(server.client_key), str(key))
     home.write("config", text)
-    not_sent(await home.says(), Why.AUTHENTICATION, "refused our key")
+    not_sent(await home.says(), TransportFailure.AUTHENTICATION, "refused our key")
     keygen("-s", authority, "-I", "me", "-n", server.user, f"{key}.pub")
     if where != "beside the key":
         certificate = key.with_name("mine-cert.pub").rename(tmp_path / "certificate")
@@ -230,7 +250,12 @@ async def test_an_alias_for_the_host_key(home: Home, sshd: Sshd) -> None:
     home.write("known_hosts", f"storage {key}")
     text = way(sshd).replace("UserKnownHostsFile", "#")
     home.write("config", text)
-    not_sent(await home.says(), Why.HOST_KEY, f"no entry for [{LOCALHOST}]:{sshd.port}", f"ssh {sshd.user}@nas true")
+    not_sent(
+        await home.says(),
+        TransportFailure.HOST_KEY,
+        f"no entry for [{LOCALHOST}]:{sshd.port}",
+        f"ssh {sshd.user}@nas true",
+    )
     home.write("config", f"{text}HostKeyAlias storage\n")
     assert await home.says() == YES
 
@@ -289,7 +314,7 @@ Match final all
 
 @pytest.mark.parametrize("host", [*(f"nas{number}" for number in range(1, 10)), "nas1.example.com", "nas9.example.com"])
 def test_the_same_as_ssh_itself(home: Home, host: str) -> None:
-    from orchestrator.ssh.openssh import way_to
+    from orchestrator.ssh.openssh_config import resolve_hops
 
     path = home.write("config", SAME.replace("Include eight", f'Include "{home.folder}/.ssh/eight*"'))
     home.write("eight-2", "Port 82\nHost other\nUser wrong\n")
@@ -298,7 +323,7 @@ def test_the_same_as_ssh_itself(home: Home, host: str) -> None:
     said: dict[str, list[str]] = {}
     for key, _, value in (line.partition(" ") for line in done.stdout.splitlines()):
         said.setdefault(key, []).append(value)
-    *jumps, route = way_to(Target("a", host, user="root", left_open=ASKED - {"user"}), Identity(()))
+    *jumps, route = resolve_hops(Target("a", host, user="root", left_open=ASKED - {"user"}), Identity(()))
     ours = route.target
     assert (ours.address, ours.user, str(ours.port)) == (said["hostname"][0], said["user"][0], said["port"][0])
     assert (ours.proxy_command or "none") == said.get("proxycommand", ["none"])[0]
@@ -309,28 +334,41 @@ def test_the_same_as_ssh_itself(home: Home, host: str) -> None:
     assert [str(one) for one in route.identity.keys] == keys
 
 
-@pytest.mark.parametrize(("text", "jump"), [
-    ("jump", ("jump", 22)), ("me@jump:2222", ("jump", 2222)), ("ssh://me@jump:2222/", ("jump", 2222)),
-    ("[2001:db8::1]:2222", ("2001:db8::1", 2222)), ("2001:db8::1", ("2001:db8::1", 22)),
-])
+@pytest.mark.parametrize(
+    ("text", "jump"),
+    [
+        ("jump", ("jump", 22)),
+        ("me@jump:2222", ("jump", 2222)),
+        ("ssh://me@jump:2222/", ("jump", 2222)),
+        ("[2001:db8::1]:2222", ("2001:db8::1", 2222)),
+        ("2001:db8::1", ("2001:db8::1", 22)),
+    ],
+)
 def test_names_of_jump_hosts(home: Home, text: str, jump: tuple[str, int]) -> None:
-    from orchestrator.ssh.openssh import way_to
+    from orchestrator.ssh.openssh_config import resolve_hops
 
     home.write("config", f"Host nas\nProxyJump {text}\n")
-    first, _ = way_to(Target("a", "nas", left_open=ASKED), Identity(()))
+    first, _ = resolve_hops(Target("a", "nas", left_open=ASKED), Identity(()))
     assert (first.target.address, first.target.port) == jump
     assert (first.target.user == "me") == ("me@" in text)
 
 
-@pytest.mark.parametrize("text", [
-    "Match final all\nUser late\nHost nas\nUser early\n", "Match !final all\nUser first\nMatch final all\nUser late\nPort 99\n",
-    "Host nas\nHostName real\nHost real\nUser again\nMatch final host other\nPort 99\n", "Host nas,other\nUser wrong\n", "Port ssh\n",
-], ids=["final comes last", "not final", "Host in the second pass", "a comma", "a port by name"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Match final all\nUser late\nHost nas\nUser early\n",
+        "Match !final all\nUser first\nMatch final all\nUser late\nPort 99\n",
+        "Host nas\nHostName real\nHost real\nUser again\nMatch final host other\nPort 99\n",
+        "Host nas,other\nUser wrong\n",
+        "Port ssh\n",
+    ],
+    ids=["final comes last", "not final", "Host in the second pass", "a comma", "a port by name"],
+)
 def test_user_and_port_are_those_of_ssh_itself(home: Home, text: str) -> None:
-    from orchestrator.ssh.openssh import resolve
+    from orchestrator.ssh.openssh_config import apply_ssh_config
 
     path = home.write("config", text)
     done = subprocess.run(["ssh", "-G", "-F", path, "nas"], capture_output=True, text=True, check=True)
     said = dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
-    found = resolve(Target("nas", "nas", 22, getpass.getuser(), left_open=ASKED), Identity(())).target
+    found = apply_ssh_config(Target("nas", "nas", 22, getpass.getuser(), left_open=ASKED), Identity(())).target
     assert (found.user, found.port) == (said["user"], int(said["port"]))

@@ -11,9 +11,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.sshd import LOCALHOST, Sshd
-from orchestrator.ssh.dial import expand
-from orchestrator.ssh.values import Target
-from orchestrator.transport import Exited, Why
+from orchestrator.ssh.connection_settings import Target
+from orchestrator.ssh.open_socket import expand_proxy_command
+from orchestrator.transport import CommandExited, TransportFailure
 from tests.ssh.helpers import QUICK, not_sent, sh, transport, until
 
 pytestmark = pytest.mark.anyio
@@ -55,7 +55,7 @@ def running(word: str) -> list[str]:
 
 async def test_through_a_command(sshd: Sshd, pipe: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     async with transport(sshd, proxy_command=pipe) as nodes:
-        assert await nodes.run(sh("echo through")) == Exited(0, b"through\n", b"")
+        assert await nodes.run(sh("echo through")) == CommandExited(0, b"through\n", b"")
         assert len((await nodes.run(sh("head -c 1000000 /dev/zero"))).stdout) == 1_000_000  # type: ignore[union-attr]
         assert running(str(tmp_path))
     assert not running(str(tmp_path))
@@ -64,10 +64,10 @@ async def test_through_a_command(sshd: Sshd, pipe: str, tmp_path: Path, capfd: p
 
 async def test_the_proxy_dies(sshd: Sshd, pipe: str, tmp_path: Path) -> None:
     async with transport(sshd, QUICK, proxy_command=pipe) as nodes:
-        assert await nodes.run(sh("echo through")) == Exited(0, b"through\n", b"")
+        assert await nodes.run(sh("echo through")) == CommandExited(0, b"through\n", b"")
         (own,) = running(str(tmp_path))
         os.kill(int(own), signal.SIGKILL)
-        assert await nodes.run(sh("echo again")) == Exited(0, b"again\n", b"")
+        assert await nodes.run(sh("echo again")) == CommandExited(0, b"again\n", b"")
     await until(lambda: not running(str(tmp_path)), "proxy gone")
 
 
@@ -81,13 +81,13 @@ async def test_the_proxy_dies(sshd: Sshd, pipe: str, tmp_path: Path) -> None:
 )
 async def test_the_proxy_fails(sshd: Sshd, command: str, words: list[str]) -> None:
     async with transport(sshd, QUICK, proxy_command=command) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "proxy command", *words)
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "proxy command", *words)
 
 
 async def test_the_proxy_hangs(sshd: Sshd, tmp_path: Path) -> None:
     quick = evolve(QUICK, login=0.3)
     async with transport(sshd, quick, proxy_command=f"sh -c 'sleep 60; : {tmp_path}'") as nodes:
-        not_sent(await nodes.run(sh("true")), Why.UNREACHABLE, "is still running")
+        not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "is still running")
         assert not running(str(tmp_path))
 
 
@@ -95,7 +95,7 @@ async def test_unknown_host_key_through_a_proxy(sshd: Sshd, pipe: str, tmp_path:
     empty = tmp_path / "known_hosts"
     empty.touch()
     async with transport(sshd, proxy_command=pipe, known_hosts=empty) as nodes:
-        not_sent(await nodes.run(sh("true")), Why.HOST_KEY, str(empty), "ProxyCommand")
+        not_sent(await nodes.run(sh("true")), TransportFailure.HOST_KEY, str(empty), "ProxyCommand")
 
 
 @pytest.mark.parametrize(
@@ -108,4 +108,4 @@ async def test_unknown_host_key_through_a_proxy(sshd: Sshd, pipe: str, tmp_path:
     ],
 )
 def test_expand(command: str, line: str) -> None:
-    assert expand(command, Target("a", "192.0.2.1", 2222, "o p")) == line
+    assert expand_proxy_command(command, Target("a", "192.0.2.1", 2222, "o p")) == line

@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 import anyio
 import pytest
 
-from orchestrator.names.resolve import connect
+from orchestrator.names.resolve import connect_to_first_reachable
 
 pytestmark = pytest.mark.anyio
 
@@ -35,5 +35,5 @@ async def test_an_address_that_is_silent_keeps_nobody_from_the_next(port: int, m
     answers = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (address, port)) for address in ("127.0.0.2", "127.0.0.1")]
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answers)
     with anyio.fail_after(2):  # what a DNS update has
-        async with await connect("ns.example.org", port) as stream:
+        async with await connect_to_first_reachable("ns.example.org", port) as stream:
             assert stream.extra(anyio.abc.SocketAttribute.remote_address) == ("127.0.0.1", port)  # noqa: S610 - anyio's word, not Django's

@@ -13,43 +13,44 @@ import anyio
 import pytest
 
 from fixtures.sshd import Sshd
-from orchestrator.commands import Command, Effect
-from orchestrator.transport import Exited, Outcome, Signalled, Why
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.transport import CommandExited, KilledBySignal, Outcome, TransportFailure
 from tests.ssh.helpers import PATIENT, QUICK, left, not_sent, sh, transport, unknown, until
 
 pytestmark = pytest.mark.anyio
-EFFECTS = [Effect.READ, Effect.DESTRUCTIVE]
+EFFECTS = [CommandEffect.READ, CommandEffect.DESTRUCTIVE]
 NASTY = ("a b", "$HOME", "`id`", "it's", '"', "\\", "*", "", "-n", "a\nb", "ü", ";", "#", "~")
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
-async def test_outputs_and_code(sshd: Sshd, effect: Effect) -> None:
+async def test_outputs_and_code(sshd: Sshd, effect: CommandEffect) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(sh("echo out; echo err >&2; exit 7", effect)) == Exited(7, b"out\n", b"err\n")
+        assert await nodes.run(sh("echo out; echo err >&2; exit 7", effect)) == CommandExited(7, b"out\n", b"err\n")
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
 @pytest.mark.parametrize("stdin", [b"", b"some", bytes(range(256)) * 4000])
-async def test_stdin(sshd: Sshd, effect: Effect, stdin: bytes) -> None:
+async def test_stdin(sshd: Sshd, effect: CommandEffect, stdin: bytes) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(Command("a", ("cat",), effect, stdin=stdin)) == Exited(0, stdin, b"")
+        assert await nodes.run(Command("a", ("cat",), effect, stdin=stdin)) == CommandExited(0, stdin, b"")
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
-async def test_without_stdin_nothing_is_waited_for(sshd: Sshd, effect: Effect) -> None:
+async def test_without_stdin_nothing_is_waited_for(sshd: Sshd, effect: CommandEffect) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(Command("a", ("cat",), effect)) == Exited(0, b"", b"")
+        assert await nodes.run(Command("a", ("cat",), effect)) == CommandExited(0, b"", b"")
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
-async def test_arguments_arrive_as_they_are(sshd: Sshd, effect: Effect) -> None:
+async def test_arguments_arrive_as_they_are(sshd: Sshd, effect: CommandEffect) -> None:
     async with transport(sshd) as nodes:
         outcome = await nodes.run(Command("a", ("printf", "%s\\0", *NASTY), effect))
-    assert outcome == Exited(0, "".join(f"{word}\0" for word in NASTY).encode(), b"")
+    assert outcome == CommandExited(0, "".join(f"{word}\0" for word in NASTY).encode(), b"")
 
 
 async def test_tools_speak_english_whatever_the_language_of_the_node(new_sshd: Callable[..., Sshd]) -> None:
-    """A session of its own, the warm shell, a command with stdin, one that changes something, and one that is followed."""
+    """A session of its own, the warm shell, a command with stdin, one that changes something, and one that is
+    followed."""
     ask = ("sh", "-c", "echo $LC_ALL; sleep 0.2")
     async with transport(new_sshd(env={"LC_ALL": "POSIX"})) as nodes:
         said: list[Outcome] = []
@@ -61,34 +62,34 @@ async def test_tools_speak_english_whatever_the_language_of_the_node(new_sshd: C
             async with anyio.create_task_group() as group:
                 for stdin in (None, None, None, b""):
                     group.start_soon(once, Command("a", ask, effect, stdin=stdin))
-        assert said == [Exited(0, b"C\n", b"")] * 8
-        async with nodes.follow(Command("a", ask)) as lines:
+        assert said == [CommandExited(0, b"C\n", b"")] * 8
+        async with nodes.stream_lines(Command("a", ask)) as lines:
             assert [line async for line in lines] == ["C"]
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
-async def test_the_far_side_ends_it_at_the_limit(sshd: Sshd, effect: Effect) -> None:
+async def test_the_far_side_ends_it_at_the_limit(sshd: Sshd, effect: CommandEffect) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(Command("a", ("sleep", "100"), effect, limit=0.1)) == Exited(124, b"", b"")
+        assert await nodes.run(Command("a", ("sleep", "100"), effect, limit=0.1)) == CommandExited(124, b"", b"")
 
 
 async def test_a_command_may_close_its_output_and_go_on(sshd: Sshd) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(sh("exec >&- 2>&-; sleep 0.2; exit 9")) == Exited(9, b"", b"")
+        assert await nodes.run(sh("exec >&- 2>&-; sleep 0.2; exit 9")) == CommandExited(9, b"", b"")
 
 
 async def test_a_signal_is_told(sshd: Sshd) -> None:
     async with transport(sshd) as nodes:
-        assert await nodes.run(sh("kill -9 $PPID", Effect.DESTRUCTIVE)) == Signalled("KILL", b"", b"")
+        assert await nodes.run(sh("kill -9 $PPID", CommandEffect.DESTRUCTIVE)) == KilledBySignal("KILL", b"", b"")
 
 
 async def test_a_daemon_that_keeps_the_output_open_does_not_hold_us(sshd: Sshd) -> None:
     async with transport(sshd, QUICK) as nodes:
         began = time.monotonic()
         outcome = await nodes.run(sh("sleep 4 & echo started"))
-        assert outcome == Exited(0, b"started\n", b"")
+        assert outcome == CommandExited(0, b"started\n", b"")
         assert time.monotonic() - began < 3
-        assert await nodes.run(sh("true")) == Exited(0, b"", b"")
+        assert await nodes.run(sh("true")) == CommandExited(0, b"", b"")
 
 
 async def test_too_much_output(sshd: Sshd) -> None:
@@ -96,9 +97,9 @@ async def test_too_much_output(sshd: Sshd) -> None:
         before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         outcome = await nodes.run(Command("a", ("head", "-c", "50000000", "/dev/zero")))
         grown = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before
-        assert len(unknown(outcome, Why.TOO_LONG).stdout) <= PATIENT.most_output
+        assert len(unknown(outcome, TransportFailure.TOO_LONG).stdout) <= PATIENT.most_output
         assert grown < 40_000, f"{grown} kB"
-        assert await nodes.run(sh("echo next")) == Exited(0, b"next\n", b"")
+        assert await nodes.run(sh("echo next")) == CommandExited(0, b"next\n", b"")
 
 
 async def test_thirty_at_once_on_one_connection(new_sshd: Callable[..., Sshd]) -> None:
@@ -113,7 +114,7 @@ async def test_thirty_at_once_on_one_connection(new_sshd: Callable[..., Sshd]) -
         async with anyio.create_task_group() as group:
             for number in range(30):
                 group.start_soon(one, number)
-    assert outcomes == {number: Exited(0, f"{number}\n".encode(), b"") for number in range(30)}
+    assert outcomes == {number: CommandExited(0, f"{number}\n".encode(), b"") for number in range(30)}
     assert server.log().count("Accepted publickey") == 1
 
 
@@ -121,14 +122,14 @@ async def test_reads_find_a_place_when_changes_hang(new_sshd: Callable[..., Sshd
     server = new_sshd()
     async with transport(server, QUICK) as nodes, anyio.create_task_group() as group:
         for _ in range(8):
-            group.start_soon(nodes.run, sh("exec sleep 50", Effect.IDEMPOTENT))
+            group.start_soon(nodes.run, sh("exec sleep 50", CommandEffect.IDEMPOTENT))
         await until(lambda: len(server.commands()) >= 12, "six commands, each timeout and sleep")
-        assert await nodes.run(sh("echo look")) == Exited(0, b"look\n", b"")
+        assert await nodes.run(sh("echo look")) == CommandExited(0, b"look\n", b"")
         group.cancel_scope.cancel()
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
-async def test_cancelled(new_sshd: Callable[..., Sshd], effect: Effect, tmp_path: Path) -> None:
+async def test_cancelled(new_sshd: Callable[..., Sshd], effect: CommandEffect, tmp_path: Path) -> None:
     server = new_sshd()
     pid = tmp_path / "pid"
     async with transport(server, QUICK) as nodes:
@@ -140,14 +141,14 @@ async def test_cancelled(new_sshd: Callable[..., Sshd], effect: Effect, tmp_path
             began = time.monotonic()
             group.cancel_scope.cancel()
         assert time.monotonic() - began < QUICK.stop + 0.5
-        if effect is not Effect.READ and os.geteuid() == 0:
+        if effect is not CommandEffect.READ and os.geteuid() == 0:
             assert process.exists(), "sshd passes no signal to root's commands; the far side's limit ends it"
         else:
             await until(lambda: not process.exists(), "nothing left on the node")
-        assert await nodes.run(sh("echo next")) == Exited(0, b"next\n", b"")
+        assert await nodes.run(sh("echo next")) == CommandExited(0, b"next\n", b"")
         await until(lambda: not process.exists(), "ended by the far side's limit")
     reconnected = server.log().count("Accepted publickey") == 2
-    assert reconnected == (effect is not Effect.READ and os.geteuid() == 0)
+    assert reconnected == (effect is not CommandEffect.READ and os.geteuid() == 0)
 
 
 async def test_a_read_that_ignores_term_costs_the_connection(new_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
@@ -155,11 +156,12 @@ async def test_a_read_that_ignores_term_costs_the_connection(new_sshd: Callable[
     mark = tmp_path / "started"
     async with transport(server, QUICK) as nodes:
         async with anyio.create_task_group() as group:
-            waits = "until grep -q '^State:.S' /proc/$PPID/status; do :; done"  # a `timeout` that has only just forked ends on TERM
+            # a `timeout` that has only just forked ends on TERM
+            waits = "until grep -q '^State:.S' /proc/$PPID/status; do :; done"
             group.start_soon(nodes.run, sh(f"trap '' TERM; {waits}; touch {mark}; while :; do sleep 0.1; done"))
             await until(mark.exists, "command started")
             group.cancel_scope.cancel()
-        assert await nodes.run(sh("echo next")) == Exited(0, b"next\n", b"")
+        assert await nodes.run(sh("echo next")) == CommandExited(0, b"next\n", b"")
         assert server.log().count("Accepted publickey") == 2
         await until(lambda: not left(server), "timeout -k kills it after 5 s")
 
@@ -172,7 +174,7 @@ async def test_cancelled_while_the_session_opens(new_sshd: Callable[..., Sshd]) 
         with anyio.move_on_after(0.05):
             await nodes.run(sh("echo never"))
         server.signal_sessions(signal.SIGCONT)
-        assert await nodes.run(sh("echo next")) == Exited(0, b"next\n", b"")
+        assert await nodes.run(sh("echo next")) == CommandExited(0, b"next\n", b"")
 
 
 async def test_undeclared_host(sshd: Sshd) -> None:
@@ -194,16 +196,17 @@ async def test_first_users_share_one_failure(new_sshd: Callable[..., Sshd]) -> N
             for _ in range(10):
                 group.start_soon(one)
     for outcome in outcomes:
-        not_sent(outcome, Why.UNREACHABLE)
+        not_sent(outcome, TransportFailure.UNREACHABLE)
     assert len({id(outcome) for outcome in outcomes}) == 1
 
 
 @pytest.mark.parametrize("effect", EFFECTS)
 @pytest.mark.parametrize("filler", ["x" * 200_000, "''" * 20_000], ids=["long", "long when quoted"])
-async def test_a_script_that_is_too_long_for_one_argument(sshd: Sshd, effect: Effect, filler: str) -> None:
+async def test_a_script_that_is_too_long_for_one_argument(sshd: Sshd, effect: CommandEffect, filler: str) -> None:
     """Two at once, so that one of them gets a session of its own."""
+
     async def run() -> None:
-        assert await nodes.run(sh(f": {filler}\necho end", effect)) == Exited(0, b"end\n", b"")
+        assert await nodes.run(sh(f": {filler}\necho end", effect)) == CommandExited(0, b"end\n", b"")
 
     async with transport(sshd) as nodes, anyio.create_task_group() as group:
         group.start_soon(run)

@@ -17,15 +17,22 @@ import pytest
 from attrs import evolve
 
 from fixtures.sshd import Sshd, stand_still
-from orchestrator.commands import Command, Effect
-from orchestrator.ssh import SshTransport, warm
-from orchestrator.ssh.shell import PRELUDE, Shell, Stream, fits, order
-from orchestrator.transport import Exited, NotSent, Outcome, Signalled, Unknown, Why
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.ssh import SshTransport, shell_reuse
+from orchestrator.ssh.reusable_shell import PRELUDE, ReusableShell, Stream, can_run_in_shell, encode_shell_command
+from orchestrator.transport import (
+    CommandExited,
+    CommandNotSent,
+    KilledBySignal,
+    Outcome,
+    OutcomeUnknown,
+    TransportFailure,
+)
 from tests.ssh.helpers import PATIENT, QUICK, left, not_sent, sh, transport, unknown, until
 
 pytestmark = pytest.mark.anyio
 NewSshd = Callable[..., Sshd]
-NEXT = Exited(0, b"next\n", b"")
+NEXT = CommandExited(0, b"next\n", b"")
 BINARY = "".join(f"\\{number:03o}" for number in range(256))
 WORD = "0123456789abcdef" * 2
 SCRIPTS = (
@@ -41,11 +48,11 @@ SCRIPTS = (
 @pytest.fixture(params=["exec /bin/sh", "exec bash --posix"], ids=["sh", "bash"])
 def far_shell(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     words: str = request.param
-    monkeypatch.setattr(warm, "START", words)
+    monkeypatch.setattr(shell_reuse, "START", words)
     return words
 
 
-def shell_of(nodes: SshTransport) -> Shell | None:
+def shell_of(nodes: SshTransport) -> ReusableShell | None:
     link = nodes._nodes["a"].current
     return None if link is None else link._warm._shell
 
@@ -77,23 +84,23 @@ def test_stream() -> None:
         for at in range(0, len(said), size):
             stream.feed(said[at : at + size])
         assert stream.code == 42
-        assert stream.output == b"words " + end[:-1] + b"\n" + begin + b"\n"
+        assert stream.output_so_far == b"words " + end[:-1] + b"\n" + begin + b"\n"
         assert stream.rest
 
 
 def test_what_does_not_fit() -> None:
-    assert fits(sh("true"))
-    assert not fits(Command("a", ("cat",), stdin=b""))
-    assert not fits(Command("a", ("printf", "a\0b")))
-    assert not fits(Command("a", ("printf", "\udc80")))
+    assert can_run_in_shell(sh("true"))
+    assert not can_run_in_shell(Command("a", ("cat",), stdin=b""))
+    assert not can_run_in_shell(Command("a", ("printf", "a\0b")))
+    assert not can_run_in_shell(Command("a", ("printf", "\udc80")))
 
 
 @pytest.mark.parametrize("argv", [("/bin/sh",), ("bash", "--posix")], ids=["sh", "bash"])
-@pytest.mark.parametrize("effect", [Effect.READ, Effect.DESTRUCTIVE])
-def test_a_cut_order_runs_nothing(tmp_path: Path, argv: tuple[str, ...], effect: Effect) -> None:
+@pytest.mark.parametrize("effect", [CommandEffect.READ, CommandEffect.DESTRUCTIVE])
+def test_a_cut_order_runs_nothing(tmp_path: Path, argv: tuple[str, ...], effect: CommandEffect) -> None:
     """However much of it arrived: either nothing of the command is run, or all of it."""
     done = tmp_path / "done"
-    whole = order(Command("a", ("touch", str(done), f"{done}.it's\n2"), effect), b"end")
+    whole = encode_shell_command(Command("a", ("touch", str(done), f"{done}.it's\n2"), effect), b"end")
     for size in range(0, len(whole), 2):
         subprocess.run(argv, input=PRELUDE % b"begin" + whole[:size], capture_output=True, check=False)
         assert size >= len(whole) - 1 or not list(tmp_path.iterdir()), whole[:size]
@@ -117,14 +124,14 @@ def test_a_read_ends_with_its_stream_from_its_first_moment(argv: tuple[str, ...]
             assert far.stdout is not None
             far.stdin.write(PRELUDE % b"begin")
             assert far.stdout.readline() == b"begin\n"
-            far.stdin.write(order(sh("exec sleep 60"), b"end"))
+            far.stdin.write(encode_shell_command(sh("exec sleep 60"), b"end"))
             time.sleep(dice.uniform(0, 0.004))
             far.stdin.close()
             far.wait(40)
 
 
-@pytest.mark.parametrize("effect", [Effect.READ, Effect.IDEMPOTENT])
-async def test_the_same_as_in_sessions_of_their_own(new_sshd: NewSshd, far_shell: str, effect: Effect) -> None:
+@pytest.mark.parametrize("effect", [CommandEffect.READ, CommandEffect.IDEMPOTENT])
+async def test_the_same_as_in_sessions_of_their_own(new_sshd: NewSshd, far_shell: str, effect: CommandEffect) -> None:
     server = new_sshd()
     outcomes: list[list[Outcome]] = []
     async with transport(server) as nodes:
@@ -134,22 +141,26 @@ async def test_the_same_as_in_sessions_of_their_own(new_sshd: NewSshd, far_shell
             assert link is not None
             link._warm._off = off
             before = sessions(server)
-            outcomes.append([await nodes.run(sh(script, effect, 0.2 if "sleep 5" in script else 20)) for script in SCRIPTS])
+            outcomes.append(
+                [await nodes.run(sh(script, effect, 0.2 if "sleep 5" in script else 20)) for script in SCRIPTS]
+            )
             assert sessions(server) - before == (len(SCRIPTS) if off else 1)
     for script, one, own in zip(SCRIPTS, *outcomes, strict=True):
         other = own
-        if effect is Effect.READ and script.startswith("kill"):  # the shell that ties a READ adds a word of its own
-            assert isinstance(other, Exited)
+        if effect is CommandEffect.READ and script.startswith(
+            "kill"
+        ):  # the shell that ties a READ adds a word of its own
+            assert isinstance(other, CommandExited)
             other = evolve(other, stderr=b"")
         assert as_code(one) == as_code(other), script[:100]
 
 
 def as_code(outcome: Outcome) -> Outcome:
-    """`timeout` dies of its command's signal, and so does its whole group: who of them is the first to end, sshd tells of a signal or of
-    the code that a shell makes of it."""
-    if not isinstance(outcome, Signalled):
+    """`timeout` dies of its command's signal, and so does its whole group: who of them is the first to end, sshd tells
+    of a signal or of the code that a shell makes of it."""
+    if not isinstance(outcome, KilledBySignal):
         return outcome
-    return Exited(128 + signal.Signals[f"SIG{outcome.signal}"], outcome.stdout, outcome.stderr)
+    return CommandExited(128 + signal.Signals[f"SIG{outcome.signal}"], outcome.stdout, outcome.stderr)
 
 
 async def test_nothing_leaks_into_the_next(sshd: Sshd) -> None:
@@ -160,27 +171,29 @@ async def test_nothing_leaks_into_the_next(sshd: Sshd) -> None:
             link = nodes._nodes["a"].current
             assert link is not None
             link._warm._off = off
-            outcome = await nodes.run(Command("a", ("env",), Effect.IDEMPOTENT))
-            assert isinstance(outcome, Exited)
-            link_env.append(sorted(line for line in outcome.stdout.splitlines() if not line.startswith((b"_=", b"OLDPWD="))))
+            outcome = await nodes.run(Command("a", ("env",), CommandEffect.IDEMPOTENT))
+            assert isinstance(outcome, CommandExited)
+            link_env.append(
+                sorted(line for line in outcome.stdout.splitlines() if not line.startswith((b"_=", b"OLDPWD=")))
+            )
         assert link_env[0] == link_env[1]
 
 
 async def test_a_code_above_128_of_a_change_is_told_as_its_signal(sshd: Sshd) -> None:
     """The one difference: the shell cannot tell `exit 137` from signal 9."""
     async with transport(sshd) as nodes:
-        assert await nodes.run(sh("exit 137", Effect.IDEMPOTENT)) == Signalled("KILL", b"", b"")
-        assert await nodes.run(sh("exit 255", Effect.IDEMPOTENT)) == Exited(255, b"", b"")
-        assert await nodes.run(sh("exit 137", Effect.READ)) == Exited(137, b"", b"")
+        assert await nodes.run(sh("exit 137", CommandEffect.IDEMPOTENT)) == KilledBySignal("KILL", b"", b"")
+        assert await nodes.run(sh("exit 255", CommandEffect.IDEMPOTENT)) == CommandExited(255, b"", b"")
+        assert await nodes.run(sh("exit 137", CommandEffect.READ)) == CommandExited(137, b"", b"")
 
 
 async def test_two_hundred_one_after_the_other(new_sshd: NewSshd, far_shell: str) -> None:
     server = new_sshd()
     async with transport(server) as nodes:
         for number in range(200):
-            effect = Effect.READ if number % 2 else Effect.DESTRUCTIVE
+            effect = CommandEffect.READ if number % 2 else CommandEffect.DESTRUCTIVE
             outcome = await nodes.run(sh(f"echo {number}; echo {-number} >&2; exit {number % 100}", effect))
-            assert outcome == Exited(number % 100, b"%d\n" % number, b"%d\n" % -number)
+            assert outcome == CommandExited(number % 100, b"%d\n" % number, b"%d\n" % -number)
     assert sessions(server) == 1
 
 
@@ -196,7 +209,7 @@ async def test_many_at_once(new_sshd: NewSshd) -> None:
             async with anyio.create_task_group() as group:
                 for number in range(start, start + 20):
                     group.start_soon(one, number)
-    assert outcomes == {number: Exited(0, b"%d\n" % number, b"") for number in range(40)}
+    assert outcomes == {number: CommandExited(0, b"%d\n" % number, b"") for number in range(40)}
     assert sessions(server) < 40
 
 
@@ -209,13 +222,13 @@ async def test_killed_between_commands(new_sshd: NewSshd, whom: int) -> None:
             assert await nodes.run(sh("echo next")) == NEXT
             os.kill((await feeders(server))[whom], signal.SIGKILL)
             await anyio.sleep(wait)
-            assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+            assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
         await until(lambda: len(server.commands()) <= 3, "nothing left of the killed ones")
     assert server.log().count("Accepted publickey") == 1
 
 
-@pytest.mark.parametrize("effect", list(Effect))
-async def test_shell_killed_while_running(new_sshd: NewSshd, tmp_path: Path, effect: Effect) -> None:
+@pytest.mark.parametrize("effect", list(CommandEffect))
+async def test_shell_killed_while_running(new_sshd: NewSshd, tmp_path: Path, effect: CommandEffect) -> None:
     server = new_sshd()
     mark = tmp_path / "started"
     outcomes: list[Outcome] = []
@@ -230,7 +243,7 @@ async def test_shell_killed_while_running(new_sshd: NewSshd, tmp_path: Path, eff
             began = time.monotonic()
             os.kill((await feeders(server))[0], signal.SIGKILL)
         assert time.monotonic() - began < 2
-        assert unknown(outcomes[0], Why.LOST).stdout == b"begun\n"
+        assert unknown(outcomes[0], TransportFailure.LOST).stdout == b"begun\n"
         assert await nodes.run(sh("echo next")) == NEXT
 
 
@@ -238,7 +251,7 @@ async def test_a_change_runs_on_without_its_connection(new_sshd: NewSshd, tmp_pa
     server = new_sshd()
     mark, done = tmp_path / "started", tmp_path / "done"
     async with transport(server, QUICK) as nodes, anyio.create_task_group() as group:
-        group.start_soon(nodes.run, sh(f"touch {mark}; sleep 1; touch {done}", Effect.DESTRUCTIVE))
+        group.start_soon(nodes.run, sh(f"touch {mark}; sleep 1; touch {done}", CommandEffect.DESTRUCTIVE))
         await until(mark.exists, "command started")
         server.signal_sessions(signal.SIGKILL)
         await until(done.exists, "command came to its end")
@@ -250,7 +263,7 @@ async def test_half_open_is_noticed_before_anything_is_sent(new_sshd: NewSshd, t
     async with transport(server, QUICK) as nodes:
         assert await nodes.run(sh("echo next")) == NEXT
         server.signal_sessions(signal.SIGSTOP)
-        assert await nodes.run(sh(f"echo x >>{count}; echo next", Effect.DESTRUCTIVE)) == NEXT
+        assert await nodes.run(sh(f"echo x >>{count}; echo next", CommandEffect.DESTRUCTIVE)) == NEXT
         server.signal_sessions(signal.SIGCONT)
         await anyio.sleep(0.3)
     assert count.read_text() == "x\n"
@@ -261,26 +274,26 @@ async def test_a_stopped_shell_costs_no_command(new_sshd: NewSshd) -> None:
     async with transport(server, evolve(PATIENT, session=0.3)) as nodes:
         assert await nodes.run(sh("echo next")) == NEXT
         stand_still((await feeders(server))[0])
-        assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+        assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
 
 
 async def test_no_news_in_time(new_sshd: NewSshd) -> None:
     server = new_sshd()
     async with transport(server, evolve(QUICK, answer=0.1)) as nodes:
         outcome = await nodes.run(sh("echo begun; kill -STOP $PPID; exec sleep 50", limit=0.1))
-        assert unknown(outcome, Why.TIMEOUT).stdout == b"begun\n"
+        assert unknown(outcome, TransportFailure.TIMEOUT).stdout == b"begun\n"
         assert shell_of(nodes) is None
         assert await nodes.run(sh("echo next")) == NEXT
 
 
-@pytest.mark.parametrize("effect", [Effect.READ, Effect.IDEMPOTENT])
+@pytest.mark.parametrize("effect", [CommandEffect.READ, CommandEffect.IDEMPOTENT])
 @pytest.mark.parametrize("where", ["", " >&2"], ids=["out", "err"])
-async def test_too_much(new_sshd: NewSshd, effect: Effect, where: str) -> None:
+async def test_too_much(new_sshd: NewSshd, effect: CommandEffect, where: str) -> None:
     server = new_sshd()
     async with transport(server, evolve(QUICK, most_output=100_000)) as nodes:
         for _ in range(2):
-            assert isinstance(await nodes.run(sh(f"head -c 99000 /dev/zero{where}", effect)), Exited)
-        unknown(await nodes.run(sh(f"exec cat /dev/zero{where}", effect, limit=2)), Why.TOO_LONG)
+            assert isinstance(await nodes.run(sh(f"head -c 99000 /dev/zero{where}", effect)), CommandExited)
+        unknown(await nodes.run(sh(f"exec cat /dev/zero{where}", effect, limit=2)), TransportFailure.TOO_LONG)
         assert shell_of(nodes) is None
         assert await nodes.run(sh("echo next")) == NEXT
         await until(lambda: not left(server), "nothing runs on")
@@ -314,9 +327,9 @@ async def test_one_session_allowed(new_sshd: NewSshd) -> None:
         async with transport(server) as nodes:
             assert await nodes.run(sh("echo next")) == NEXT
             if other == "stdin":
-                assert await nodes.run(Command("a", ("cat",), stdin=b"some")) == Exited(0, b"some", b"")
+                assert await nodes.run(Command("a", ("cat",), stdin=b"some")) == CommandExited(0, b"some", b"")
             else:
-                async with nodes.follow(sh("echo line")) as lines:
+                async with nodes.stream_lines(sh("echo line")) as lines:
                     assert [line async for line in lines] == ["line"]
                     assert lines.why_ended is None
             for _ in range(3):
@@ -330,24 +343,28 @@ async def test_sshd_restarts(new_sshd: NewSshd) -> None:
         for _ in range(2):
             assert await nodes.run(sh("echo next")) == NEXT
             server.down()
-            not_sent(await nodes.run(sh("true", Effect.DESTRUCTIVE)), Why.UNREACHABLE, "refused")
+            not_sent(await nodes.run(sh("true", CommandEffect.DESTRUCTIVE)), TransportFailure.UNREACHABLE, "refused")
             server.up()
         assert await nodes.run(sh("echo next")) == NEXT
         assert shell_of(nodes) is not None
 
 
-@pytest.mark.parametrize("words", ["exit 1", "echo restricted >&2; exit 126", "exec /no/such/shell", "/bin/true", "cat"])
+@pytest.mark.parametrize(
+    "words", ["exit 1", "echo restricted >&2; exit 126", "exec /no/such/shell", "/bin/true", "cat"]
+)
 async def test_a_login_that_gives_no_shell(new_sshd: NewSshd, words: str) -> None:
     """Then every command has a session of its own, also on later connections."""
-    server = new_sshd(f'ForceCommand case "$SSH_ORIGINAL_COMMAND" in "exec /bin/sh") {words};; *) eval "$SSH_ORIGINAL_COMMAND";; esac')
+    server = new_sshd(
+        f'ForceCommand case "$SSH_ORIGINAL_COMMAND" in "exec /bin/sh") {words};; *) eval "$SSH_ORIGINAL_COMMAND";; esac'
+    )
     async with transport(server, evolve(QUICK, session=0.5)) as nodes:
         for _ in range(2):
-            assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+            assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
         assert shell_of(nodes) is None
         assert sessions(server) == 3
         if words != "cat":
             server.signal_sessions(signal.SIGKILL)
-            assert await nodes.run(sh("echo next", Effect.DESTRUCTIVE)) == NEXT
+            assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
             assert sessions(server) == 4
 
 
@@ -359,13 +376,20 @@ async def test_never_twice(new_sshd: NewSshd, tmp_path: Path, seed: int) -> None
     async with transport(server, QUICK) as nodes:
 
         async def one(number: int) -> None:
-            outcomes.append(await nodes.run(sh(f"echo {number} >>{count}; sleep 0.01; echo {number}", Effect.DESTRUCTIVE)))
+            outcomes.append(
+                await nodes.run(sh(f"echo {number} >>{count}; sleep 0.01; echo {number}", CommandEffect.DESTRUCTIVE))
+            )
 
         for number in range(30):
             async with anyio.create_task_group() as group:
                 group.start_soon(one, number)
                 await anyio.sleep(dice.uniform(0, 0.03))
-                ways: list[Callable[[], list[int]]] = [server.sessions, lambda: server.commands()[:1], server.commands, list]
+                ways: list[Callable[[], list[int]]] = [
+                    server.sessions,
+                    lambda: server.commands()[:1],
+                    server.commands,
+                    list,
+                ]
                 for pid in dice.choice(ways)():
                     with suppress(ProcessLookupError):
                         os.kill(pid, signal.SIGKILL)
@@ -375,9 +399,9 @@ async def test_never_twice(new_sshd: NewSshd, tmp_path: Path, seed: int) -> None
     for number, outcome in enumerate(outcomes):
         kinds[type(outcome).__name__] += 1
         assert ran[number] <= 1, (number, outcome)
-        assert ran[number] == 1 or not isinstance(outcome, Exited), outcome
-        assert ran[number] == 0 or not isinstance(outcome, NotSent), outcome
-        assert isinstance(outcome, Exited | Signalled | NotSent | Unknown)
+        assert ran[number] == 1 or not isinstance(outcome, CommandExited), outcome
+        assert ran[number] == 0 or not isinstance(outcome, CommandNotSent), outcome
+        assert isinstance(outcome, CommandExited | KilledBySignal | CommandNotSent | OutcomeUnknown)
     print(f"seed {seed}: {dict(kinds)}")
     assert kinds["Exited"] >= 5
 
@@ -386,7 +410,7 @@ async def test_it_is_not_slower(sshd: Sshd) -> None:
     """By the quickest of each, in turn: whatever else this machine is doing slows both."""
     took: dict[bool, list[float]] = {False: [], True: []}
     async with transport(sshd) as nodes:
-        assert await nodes.run(sh("true")) == Exited(0, b"", b"")
+        assert await nodes.run(sh("true")) == CommandExited(0, b"", b"")
         link = nodes._nodes["a"].current
         assert link is not None
         for _ in range(30):

@@ -19,9 +19,9 @@ import pytest
 from attrs import frozen
 
 from fixtures.sshd import Sshd
-from orchestrator.commands import Command, Effect
-from orchestrator.ssh import Identity, SshTransport, SudoPassword, Timing, library
-from orchestrator.transport import Exited, Why
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.ssh import Identity, SshTransport, SudoPassword, Timing, import_asyncssh
+from orchestrator.transport import CommandExited, TransportFailure
 from tests.ssh.helpers import PATIENT, QUICK, left, not_sent, sh, target, transport, until
 
 pytestmark = pytest.mark.anyio
@@ -60,12 +60,14 @@ PASSWORD = "it's $HOME \\ #1"  # noqa: S105  # of the stand-in
 @pytest.fixture
 def new_node(new_sshd: Callable[..., Sshd], tmp_path: Path) -> Callable[[str], Sshd]:
     """Starts a node whose sudo asks for a password, or for none."""
+
     def start(password: str) -> Sshd:
         program = tmp_path / "bin" / "sudo"
         program.parent.mkdir()
         program.write_text(STANDS_IN.format(password=shlex.quote(password)))
         program.chmod(0o755)
         return new_sshd(env={"PATH": f"{program.parent}:/usr/sbin:/usr/bin:/sbin:/bin"})
+
     return start
 
 
@@ -98,23 +100,23 @@ def node(request: pytest.FixtureRequest, new_node: Callable[[str], Sshd]) -> Nod
     return Node(new_node(request.param), password)
 
 
-@pytest.mark.parametrize("effect", list(Effect))
-async def test_looks_and_steps(node: Node, effect: Effect) -> None:
+@pytest.mark.parametrize("effect", list(CommandEffect))
+async def test_looks_and_steps(node: Node, effect: CommandEffect) -> None:
     async with node.reach() as nodes:
         for _ in range(2):
-            assert await nodes.run(sh(WHO, effect)) == Exited(0, b"root\n", b"")
-        assert await nodes.run(sh("echo no >&2; exit 7", effect)) == Exited(7, b"", b"no\n")
+            assert await nodes.run(sh(WHO, effect)) == CommandExited(0, b"root\n", b"")
+        assert await nodes.run(sh("echo no >&2; exit 7", effect)) == CommandExited(7, b"", b"no\n")
         said = await nodes.run(Command("a", ("sh", "-c", f"{WHO}; cat"), effect, stdin=b"a 'file'"))
-        assert said == Exited(0, b"root\na 'file'", b"")
+        assert said == CommandExited(0, b"root\na 'file'", b"")
 
 
 async def test_streams_and_saving(node: Node) -> None:
     async with node.reach() as nodes:
-        async with nodes.follow(sh(f"{WHO}; exec sleep 50")) as lines:
+        async with nodes.stream_lines(sh(f"{WHO}; exec sleep 50")) as lines:
             assert await anext(lines) == "root"
-        async with nodes.pull(sh(f"{WHO}; head -c 1000000 /dev/zero"), 2_000_000) as pulled:
+        async with nodes.stream_bytes(sh(f"{WHO}; head -c 1000000 /dev/zero"), 2_000_000) as pulled:
             data = b"".join([some async for some in pulled])
-        assert (data[:5], len(data), pulled.outcome) == (b"root\n", 1_000_005, Exited(0, b"", b""))
+        assert (data[:5], len(data), pulled.outcome) == (b"root\n", 1_000_005, CommandExited(0, b"", b""))
 
 
 async def test_what_is_left_ends_though_it_is_root_s(node: Node) -> None:
@@ -124,9 +126,9 @@ async def test_what_is_left_ends_though_it_is_root_s(node: Node) -> None:
         await until(lambda: not any(b"sleep" in line for line in shown(left(node.server), "cmdline")), "it ends")
 
 
-@pytest.mark.parametrize("effect", list(Effect))
+@pytest.mark.parametrize("effect", list(CommandEffect))
 async def test_the_password_is_in_no_process_list(
-    new_node: Callable[[str], Sshd], effect: Effect, tmp_path: Path
+    new_node: Callable[[str], Sshd], effect: CommandEffect, tmp_path: Path
 ) -> None:
     password = SudoPassword()
     password.value = PASSWORD.encode()
@@ -147,18 +149,18 @@ async def test_without_a_terminal_it_says_what_to_do(
     async def no_terminal(_: str) -> None:
         return None
 
-    library.load()
-    monkeypatch.setattr("orchestrator.ssh.sudo.ask", no_terminal)
+    import_asyncssh.import_connect_module()
+    monkeypatch.setattr("orchestrator.ssh.sudo.prompt_for_password", no_terminal)
     server = new_node(PASSWORD)
     async with transport(server, sudo=True) as nodes:
         line = f"{server.user} ALL=(root) NOPASSWD: ALL"
-        not_sent(await nodes.run(sh(WHO)), Why.AUTHENTICATION, "no terminal", line, 'user = "root"')
+        not_sent(await nodes.run(sh(WHO)), TransportFailure.AUTHENTICATION, "no terminal", line, 'user = "root"')
 
 
 ON_A_TERMINAL = """
 import sys, anyio
 from pathlib import Path
-from orchestrator.commands import Command
+from orchestrator.remote_command import Command
 from orchestrator.ssh import Identity, SshTransport, Target
 
 async def main():
@@ -204,10 +206,17 @@ def test_interrupted_at_the_question(new_node: Callable[[str], Sshd]) -> None:
     assert (code, screen.splitlines()[-1]) == (-signal.SIGINT, "KeyboardInterrupt")
 
 
-@pytest.mark.parametrize(("refusal", "told"), [
-    ("sudo: sorry, you must have a tty to run sudo", "!requiretty"), ("sudo-rs: interactive authentication is required", None),
-], ids=["requiretty", "sudo-rs"])
-async def test_refusals_in_other_words(new_node: Callable[[str], Sshd], tmp_path: Path, refusal: str, told: str | None) -> None:
+@pytest.mark.parametrize(
+    ("refusal", "told"),
+    [
+        ("sudo: sorry, you must have a tty to run sudo", "!requiretty"),
+        ("sudo-rs: interactive authentication is required", None),
+    ],
+    ids=["requiretty", "sudo-rs"],
+)
+async def test_refusals_in_other_words(
+    new_node: Callable[[str], Sshd], tmp_path: Path, refusal: str, told: str | None
+) -> None:
     password = SudoPassword()
     password.value = PASSWORD.encode()
     node, program = Node(new_node(PASSWORD), password), tmp_path / "bin" / "sudo"
@@ -215,6 +224,6 @@ async def test_refusals_in_other_words(new_node: Callable[[str], Sshd], tmp_path
     async with node.reach() as nodes:
         said = await nodes.run(sh(WHO))
     if told is None:
-        assert said == Exited(0, b"root\n", b"")
+        assert said == CommandExited(0, b"root\n", b"")
     else:
-        not_sent(said, Why.AUTHENTICATION, told)
+        not_sent(said, TransportFailure.AUTHENTICATION, told)

@@ -1,4 +1,5 @@
-"""What a receiver believes in the end, whatever got lost, was slow or began anew between: each alarm that was raised is cleared."""
+"""What a receiver believes in the end, whatever got lost, was slow or began anew between: each alarm that was raised is
+cleared."""
 
 from __future__ import annotations
 
@@ -13,21 +14,22 @@ import trio
 from anyio import to_thread
 from trio.testing import MockClock
 
-from orchestrator.logs import Form, Told
-from orchestrator.supervisor.tell.alerts import Alerts, Channel, DeliveryUnknownError, Message
-from states.watch.picture import Picture
+from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener, AlertMessage, DeliveryUnknownError
+from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.telling.pictures import AWAY, SPLIT, START, cluster, picture
 from tests.telling.test_alerts import Endpoint, clock, having, scene
 
 
 @pytest.fixture
-def calm(tmp_path: Path) -> Picture:
+def calm(tmp_path: Path) -> ClusterSnapshot:
     return picture(cluster(tmp_path))
 
 
 @pytest.fixture
 def memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Written at once: a thread takes no time on the virtual clock, which runs on meanwhile."""
+
     async def at_once(work: Callable[[], None]) -> None:
         work()
 
@@ -35,20 +37,20 @@ def memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "alarms.json"
 
 
-def still_open(messages: Sequence[Message]) -> set[str]:
+def still_open(messages: Sequence[AlertMessage]) -> set[str]:
     """The alarms of which a receiver was told, and not that they ended."""
     stands: set[str] = set()
     for message in messages:
-        for alert in json.loads(message.body)["alerts"]:
+        for alert in json.loads(message.json_body)["alerts"]:
             (stands.discard if alert["status"] == "cleared" else stands.add)(alert["id"])
     return stands
 
 
-def test_a_slow_endpoint_hears_of_every_end(calm: Picture) -> None:
+def test_a_slow_endpoint_hears_of_every_end(calm: ClusterSnapshot) -> None:
     """It takes 20 s for each message; meanwhile the alarm ends and comes again."""
-    got: list[Message] = []
+    got: list[AlertMessage] = []
 
-    async def slow(message: Message) -> None:
+    async def slow(message: AlertMessage) -> None:
         await trio.sleep(20)  # of the virtual clock
         got.append(message)
 
@@ -57,10 +59,10 @@ def test_a_slow_endpoint_hears_of_every_end(calm: Picture) -> None:
     assert still_open(got) == set()
 
 
-def test_a_message_whose_answer_was_lost_may_have_been_heard(calm: Picture) -> None:
-    got: list[Message] = []
+def test_a_message_whose_answer_was_lost_may_have_been_heard(calm: ClusterSnapshot) -> None:
+    got: list[AlertMessage] = []
 
-    async def lossy(message: Message) -> None:
+    async def lossy(message: AlertMessage) -> None:
         got.append(message)
         if trio.current_time() < 100:
             raise DeliveryUnknownError("read timeout")
@@ -71,7 +73,9 @@ def test_a_message_whose_answer_was_lost_may_have_been_heard(calm: Picture) -> N
     assert still_open(got) == set()
 
 
-def test_an_end_that_waits_through_a_restart_is_told_though_the_alarm_comes_again(calm: Picture, memory: Path) -> None:
+def test_an_end_that_waits_through_a_restart_is_told_though_the_alarm_comes_again(
+    calm: ClusterSnapshot, memory: Path
+) -> None:
     first, got = Endpoint(lambda now: now < 10), Endpoint(lambda now: now > 30)
     scene({"webhook": first.take}, [(0, having(calm, SPLIT)), (20, calm)], 40, memory=memory)
     assert len(still_open(first.messages)) == 1
@@ -79,7 +83,7 @@ def test_an_end_that_waits_through_a_restart_is_told_though_the_alarm_comes_agai
     assert still_open([*first.messages, *got.messages]) == set()
 
 
-def test_a_way_out_that_is_new_hears_what_stands(calm: Picture, memory: Path) -> None:
+def test_a_way_out_that_is_new_hears_what_stands(calm: ClusterSnapshot, memory: Path) -> None:
     mail, hook = Endpoint(), Endpoint()
     scene({"mail": mail.take}, [(0, having(calm, SPLIT))], 30, memory=memory)
     scene({"mail": mail.take, "webhook": hook.take}, [(0, having(calm, SPLIT)), (300, calm)], 400, memory=memory)
@@ -87,19 +91,19 @@ def test_a_way_out_that_is_new_hears_what_stands(calm: Picture, memory: Path) ->
     assert [phase for _, _, phase in hook.heard] == ["raised", "cleared"]
 
 
-def test_what_waits_is_delivered_after_a_bug(calm: Picture) -> None:
+def test_what_waits_is_delivered_after_a_bug(calm: ClusterSnapshot) -> None:
     """A listener that broke off is begun again; no news have to come for what it had in hand."""
     got = Endpoint()
 
-    async def send(message: Message) -> None:
+    async def send(message: AlertMessage) -> None:
         if trio.current_time() < 1:
             raise RuntimeError("can't start new thread")
         await got.take(message)
 
     async def main() -> None:
-        with Told(StringIO(), Form.JSON) as told:
-            listener = Alerts((Channel("webhook", "nas", send, clock, told.log),), clock, told.log)
-            listener.picture(having(calm, SPLIT))
+        with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
+            listener = AlertListener((AlertChannel("webhook", "nas", send, clock, told.log),), clock, told.log)
+            listener.on_picture(having(calm, SPLIT))
             with pytest.RaisesGroup(RuntimeError, flatten_subgroups=True):
                 await listener.run()
             await trio.sleep(5)
@@ -110,7 +114,7 @@ def test_what_waits_is_delivered_after_a_bug(calm: Picture) -> None:
     assert [(name, phase) for _, name, phase in got.heard] == [("split-brain", "raised")]
 
 
-def test_what_was_refused_for_certain_was_not_heard(calm: Picture) -> None:
+def test_what_was_refused_for_certain_was_not_heard(calm: ClusterSnapshot) -> None:
     """It came and went before anybody could be told: one word of its end, none of the one before."""
     late = Endpoint(lambda now: now > 100)
     scene({"webhook": late.take}, [(0, having(calm, SPLIT)), (10, calm), (30, having(calm, SPLIT)), (40, calm)], 300)

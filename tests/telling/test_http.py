@@ -1,4 +1,5 @@
-"""/metrics, /healthz, /readyz over real sockets: what is answered, and clients that are slow, many, or talk nonsense."""
+"""/metrics, /healthz, /readyz over real sockets: what is answered, and clients that are slow, many, or talk
+nonsense."""
 
 from __future__ import annotations
 
@@ -17,11 +18,11 @@ import pytest
 from anyio.abc import SocketStream
 from attrs import define, evolve
 
-from orchestrator.logs import Form, Told
-from orchestrator.supervisor.tell import http
-from orchestrator.supervisor.tell.http import Pages
-from orchestrator.supervisor.tell.metrics import Board, Metrics
-from states.watch.picture import Picture
+from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.supervisor.listeners import http_server
+from orchestrator.supervisor.listeners.http_server import HttpServer
+from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.telling.pictures import START, cluster, picture
 from tests.unit.stack_cluster import OTHER, away, facts_of, off
 
@@ -37,9 +38,9 @@ def anyio_backend(request: pytest.FixtureRequest) -> str:
 class Serving:
     """A server that serves. `now` is its clock."""
 
-    pages: Pages
-    board: Board
-    show: Callable[[Picture], None]
+    pages: HttpServer
+    board: PictureBoard
+    show: Callable[[ClusterSnapshot], None]
     said: StringIO
     now: float = START
 
@@ -56,10 +57,10 @@ class Serving:
 @asynccontextmanager
 async def serving(folder: Path, listen: str = "127.0.0.1:0") -> AsyncIterator[Serving]:
     config = cluster(folder)
-    board, said = Board(), StringIO()
-    with Told(said, Form.JSON) as told:
-        pages = Pages(listen, board, lambda: server.now, told.log)
-        server = Serving(pages, board, Metrics(board, config).picture, said)
+    board, said = PictureBoard(), StringIO()
+    with BackgroundLogWriter(said, LogFormat.JSON) as told:
+        pages = HttpServer(listen, board, lambda: server.now, told.log)
+        server = Serving(pages, board, MetricsListener(board, config).on_picture, said)
         async with anyio.create_task_group() as group:
             group.start_soon(pages.run)
             await until(lambda: pages.address is not None)
@@ -120,24 +121,24 @@ async def test_a_new_picture_is_told_a_moment_later(tmp_path: Path) -> None:
         await server.get("/metrics")
         server.show(picture(config, away(facts_of(config))))
         wanted = f'orchestrate_node_state{{cluster="NASCluster",node="{OTHER}",state="Unreachable"}} 1.0'
-        with anyio.fail_after(http.KEPT + 20):
+        with anyio.fail_after(http_server.METRICS_CACHE_SECONDS + 20):
             while wanted not in (await server.get("/metrics")).text:  # noqa: ASYNC110 - asked as Prometheus would
                 await anyio.sleep(0.05)
 
 
 async def test_silent_and_slow_and_many_clients_hold_up_nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http, "PATIENCE", 4.0)
+    monkeypatch.setattr(http_server, "PATIENCE", 4.0)
     async with serving(tmp_path) as server, AsyncExitStack() as streams:
         server.show(picture(cluster(tmp_path)))
 
         async def connect() -> SocketStream:
             return await streams.enter_async_context(await anyio.connect_tcp(*server.address))
 
-        silent = [await connect() for _ in range(http.MOST - 1)]
+        silent = [await connect() for _ in range(http_server.MOST - 1)]
         await silent[0].send(b"GET /metrics HTTP/1.1\r\nHost: ")
         began = anyio.current_time()
         assert (await server.get("/healthz")).status_code == 200
-        assert anyio.current_time() - began < http.PATIENCE, "one place is left, and it is served at once"
+        assert anyio.current_time() - began < http_server.PATIENCE, "one place is left, and it is served at once"
         last = await connect()
         one_too_many = await connect()
         for stream in (one_too_many, *silent, last):
@@ -146,21 +147,23 @@ async def test_silent_and_slow_and_many_clients_hold_up_nobody(tmp_path: Path, m
         assert (await server.get("/metrics")).status_code == 200, "and there is room again"
 
 
-async def test_a_client_that_does_not_read_its_answer_is_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http, "PATIENCE", 4.0)
+async def test_a_client_that_does_not_read_its_answer_is_cut_off(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(http_server, "PATIENCE", 4.0)
     config = cluster(tmp_path)
     async with serving(tmp_path) as server:
         shown = picture(config)
         for number in range(200):  # some megabytes
             one = evolve(config, cluster=evolve(config.cluster, name=f"c{number}"))
-            Metrics(server.board, one).picture(evolve(shown, cluster=f"c{number}"))
+            MetricsListener(server.board, one).on_picture(evolve(shown, cluster=f"c{number}"))
         with socket.socket() as lazy:
             lazy.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             lazy.connect(server.address)
             lazy.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
             began = anyio.current_time()
             assert (await server.get("/healthz")).status_code == 200
-            assert anyio.current_time() - began < http.PATIENCE, "also while the page is made"
+            assert anyio.current_time() - began < http_server.PATIENCE, "also while the page is made"
             with anyio.fail_after(40):
                 while not await anyio.to_thread.run_sync(_ended, lazy):  # noqa: ASYNC110 - the far side's to say
                     await anyio.sleep(0.05)
@@ -179,7 +182,9 @@ TLS = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + bytes(200)
 TOO_LONG = b"GET / HTTP/1.1\r\nHost: x\r\nX: " + b"x" * 20000 + b"\r\n\r\n"
 
 
-@pytest.mark.parametrize("said", [TLS, b"GET /metrics\r\n\r\n", b"nonsense\r\n\r\n", b"GET /metrics HTTP/1.1\r\n\r\n", TOO_LONG, b""])
+@pytest.mark.parametrize(
+    "said", [TLS, b"GET /metrics\r\n\r\n", b"nonsense\r\n\r\n", b"GET /metrics HTTP/1.1\r\n\r\n", TOO_LONG, b""]
+)
 async def test_nonsense_is_answered_or_cut_off(said: bytes, tmp_path: Path) -> None:
     async with serving(tmp_path) as server:
         async with await anyio.connect_tcp(*server.address) as stream:
@@ -197,14 +202,14 @@ async def test_nonsense_is_answered_or_cut_off(said: bytes, tmp_path: Path) -> N
 
 
 async def test_an_address_that_is_taken_is_had_when_it_is_free(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http, "AGAIN", (0.05,))
+    monkeypatch.setattr(http_server, "AGAIN", (0.05,))
     out = StringIO()
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         host, port = taken.getsockname()
-        with Told(out, Form.JSON) as told:
-            pages = Pages(f"{host}:{port}", Board(), lambda: START, told.log)
+        with BackgroundLogWriter(out, LogFormat.JSON) as told:
+            pages = HttpServer(f"{host}:{port}", PictureBoard(), lambda: START, told.log)
             async with anyio.create_task_group() as group:
                 group.start_soon(pages.run)
                 await until(lambda: "not_listening" in out.getvalue())
@@ -213,13 +218,16 @@ async def test_an_address_that_is_taken_is_had_when_it_is_free(tmp_path: Path, m
                 await until(lambda: pages.address == (host, port))
                 group.cancel_scope.cancel()
     said = [json.loads(line) for line in out.getvalue().splitlines()]
-    assert [line["event"] for line in said] == ["not_listening", "listening"], "it is said once, however often it is tried"
+    assert [line["event"] for line in said] == ["not_listening", "listening"], (
+        "it is said once, however often it is tried"
+    )
     assert "in use" in said[0]["seen"]
 
 
 async def test_no_descriptor_for_a_client_ends_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whoever asks for metrics while the process has no file left to open: the server goes on when there are some again."""
-    monkeypatch.setattr(http, "AGAIN", (0.05,))
+    """Whoever asks for metrics while the process has no file left to open: the server goes on when there are some
+    again."""
+    monkeypatch.setattr(http_server, "AGAIN", (0.05,))
     async with serving(tmp_path) as server:
         address = server.address
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -12,39 +12,50 @@ import pytest
 from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.supervisor.tell.metrics import COUNTERS, GAUGES, Board, Metrics
-from states.rules.verify import Verification
-from states.vocabulary import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
-from states.watch.picture import Load, MachineSeen, Picture
-from states.watch.progress import Progress
+from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, PictureBoard
+from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
+from states.rules.online_verify import VerifyResult
+from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus
+from states.watch.resync_progress import ResyncProgress
 from tests.telling.pictures import AWAY, SPLIT, START, cluster, picture
 from tests.unit.stack_cluster import ONE, OTHER, away, facts_of, with_layer, with_side
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
-SYNCING = Progress(4096, 1024, ((10.0, 2048), (20.0, 1024)), 15.0)
+SYNCING = ResyncProgress(4096, 1024, ((10.0, 2048), (20.0, 1024)), 15.0)
 FULL: dict[str, Any] = {
-    "loads": (Load(ONE, (0.5, 0.25, 0.125), 4, 7), Load(OTHER)), "progress": (("r0", SYNCING),), "alarms": (SPLIT, AWAY),
-    "maintenance": frozenset({OTHER}), "doing": "up", "counts": dict.fromkeys(COUNTERS, 3),
-    "verified": (Verification("r0", START, ONE, 3),),
+    "loads": (NodeLoad(ONE, (0.5, 0.25, 0.125), 4, 7), NodeLoad(OTHER)),
+    "progress": (("r0", SYNCING),),
+    "alarms": (SPLIT, AWAY),
+    "maintenance": frozenset({OTHER}),
+    "doing": "up",
+    "counts": dict.fromkeys(COUNTERS, 3),
+    "verified": (VerifyResult("r0", START, ONE, 3),),
 }
 REACTOR = {
     # of drbd-reactor 1.11, src/plugin/prometheus.rs: name and labels
-    "drbd_version": {"kmod"}, "drbd_resource_resources": set(), "drbd_resource_role": {"name", "drbd_resource_role"},
+    "drbd_version": {"kmod"},
+    "drbd_resource_resources": set(),
+    "drbd_resource_role": {"name", "drbd_resource_role"},
     "drbd_resource_suspended": {"name"},
     "drbd_connection_state": {"name", "conn_name", "peer_node_id", "drbd_connection_state"},
     "drbd_peerdevice_outofsync_bytes": {"name", "conn_name", "peer_node_id", "volume"},
     "drbd_device_state": {"name", "volume", "minor", "drbd_device_state"},
-    "drbd_device_unintentionaldiskless": {"name", "volume", "minor"}, "drbd_device_size_bytes": {"name", "volume", "minor"},
+    "drbd_device_unintentionaldiskless": {"name", "volume", "minor"},
+    "drbd_device_size_bytes": {"name", "volume", "minor"},
 }
 
 
-def samples(*pictures: Picture, folder: Path) -> Samples:
+def samples(*pictures: ClusterSnapshot, folder: Path) -> Samples:
     """Every sample of what is exported, read as Prometheus reads it."""
-    board = Board()
+    board = PictureBoard()
     for one in pictures:
-        Metrics(board, cluster(folder)).picture(one)
-    families = text_string_to_metric_families(board.text().decode())
-    return {(sample.name, frozenset(sample.labels.items())): sample.value for family in families for sample in family.samples}
+        MetricsListener(board, cluster(folder)).on_picture(one)
+    families = text_string_to_metric_families(board.prometheus_text().decode())
+    return {
+        (sample.name, frozenset(sample.labels.items())): sample.value
+        for family in families
+        for sample in family.samples
+    }
 
 
 def of(found: Samples, metric: str, /, **labels: str) -> float:
@@ -64,7 +75,17 @@ def test_a_healthy_cluster(tmp_path: Path) -> None:
     assert of(found, "drbd_resource_role", node=ONE, name="r0", drbd_resource_role="Primary") == 1
     assert of(found, "drbd_resource_role", node=ONE, name="r0", drbd_resource_role="Secondary") == 0
     assert of(found, "drbd_device_size_bytes", node=ONE, name="r0", volume="0", minor="1") == 524236 * 1024
-    assert of(found, "drbd_connection_state", node=ONE, conn_name=OTHER, peer_node_id="1", drbd_connection_state="Connected") == 1
+    assert (
+        of(
+            found,
+            "drbd_connection_state",
+            node=ONE,
+            conn_name=OTHER,
+            peer_node_id="1",
+            drbd_connection_state="Connected",
+        )
+        == 1
+    )
     assert of(found, "orchestrate_alarms", severity="critical") == 0
     assert of(found, "orchestrate_working") == 0
     assert any(name == "process_resident_memory_bytes" for name, _ in found)
@@ -102,11 +123,22 @@ def test_what_is_not_known_has_no_sample(tmp_path: Path) -> None:
 
 def test_a_bad_day(tmp_path: Path) -> None:
     config = cluster(tmp_path)
-    facts = with_side(facts_of(config), ONE, role=Role.SECONDARY, disk=DiskState.DISKLESS, connection=ConnectionState.STAND_ALONE,
-                      replication=ReplicationState.OFF, suspended=True, out_of_sync=12)
+    facts = with_side(
+        facts_of(config),
+        ONE,
+        role=Role.SECONDARY,
+        disk=DiskState.DISKLESS,
+        connection=ConnectionState.STAND_ALONE,
+        replication=ReplicationState.OFF,
+        suspended=True,
+        out_of_sync=12,
+    )
     facts = with_side(with_layer(facts, "mount opt", Layer.HUNG), OTHER, connection=ConnectionState.MISSING)
     bad = picture(config, facts)
-    bad = evolve(bad, machines=(*[one for one in bad.machines if one.name != OTHER], MachineSeen(OTHER, Node.FENCED, START)))
+    bad = evolve(
+        bad,
+        machines=(*[one for one in bad.machines if one.name != OTHER], StateMachineStatus(OTHER, Node.FENCED, START)),
+    )
     found = samples(bad, folder=tmp_path)
     assert of(found, "drbd_resource_suspended", node=ONE, name="r0") == 1
     assert of(found, "drbd_device_unintentionaldiskless", node=ONE, name="r0") == 1
@@ -114,7 +146,9 @@ def test_a_bad_day(tmp_path: Path) -> None:
     assert of(found, "drbd_peerdevice_outofsync_bytes", node=ONE, name="r0") == 12 * 1024
     assert of(found, "orchestrate_layer_state", node=ONE, layer="mount opt", state="Hung") == 1
     assert of(found, "orchestrate_node_state", node=OTHER, state="Fenced") == 1
-    assert not any(name == "drbd_connection_state" and ("node", OTHER) in labels for name, labels in found), "there is none"
+    assert not any(name == "drbd_connection_state" and ("node", OTHER) in labels for name, labels in found), (
+        "there is none"
+    )
 
 
 def test_names_and_labels_are_drbd_reactors_where_the_meaning_is() -> None:
@@ -125,42 +159,48 @@ def test_names_and_labels_are_drbd_reactors_where_the_meaning_is() -> None:
 def test_several_clusters_share_a_board_and_leave_it(tmp_path: Path) -> None:
     one = cluster(tmp_path)
     other = evolve(one, cluster=evolve(one.cluster, name="other"))
-    board = Board()
-    listeners = [Metrics(board, config) for config in (one, other)]
+    board = PictureBoard()
+    listeners = [MetricsListener(board, config) for config in (one, other)]
     for listener, config in zip(listeners, (one, other), strict=True):
-        listener.picture(picture(config))
+        listener.on_picture(picture(config))
 
     async def leave() -> None:
         with anyio.CancelScope() as scope:
             scope.cancel()
             await listeners[0].run()
 
-    told = board.text().decode()
+    told = board.prometheus_text().decode()
     assert told.count("# TYPE orchestrate_resource_state gauge") == 1, "a family is in one place"
     assert all(f'orchestrate_resource_state{{cluster="{name}"' in told for name in ("NASCluster", "other"))
     anyio.run(leave)
-    assert "NASCluster" not in board.text().decode()
+    assert "NASCluster" not in board.prometheus_text().decode()
 
 
 def test_a_cluster_that_fails_at_each_attempt_is_not_healthy(tmp_path: Path) -> None:
     """It is tried every ten seconds, and was never seen: no alarm tells of that."""
-    board, config = Board(), cluster(tmp_path)
-    board.show("NASCluster", None)
-    assert board.stuck(START) == [], "it may have begun just now"
-    board.drop("NASCluster")
-    board.show("NASCluster", None)
-    assert board.stuck(START + 3600) == ["NASCluster: no new picture for 3600 s"]
-    Metrics(board, config).picture(picture(config, at=START + 3600))
-    assert board.stuck(START + 3600) == []
-    board.show("NASCluster", None)
-    assert board.stuck(START + 3700) == []
+    board, config = PictureBoard(), cluster(tmp_path)
+    board.publish_picture("NASCluster", None)
+    assert board.stale_picture_messages(START) == [], "it may have begun just now"
+    board.remove_picture("NASCluster")
+    board.publish_picture("NASCluster", None)
+    assert board.stale_picture_messages(START + 3600) == ["NASCluster: no new picture for 3600 s"]
+    MetricsListener(board, config).on_picture(picture(config, at=START + 3600))
+    assert board.stale_picture_messages(START + 3600) == []
+    board.publish_picture("NASCluster", None)
+    assert board.stale_picture_messages(START + 3700) == []
 
 
 def test_promtool_finds_nothing_to_object_to(tmp_path: Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here (Debian: prometheus)")
-    board = Board()
-    Metrics(board, cluster(tmp_path)).picture(picture(cluster(tmp_path), **FULL))
-    done = subprocess.run(("promtool", "check", "metrics"), input=board.text(), capture_output=True, timeout=60)
-    objections = [line for line in (done.stdout + done.stderr).decode().splitlines() if " " in line and not line.startswith("drbd_")]
+    board = PictureBoard()
+    MetricsListener(board, cluster(tmp_path)).on_picture(picture(cluster(tmp_path), **FULL))
+    done = subprocess.run(
+        ("promtool", "check", "metrics"), input=board.prometheus_text(), capture_output=True, timeout=60
+    )
+    objections = [
+        line
+        for line in (done.stdout + done.stderr).decode().splitlines()
+        if " " in line and not line.startswith("drbd_")
+    ]
     assert objections == []

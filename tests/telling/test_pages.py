@@ -1,4 +1,5 @@
-"""docs/metrics.md, docs/alarms.md, the alert rules and the dashboard say what the program does: promtool and the tables judge.
+"""docs/metrics.md, docs/alarms.md, the alert rules and the dashboard say what the program does: promtool and the tables
+judge.
 
 `python -m tests.telling.test_pages` draws the table of metrics again (part of `make docs`).
 """
@@ -15,18 +16,25 @@ from typing import Any
 
 import pytest
 
-from orchestrator.supervisor.tell.alerts import Message
-from orchestrator.supervisor.tell.metrics import COUNTERS, GAUGES
-from states.vocabulary import Layer, Node, Resource
-from states.watch.alert import Alert, Phase
+from orchestrator.supervisor.listeners.alerts import AlertMessage
+from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES
+from states.model.state_enums import Layer, Node, Resource
+from states.watch.alert_schedule import Alert, AlertPhase
 from tests.telling.pictures import SPLIT, START
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 RULES = DOCS / "prometheus-rules.yaml"
 TABLE = re.compile(r"(?<=^<!-- metrics -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
-NAMES = {*GAUGES, *(f"orchestrate_{name}_total" for name in COUNTERS), "process_resident_memory_bytes", "process_cpu_seconds_total"}
-needs_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is not here (Debian: prometheus)")
+NAMES = {
+    *GAUGES,
+    *(f"orchestrate_{name}_total" for name in COUNTERS),
+    "process_resident_memory_bytes",
+    "process_cpu_seconds_total",
+}
+needs_promtool = pytest.mark.skipif(
+    shutil.which("promtool") is None, reason="promtool is not here (Debian: prometheus)"
+)
 
 
 def promtool(*argv: str) -> None:
@@ -36,16 +44,26 @@ def promtool(*argv: str) -> None:
 
 def metric_table() -> str:
     """Every metric, from the data."""
-    rows = [(name, ", ".join(label for label in labels if label != "cluster"), text) for name, (text, labels) in GAUGES.items()]
+    rows = [
+        (name, ", ".join(label for label in labels if label != "cluster"), text)
+        for name, (text, labels) in GAUGES.items()
+    ]
     rows += [(f"orchestrate_{name}_total", "", text) for name, text in COUNTERS.items()]
-    return "\n| metric | labels | |\n|---|---|---|\n" + "".join(f"| `{name}` | {labels} | {text} |\n" for name, labels, text in rows) + "\n"
+    return (
+        "\n| metric | labels | |\n|---|---|---|\n"
+        + "".join(f"| `{name}` | {labels} | {text} |\n" for name, labels, text in rows)
+        + "\n"
+    )
 
 
 def test_every_metric_is_described() -> None:
-    assert TABLE.findall((DOCS / "metrics.md").read_text()) == [metric_table()], "the table in docs/metrics.md is old: make docs"
+    assert TABLE.findall((DOCS / "metrics.md").read_text()) == [metric_table()], (
+        "the table in docs/metrics.md is old: make docs"
+    )
 
 
 # -- rules and dashboard -----------------------------------------------------------------------------------------------
+
 
 @needs_promtool
 def test_the_alert_rules_are_good() -> None:
@@ -92,7 +110,9 @@ def test_every_query_of_the_dashboard_is_promql(tmp_path: Path) -> None:
     promtool("check", "rules", str(path))
 
 
-@pytest.mark.parametrize("text", [RULES.read_text(), "\n".join(expressions(dashboard()["panels"]))], ids=["rules", "dashboard"])
+@pytest.mark.parametrize(
+    "text", [RULES.read_text(), "\n".join(expressions(dashboard()["panels"]))], ids=["rules", "dashboard"]
+)
 def test_rules_and_dashboard_ask_for_what_there_is(text: str) -> None:
     asked = set(re.findall(r"\b(?:orchestrate|drbd|process)_[a-z0-9_]+\b", text))
     assert asked <= NAMES
@@ -125,6 +145,7 @@ def test_the_examples_for_prometheus_are_good(tmp_path: Path) -> None:
 
 # -- alarms ------------------------------------------------------------------------------------------------------------
 
+
 def names_of_alarms() -> set[str]:
     """Every name an alarm can have: where one is made, or in a table of name, severity, words."""
     sources = [path.read_text() for room in ("states", "orchestrator") for path in sorted((ROOT / room).rglob("*.py"))]
@@ -134,7 +155,9 @@ def names_of_alarms() -> set[str]:
 
 
 def test_every_alarm_is_described() -> None:
-    row = r"^\| `([a-z-]+)` \| (?:resource|layer|node|node, layer or resource|supervisor|name|channel|cluster|service) \|"
+    row = (
+        r"^\| `([a-z-]+)` \| (?:resource|layer|node|node, layer or resource|supervisor|name|channel|cluster|service) \|"
+    )
     described = re.findall(row, (DOCS / "alarms.md").read_text(), re.MULTILINE)
     assert len(described) == len(set(described))
     assert {"resync-stuck", "alerts-not-delivered"} <= names_of_alarms() <= set(described)
@@ -142,7 +165,10 @@ def test_every_alarm_is_described() -> None:
 
 def test_the_example_of_a_document_is_one() -> None:
     (text,) = re.findall(r"^```json\n(.*?)^```$", (DOCS / "alarms.md").read_text(), re.MULTILINE | re.DOTALL)
-    example, made = json.loads(text), json.loads(Message("nas", "n", START, (Alert(SPLIT, Phase.RAISED, START, START),)).body)
+    example, made = (
+        json.loads(text),
+        json.loads(AlertMessage("nas", "n", START, (Alert(SPLIT, AlertPhase.RAISED, START, START),)).json_body),
+    )
     assert example.keys() == made.keys()
     assert example["alerts"][0].keys() == made["alerts"][0].keys()
     assert example["version"] == made["version"]

@@ -1,4 +1,5 @@
-"""Who is told of a cluster follows from its cluster.toml; and a resync that is stuck is an alarm of the next picture."""
+"""Who is told of a cluster follows from its cluster.toml; and a resync that is stuck is an alarm of the next
+picture."""
 
 from __future__ import annotations
 
@@ -12,14 +13,14 @@ import trio
 from attrs import evolve
 from trio.testing import MockClock
 
-from orchestrator.logs import Form, Told
-from orchestrator.supervisor.service import listeners
-from orchestrator.supervisor.tell.alerts import Alerts
-from orchestrator.supervisor.tell.metrics import Board
-from orchestrator.supervisor.tell.resyncs import Resyncs
-from orchestrator.supervisor.tell.tellers import tellers
-from states.vocabulary import DiskState, ReplicationState
-from states.watch.stall import MOMENT
+from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.supervisor.daemon import listeners_with_dns
+from orchestrator.supervisor.listeners.alerts import AlertListener
+from orchestrator.supervisor.listeners.create import create_listeners
+from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.supervisor.listeners.resync_stall_alarms import ResyncStallAlarms
+from states.model.state_enums import DiskState, ReplicationState
+from states.watch.resync_stall import SYMPTOM_GRACE_SECONDS
 from tests.telling.pictures import SPLIT, START, cluster, picture
 from tests.unit.stack_cluster import ONE, OTHER, facts_of, with_side
 
@@ -27,46 +28,53 @@ ALERTS = '\n[supervise.alerts]\ncommand = ["cat"]\n'
 
 
 def test_who_is_told(tmp_path: Path) -> None:
-    with Told(StringIO(), Form.JSON) as told:
-        def kinds(more: str, board: Board | None) -> list[str]:
-            return [type(one).__name__ for one in tellers(cluster(tmp_path, more), board, lambda: START, told.log)]
-        assert kinds("", None) == ["Log", "Resyncs"]
-        assert kinds("", Board()) == ["Log", "Resyncs", "Metrics"]
-        assert kinds(ALERTS, Board()) == ["Log", "Resyncs", "Metrics", "Alerts"]
+    with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
+
+        def kinds(more: str, board: PictureBoard | None) -> list[str]:
+            return [
+                type(one).__name__ for one in create_listeners(cluster(tmp_path, more), board, lambda: START, told.log)
+            ]
+
+        assert kinds("", None) == ["LogListener", "ResyncStallAlarms"]
+        assert kinds("", PictureBoard()) == ["LogListener", "ResyncStallAlarms", "MetricsListener"]
+        assert kinds(ALERTS, PictureBoard()) == ["LogListener", "ResyncStallAlarms", "MetricsListener", "AlertListener"]
 
 
 def test_two_clusters_with_their_journals_in_one_folder_share_no_memory(tmp_path: Path) -> None:
     """Else the alarm that one has told of counts as told by the other."""
     config, memories = cluster(tmp_path, ALERTS), set()
-    with Told(StringIO(), Form.JSON) as told:
+    with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
         for name in ("nas", "lab"):
-            found = listeners(config, Board(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
-            memories |= {one._memory for one in found if isinstance(one, Alerts)}
+            found = listeners_with_dns(config, PictureBoard(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
+            memories |= {one._memory for one in found if isinstance(one, AlertListener)}
     assert memories == {tmp_path / "nas.alarms.json", tmp_path / "lab.alarms.json"}
 
 
 def test_what_is_not_asked_for_is_not_even_loaded() -> None:
     """Each costs some megabytes."""
     costly = {"httpx", "http.client", "h11"}
-    script = f"import sys, orchestrator.supervisor.tell.tellers; print(sorted({costly} & set(sys.modules)))"
+    script = f"import sys, orchestrator.supervisor.listeners.create; print(sorted({costly} & set(sys.modules)))"
     done = subprocess.run((sys.executable, "-c", script), capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
 
 
 def test_one_picture_reaches_all_of_them(tmp_path: Path) -> None:
-    config = cluster(tmp_path, '\n[supervise.alerts]\ncommand = ["cp", "/dev/stdin", "heard"]\n'.replace("heard", str(tmp_path / "heard")))
-    out, board = StringIO(), Board()
+    config = cluster(
+        tmp_path,
+        '\n[supervise.alerts]\ncommand = ["cp", "/dev/stdin", "heard"]\n'.replace("heard", str(tmp_path / "heard")),
+    )
+    out, board = StringIO(), PictureBoard()
 
     async def main() -> None:
-        with Told(out, Form.JSON) as told:
+        with BackgroundLogWriter(out, LogFormat.JSON) as told:
             async with trio.open_nursery() as nursery:
-                for one in tellers(config, board, lambda: START, told.log, tmp_path / "alarms.json"):
+                for one in create_listeners(config, board, lambda: START, told.log, tmp_path / "alarms.json"):
                     nursery.start_soon(one.run)
-                    one.picture(evolve(picture(config), alarms=(SPLIT,)))
+                    one.on_picture(evolve(picture(config), alarms=(SPLIT,)))
                 with trio.fail_after(30):
                     while not (tmp_path / "heard").exists() or not (tmp_path / "alarms.json").exists():  # noqa: ASYNC110 - a process's to say
                         await trio.sleep(0.01)
-                assert 'orchestrate_alarm{cluster="NASCluster",alarm="split-brain"' in board.text().decode()
+                assert 'orchestrate_alarm{cluster="NASCluster",alarm="split-brain"' in board.prometheus_text().decode()
                 nursery.cancel_scope.cancel()
 
     trio.run(main)
@@ -78,18 +86,20 @@ def test_one_picture_reaches_all_of_them(tmp_path: Path) -> None:
 def test_a_resync_that_is_stuck_is_an_alarm_of_the_next_picture(tmp_path: Path) -> None:
     config = cluster(tmp_path)
     facts = with_side(facts_of(config), ONE, peer_disk=DiskState.INCONSISTENT, out_of_sync=0)
-    facts = with_side(facts, OTHER, disk=DiskState.INCONSISTENT, replication=ReplicationState.SYNC_TARGET, out_of_sync=4096)
+    facts = with_side(
+        facts, OTHER, disk=DiskState.INCONSISTENT, replication=ReplicationState.SYNC_TARGET, out_of_sync=4096
+    )
 
     async def main() -> None:
-        resyncs = Resyncs()
-        resyncs.picture(picture(config, facts))
+        resyncs = ResyncStallAlarms()
+        resyncs.on_picture(picture(config, facts))
         assert not resyncs.alarms
-        await trio.sleep(MOMENT)
-        resyncs.picture(picture(config, facts))
+        await trio.sleep(SYMPTOM_GRACE_SECONDS)
+        resyncs.on_picture(picture(config, facts))
         assert [(alarm.name, alarm.about) for alarm in resyncs.alarms] == [("resync-stuck", "r0")]
-        resyncs.picture(evolve(picture(config, facts), maintenance=frozenset({OTHER})))
+        resyncs.on_picture(evolve(picture(config, facts), maintenance=frozenset({OTHER})))
         assert not resyncs.alarms, "a node in maintenance is nobody's alarm"
-        resyncs.picture(picture(config))
+        resyncs.on_picture(picture(config))
         assert not resyncs.alarms
 
     trio.run(main, clock=MockClock(autojump_threshold=0))

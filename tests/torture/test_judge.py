@@ -31,10 +31,17 @@ def seen(one, other, seconds=range(END)):
 
 def status(answer="yes", *, b="Reachable", role_of_b="Secondary", runs_on="a", kind="healthy"):
     sides = {"a": {"role": "Primary", "disk": "UpToDate"}, "b": {"role": role_of_b, "disk": "UpToDate"}}
-    return (StatusRun(Span(100, 104), {
-        "served": {"answer": answer, "nodes": [runs_on], "summary": answer}, "nodes": {"a": {"state": "Reachable"}, "b": {"state": b}},
-        "services": {"files": {"node": runs_on, "runs": answer == "yes"}},
-        "resources": {"r0": {"sides": sides, "diagnosis": {"kind": kind}}}}),)
+    return (
+        StatusRun(
+            Span(100, 104),
+            {
+                "served": {"answer": answer, "nodes": [runs_on], "summary": answer},
+                "nodes": {"a": {"state": "Reachable"}, "b": {"state": b}},
+                "services": {"files": {"node": runs_on, "runs": answer == "yes"}},
+                "resources": {"r0": {"sides": sides, "diagnosis": {"kind": kind}}},
+            },
+        ),
+    )
 
 
 def files_of(log):
@@ -42,24 +49,44 @@ def files_of(log):
 
 
 def test_a_quiet_round_has_no_finding():
-    history = History(END, clients=(client(),), sightings=seen(SERVES, STANDS_BY), statuses=status(), files={"a": files_of(client())},
-                      files_read_at=END)
+    history = History(
+        END,
+        clients=(client(),),
+        sightings=seen(SERVES, STANDS_BY),
+        statuses=status(),
+        files={"a": files_of(client())},
+        files_read_at=END,
+    )
     assert findings(history) == []
 
 
 def test_all_four_questions_are_asked():
-    history = History(END, clients=(client(silent=range(50, 200)),), sightings=seen(SERVES, SERVES), statuses=status(), files={"a": {}},
-                      files_read_at=END)
+    history = History(
+        END,
+        clients=(client(silent=range(50, 200)),),
+        sightings=seen(SERVES, SERVES),
+        statuses=status(),
+        files={"a": {}},
+        files_read_at=END,
+    )
     assert {words.partition(":")[0] for words in findings(history)} == {
-        "a confirmed write is missing", "both nodes served", "status was untrue", "an outage was not told"}
+        "a confirmed write is missing",
+        "both nodes served",
+        "status was untrue",
+        "an outage was not told",
+    }
 
 
-@pytest.mark.parametrize("damage", [lambda files: files.pop("smb-7"), lambda files: files.update({"smb-7": ""})], ids=["gone", "empty"])
+@pytest.mark.parametrize(
+    "damage", [lambda files: files.pop("smb-7"), lambda files: files.update({"smb-7": ""})], ids=["gone", "empty"]
+)
 def test_one_damaged_write_on_one_node_is_found(damage):
     files = files_of(client())
     damage(files)
     history = History(END, clients=(client(),), files={"a": files_of(client()), "b": files}, files_read_at=END)
-    assert [words.partition(" (")[0] for words in missing_writes(history)] == ["b lacks 1 of the 299 files of smb, from smb-7"]
+    assert [words.partition(" (")[0] for words in missing_writes(history)] == [
+        "b lacks 1 of the 299 files of smb, from smb-7"
+    ]
 
 
 def test_unconfirmed_writes_and_those_after_the_reading_do_not_count():
@@ -67,38 +94,65 @@ def test_unconfirmed_writes_and_those_after_the_reading_do_not_count():
     assert not list(missing_writes(History(END, clients=(client(),), files={"a": files}, files_read_at=199.5)))
 
 
-@pytest.mark.parametrize("other", [KernelState("Primary"), KernelState(mounted=True), KernelState(addresses=("10.99.0.51",))])
+@pytest.mark.parametrize(
+    "other", [KernelState("Primary"), KernelState(mounted=True), KernelState(addresses=("10.99.0.51",))]
+)
 def test_two_nodes_that_serve_are_found_but_not_with_gfs2(other):
-    sightings = seen(SERVES, STANDS_BY, range(10)) + seen(SERVES, other, range(10, 14)) + seen(SERVES, STANDS_BY, range(14, 20))
+    sightings = (
+        seen(SERVES, STANDS_BY, range(10)) + seen(SERVES, other, range(10, 14)) + seen(SERVES, STANDS_BY, range(14, 20))
+    )
     assert len(list(both_served(History(END, sightings=sightings)))) == 1
     assert not list(both_served(History(END, one_serves=False, sightings=sightings)))
 
 
 def test_a_late_report_and_a_node_that_hangs_are_no_second_server():
-    late = seen(SERVES, STANDS_BY, range(10)) + seen(SERVES, SERVES, range(10, 11)) + seen(STANDS_BY, SERVES, range(11, 20))
+    late = (
+        seen(SERVES, STANDS_BY, range(10))
+        + seen(SERVES, SERVES, range(10, 11))
+        + seen(STANDS_BY, SERVES, range(11, 20))
+    )
     hangs = seen(SERVES, STANDS_BY, range(10)) + tuple(Sighting(second, "b", SERVES) for second in range(10, 20))
     assert not [*both_served(History(END, sightings=late)), *both_served(History(END, sightings=hangs))]
 
 
-@pytest.mark.parametrize(("said", "log", "b", "words"), [
-    (status("yes"), client(silent=range(70, 140)), STANDS_BY, "smb was not served"),
-    (status("no"), client(), STANDS_BY, "every client was served"),
-    (status(b="Fenced"), client(), STANDS_BY, "b is Fenced, but it was running"),
-    (status(), client(), None, "b is Reachable, but it had no power"),
-    (status(runs_on="b"), client(), STANDS_BY, "files runs on b"),
-    (status(role_of_b="Primary"), client(), STANDS_BY, "r0 is Primary on b, but it was Secondary"),
-    (status(kind="syncing"), client(), KernelState("Secondary", "Connected", "Outdated"), "UpToDate on b, but it was Outdated"),
-    (status(), client(), KernelState("Secondary", "StandAlone", "UpToDate"), "healthy, but on b it was StandAlone"),
-])
+@pytest.mark.parametrize(
+    ("said", "log", "b", "words"),
+    [
+        (status("yes"), client(silent=range(70, 140)), STANDS_BY, "smb was not served"),
+        (status("no"), client(), STANDS_BY, "every client was served"),
+        (status(b="Fenced"), client(), STANDS_BY, "b is Fenced, but it was running"),
+        (status(), client(), None, "b is Reachable, but it had no power"),
+        (status(runs_on="b"), client(), STANDS_BY, "files runs on b"),
+        (status(role_of_b="Primary"), client(), STANDS_BY, "r0 is Primary on b, but it was Secondary"),
+        (
+            status(kind="syncing"),
+            client(),
+            KernelState("Secondary", "Connected", "Outdated"),
+            "UpToDate on b, but it was Outdated",
+        ),
+        (status(), client(), KernelState("Secondary", "StandAlone", "UpToDate"), "healthy, but on b it was StandAlone"),
+    ],
+)
 def test_an_untrue_status_is_found(said, log, b, words):
     (found,) = untrue_statuses(History(END, clients=(log,), sightings=seen(SERVES, b), statuses=said))
     assert words in found
 
 
-@pytest.mark.parametrize(("said", "silent"), [(status("unknown"), range(70, 140)), (status("yes"), range(95, 200)),
-                                              (status("yes"), range(10, 115)), (status("no"), range(95, 102))])
+@pytest.mark.parametrize(
+    ("said", "silent"),
+    [
+        (status("unknown"), range(70, 140)),
+        (status("yes"), range(95, 200)),
+        (status("yes"), range(10, 115)),
+        (status("no"), range(95, 102)),
+    ],
+)
 def test_status_is_not_held_to_what_nobody_could_know(said, silent):
-    assert not list(untrue_statuses(History(END, clients=(client(silent=silent),), sightings=seen(SERVES, STANDS_BY), statuses=said)))
+    assert not list(
+        untrue_statuses(
+            History(END, clients=(client(silent=silent),), sightings=seen(SERVES, STANDS_BY), statuses=said)
+        )
+    )
 
 
 def test_status_is_not_held_to_what_changed_while_it_ran():
@@ -110,11 +164,19 @@ def alert(at, severity="critical", phase="raised"):
     return Alert(at, "not-served:r0", severity, phase)
 
 
-@pytest.mark.parametrize(("alerts", "told"), [
-    ((), False), ((alert(110, "warning"),), False), ((alert(190),), False), ((alert(10), alert(20, phase="cleared")), False),
-    ((alert(90), alert(103, phase="cleared")), False), ((alert(110),), True), ((alert(10),), True),
-    ((alert(105, "warning"), alert(120), alert(150, phase="cleared")), True),
-])
+@pytest.mark.parametrize(
+    ("alerts", "told"),
+    [
+        ((), False),
+        ((alert(110, "warning"),), False),
+        ((alert(190),), False),
+        ((alert(10), alert(20, phase="cleared")), False),
+        ((alert(90), alert(103, phase="cleared")), False),
+        ((alert(110),), True),
+        ((alert(10),), True),
+        ((alert(105, "warning"), alert(120), alert(150, phase="cleared")), True),
+    ],
+)
 def test_a_lasting_outage_needs_a_critical_alert_while_it_lasts(alerts, told):
     found = list(untold_outages(History(END, clients=(client(silent=range(100, 180)),), alerts=alerts)))
     assert len(found) == (0 if told else 1)
@@ -139,8 +201,15 @@ def test_no_alert_is_due_for_a_short_outage_or_from_a_killed_supervisor():
 
 def test_it_shares_no_code_with_the_product():
     product = ("states", "orchestrator")
-    assert not [name for path in (ROOT / "fixtures/torture").glob("*.py") for name in named(path) if name.partition(".")[0] in product]
+    assert not [
+        name
+        for path in (ROOT / "fixtures/torture").glob("*.py")
+        for name in named(path)
+        if name.partition(".")[0] in product
+    ]
     script = "import sys, fixtures.torture.__main__; print(*sys.modules)"
-    loaded = subprocess.run([sys.executable, "-c", script], cwd=ROOT, check=True, capture_output=True, text=True).stdout.split()
+    loaded = subprocess.run(
+        [sys.executable, "-c", script], cwd=ROOT, check=True, capture_output=True, text=True
+    ).stdout.split()
     assert "fixtures.torture.judge" in loaded
     assert not [name for name in loaded if name.partition(".")[0] in product]

@@ -26,7 +26,11 @@ def test_the_default_run_has_both_kinds():
 
 
 def test_a_failed_round_is_recorded_told_with_its_seed_and_not_played_again(tmp_path, monkeypatch, capsys):
-    plan, failed, state = Round("gfs2", 17, 20, ("hang",)), Outcome(4, 1, 100, 9, "hang", ("both nodes served",)), tmp_path / "state"
+    plan, failed, state = (
+        Round("gfs2", 17, 20, ("hang",)),
+        Outcome(4, 1, 100, 9, "hang", ("both nodes served",)),
+        tmp_path / "state",
+    )
     monkeypatch.setattr(torture, "play", lambda *_: failed)
     state.write_text('{"program": ["torn')
     run = torture.Run(("orchestrate",), tmp_path, state, {}, 20)
@@ -42,8 +46,18 @@ def test_a_round_that_was_not_finished_is_no_pass(tmp_path):
 
 
 def test_advice_is_read_from_its_key_or_else_from_the_text():
-    advice = {"task": {"kind": "switch-off", "words": "", "node": "linux-nas01"}, "machine": None,
-              "argv": ["orchestrate", "up"], "cost": None}
+    advice = {
+        "task": {"kind": "switch-off", "words": "", "node": "linux-nas01"},
+        "machine": None,
+        "argv": ["orchestrate", "up"],
+        "cost": None,
+    }
     assert step_from_advice(advice) == Step(("orchestrate", "up"), task="switch-off", node="linux-nas01")
-    text = "type `orchestrate fence-ack linux-nas02`, and to serve without it: orchestrate\n  up --degraded. See orchestrate status"
-    assert [step.words[1:] for step in steps_from_text(text)] == [("fence-ack", "linux-nas02", "--yes"), ("up", "--degraded")]
+    text = (
+        "type `orchestrate fence-ack linux-nas02`, and to serve without it: orchestrate\n  up --degraded. See "
+        "orchestrate status"
+    )
+    assert [step.words[1:] for step in steps_from_text(text)] == [
+        ("fence-ack", "linux-nas02", "--yes"),
+        ("up", "--degraded"),
+    ]

@@ -1,4 +1,5 @@
-"""`python -m tests.tutorial`: execute docs/tutorial/index.md and write what was really printed into it. READ the diff."""
+"""`python -m tests.tutorial`: execute docs/tutorial/index.md and write what was really printed into it. READ the
+diff."""
 
 from __future__ import annotations
 

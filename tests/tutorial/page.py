@@ -51,7 +51,7 @@ def commands(text: str) -> tuple[Typed, ...]:
     for line in text.splitlines():
         prompt = PROMPT.match(line)
         if prompt is not None:
-            found.append(Typed(prompt[1], line[prompt.end():]))
+            found.append(Typed(prompt[1], line[prompt.end() :]))
         elif not found:
             raise ValueError(f"a block begins with a prompt: {line}")
         elif line.startswith("> ") and not found[-1].shown:
@@ -68,7 +68,12 @@ def blocks(page: str) -> list[Block]:
 
 def written(typed: Typed, out: str) -> str:
     """A command and what came out, as the page has it."""
-    return f"{typed.prompt} " + typed.text.replace("\n", "\n> ") + "\n" + "".join(f"{line.rstrip()}\n" for line in out.splitlines())
+    return (
+        f"{typed.prompt} "
+        + typed.text.replace("\n", "\n> ")
+        + "\n"
+        + "".join(f"{line.rstrip()}\n" for line in out.splitlines())
+    )
 
 
 def same(text: str) -> str:

@@ -1,4 +1,5 @@
-"""The tutorial is what happens: every command block of it is typed, from the first to the last, and what comes out is what is shown."""
+"""The tutorial is what happens: every command block of it is typed, from the first to the last, and what comes out is
+what is shown."""
 
 from __future__ import annotations
 
@@ -26,7 +27,9 @@ async def test_what_is_typed_prints_what_is_shown(tmp_path: Path) -> None:
                 shown = "".join(f"{line}\n" for line in typed.shown)
                 if same(out) != same(shown):
                     wrong.append(f"in the block at line {block.at}:\n{written(typed, out)}the page shows:\n{shown}")
-    assert not wrong, "\n".join([*wrong, "if that is as it should be: python -m tests.tutorial, and read the difference"])
+    assert not wrong, "\n".join(
+        [*wrong, "if that is as it should be: python -m tests.tutorial, and read the difference"]
+    )
 
 
 def test_its_cluster_toml_is_the_seed() -> None:

@@ -1,4 +1,5 @@
-"""Damages text as nodes, tools, disks and connections do: cut, doubled, late, in another language, with odd bytes, or huge."""
+"""Damages text as nodes, tools, disks and connections do: cut, doubled, late, in another language, with odd bytes, or
+huge."""
 
 from __future__ import annotations
 
@@ -6,11 +7,34 @@ import random
 import re
 from collections.abc import Callable
 
-ODD = ("\0", "\x1b[31m", "\x85", "\u2028", "\x1c", "\f", "\r", "\ufffd", "\u0663", "\u00b2", "é", "\t", *'{}"\\=:,', "==")
-"""A terminal's commands, line ends that only Python knows, digits that are none of ours, and the signs of every format."""
+ODD = (
+    "\0",
+    "\x1b[31m",
+    "\x85",
+    "\u2028",
+    "\x1c",
+    "\f",
+    "\r",
+    "\ufffd",
+    "\u0663",
+    "\u00b2",
+    "é",
+    "\t",
+    *'{}"\\=:,',
+    "==",
+)
+"""A terminal's commands, line ends that only Python knows, digits that are none of ours, and the signs of every
+format."""
 GERMAN = {
-    "not": "nicht", "missing": "fehlt", "Device or resource busy": "Das Gerät ist belegt", "Connected": "Verbunden",
-    "running": "läuft", "Permission denied": "Keine Berechtigung", "yes": "ja", "no": "nein", ".": ",",
+    "not": "nicht",
+    "missing": "fehlt",
+    "Device or resource busy": "Das Gerät ist belegt",
+    "Connected": "Verbunden",
+    "running": "läuft",
+    "Permission denied": "Keine Berechtigung",
+    "yes": "ja",
+    "no": "nein",
+    ".": ",",
 }
 HUGE = 5_000
 """Digits: more than Python makes a number of."""
@@ -50,7 +74,7 @@ def translated(dice: random.Random, text: str) -> str:
 def odd(dice: random.Random, text: str) -> str:
     """Signs where none were."""
     start, end = _piece(dice, text)
-    return text[:start] + dice.choice(ODD) + text[dice.choice((start, end)):]
+    return text[:start] + dice.choice(ODD) + text[dice.choice((start, end)) :]
 
 
 def huge(dice: random.Random, text: str) -> str:

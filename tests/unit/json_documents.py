@@ -16,36 +16,36 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
-from orchestrator.advised import finding_document
-from orchestrator.cli import fence, maintenance, service
+from orchestrator.advice_output import finding_to_json
+from orchestrator.cli import fence, maintenance, move
+from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.explain import explain
 from orchestrator.cli.extract import extract
 from orchestrator.cli.graph import graph
-from orchestrator.cli.move import show_move
-from orchestrator.cli.plan import as_document as plan_document
-from orchestrator.cli.refusal import Refusal
-from orchestrator.cli.run import tell
+from orchestrator.cli.migrate import show_migration
+from orchestrator.cli.plan import plan_to_json as plan_document
 from orchestrator.cli.splitbrain import show
-from orchestrator.cli.status import as_document as status_document
-from orchestrator.cli.supervise import as_document as verdict_document
-from orchestrator.cli.verify import as_document as verify_document
+from orchestrator.cli.status import status_to_json as status_document
+from orchestrator.cli.supervise import verdict_to_json as verdict_document
+from orchestrator.cli.up_down import print_run_outcome
+from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config
-from orchestrator.probes.verify import Compared
-from orchestrator.recovery.assessed import as_document as assessment_document
-from orchestrator.recovery.files import Change, Entry, FileChange, FileReport
-from orchestrator.run.verify import Verified
-from orchestrator.supervisor.tell.alerts import Message
-from states.advice.finding import Finding, Weight
-from states.alarm import Alarm, Severity
-from states.facts import ClusterFacts, FencingFact, LayerFact
-from states.goal import Reached
-from states.planning.assessment import assess
-from states.planning.plan import plan
-from states.rules.verify import Verification
-from states.vocabulary import Layer
-from states.watch.alert import Alert, Phase
-from states.watch.picture import Move
-from states.watch.supervise import Verdict
+from orchestrator.probes.verify import VerifyLogResult
+from orchestrator.recovery.assessment_json import assessment_as_json as assessment_document
+from orchestrator.recovery.file_changes import FileChange, FileChangeKind, FileEntry, FileReport
+from orchestrator.run.online_verify import VerifyOutcome
+from orchestrator.supervisor.listeners.alerts import AlertMessage
+from states.advice.finding import Finding, FindingSeverity
+from states.model.alarm import Alarm, Severity
+from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
+from states.model.goal import GoalReached
+from states.model.state_enums import Layer
+from states.planning.plan import build_plan
+from states.planning.split_brain_assessment import assess_split_brain
+from states.rules.online_verify import VerifyResult
+from states.watch.alert_schedule import Alert, AlertPhase
+from states.watch.cluster_snapshot import StateTransition
+from states.watch.supervisor_decision import SupervisorDecision
 from tests.unit.stack_cluster import FENCED, OLD_STACK, ONE, OTHER, SERVICE, facts_of, loaded
 
 ARCHIVE = Path(__file__).parents[1] / "recovery/released/archives/r0-linux-nas02-cfe0d2b3b1"
@@ -57,38 +57,41 @@ SPLIT = ("recover-both-wrote", "recover-saved-by-another-run", "volumes-one-lost
 def documents(folder: Path) -> dict[str, Any]:
     """By the command that prints it. `folder`: an empty one, to write into."""
     planned = load(HERE / "blank")
-    seven = Compared(True, 7, ((0, 7),))
+    seven = VerifyLogResult(True, 7, ((0, 7),))
     return {
         "status": _status(loaded(folder, FENCED)) | _status(loaded(folder, SERVICE)),
-        "plan": plan_document(plan(planned.goal, planned.facts, planned.ledger), planned.facts),
-        "plan --to": _printed(lambda out: show_move(loaded(folder, OLD_STACK), None, as_json=True, stream=out)),
-        "check": [finding_document(Finding(Weight.NOTE, "r0", "", "", ""), None)],
+        "plan": plan_document(build_plan(planned.goal, planned.facts, planned.ledger), planned.facts),
+        "plan --to": _printed(lambda out: show_migration(loaded(folder, OLD_STACK), None, as_json=True, stream=out)),
+        "check": [finding_to_json(Finding(FindingSeverity.NOTE, "r0", "", "", ""), None)],
         "up": _outcome(loaded(folder)),
-        "verify": verify_document(Verified("r0", ONE, seven, 28, 1.0, ((0, seven), (1, seven)))),
+        "verify": verify_document(VerifyOutcome("r0", ONE, seven, 28, 1.0, ((0, seven), (1, seven)))),
         "recover-splitbrain --plan": [{**_assessed(name), "files": _files()} for name in SPLIT],
         "splitbrain show": json.loads(_typed(show, str(ARCHIVE), "--json")),
         "move": _moved(loaded(folder, SERVICE)),
         "fence": _answered(fence, fence.fence, loaded(folder), None, OTHER, "--yes"),
         "fence-ack": _answered(fence, fence.fence_ack, loaded(folder), ([ONE], None), OTHER, "--yes"),
         "maintenance": _answered(maintenance, maintenance.maintenance, loaded(folder), {ONE}, "on"),
-        "supervise --check": [verdict_document("nas", Verdict((_alert().alarm,)))],
-        "watch": Move(0.0, "r0", None, Layer.UP, None).document(),
+        "supervise --check": [verdict_document("nas", SupervisorDecision((_alert().alarm,)))],
+        "watch": StateTransition(0.0, "r0", None, Layer.UP, None).to_json_dict(),
         "explain": json.loads(_typed(explain, "Diskless", "--json")),
         "graph": json.loads(_typed(graph, "--json")),
         "splitbrain extract": json.loads(_typed(extract, str(ARCHIVE), "--all", "--to", str(folder / "out"), "--json")),
-        "error": {"error": Refusal("", 3).document()},
-        "alert": json.loads(Message("nas", "1", 0.0, (_alert(),)).body),
+        "error": {"error": ErrorReport("", 3).to_json()},
+        "alert": json.loads(AlertMessage("nas", "1", 0.0, (_alert(),)).json_body),
     }
 
 
 def _status(config: Config) -> dict[str, Any]:
     """One node hangs, and waits until the other one is off; a verify has ended."""
     seen = facts_of(config)
-    hung = evolve(seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "", 570.0)),
-                  ended=600.0, fencing=(FencingFact(OTHER, 566.0, ""),))
+    hung = evolve(
+        seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "", 570.0)),
+        ended=600.0,
+        fencing=(PendingFenceFact(OTHER, 566.0, ""),),
+    )
     volumes = load(HERE / "volumes-one-lost-its-disk").facts
-    nodes = (node.with_side("r0", volumes.node(node.name).side("r0")) for node in seen.replace(hung).nodes)
-    return status_document(config, ClusterFacts(tuple(nodes)), {"r0": Verification("r0", 1.0, ONE, 0)})
+    nodes = (node.with_side("r0", volumes.node(node.name).side("r0")) for node in seen.with_node(hung).nodes)
+    return status_document(config, ClusterFacts(tuple(nodes)), {"r0": VerifyResult("r0", 1.0, ONE, 0)})
 
 
 def _printed(command: Callable[[TextIO], object]) -> Any:
@@ -105,27 +108,28 @@ def _typed(command: click.Command, *words: str, **obj: Path | None) -> str:
 
 def _outcome(config: Config) -> Any:
     with redirect_stdout(io.StringIO()) as out:
-        tell(config, Reached(), facts_of(config), 1, as_json=True, quiet=False)
+        print_run_outcome(config, GoalReached(), facts_of(config), 1, as_json=True, quiet=False)
     return json.loads(out.getvalue())
 
 
 def _moved(config: Config) -> Any:
     """Without nodes: what is seen of them is given, and the run does nothing."""
+
     async def look(_: Config) -> ClusterFacts:
         return facts_of(config)
 
-    with mock.patch.object(service, "look_once", look), mock.patch.object(service, "go", return_value=(None, None, 0)):
-        return json.loads(_typed(service.move, "files", "--json", config=config.path, log=None))
+    with mock.patch.object(move, "look_once", look), mock.patch.object(move, "go", return_value=(None, None, 0)):
+        return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
 
 
 def _assessed(name: str) -> dict[str, Any]:
     case = load(HERE / name)
-    return assessment_document(assess(case.goal, case.facts, case.goal.resources[0].name))
+    return assessment_document(assess_split_brain(case.goal, case.facts, case.goal.resources[0].name))
 
 
 def _files() -> Any:
-    entry = Entry("a", "f", 1)
-    return FileReport(OTHER, ONE, (FileChange("", "a", Change.CHANGED, OTHER, "", entry, entry),)).document()
+    entry = FileEntry("a", "f", 1)
+    return FileReport(OTHER, ONE, (FileChange("", "a", FileChangeKind.CHANGED, OTHER, "", entry, entry),)).as_json()
 
 
 def _answered(module: ModuleType, command: click.Command, config: Config, answer: object, *words: str) -> Any:
@@ -135,4 +139,4 @@ def _answered(module: ModuleType, command: click.Command, config: Config, answer
 
 
 def _alert() -> Alert:
-    return Alert(Alarm("split-brain", "r0", Severity.CRITICAL, ""), Phase.RAISED, 0.0, 0.0)
+    return Alert(Alarm("split-brain", "r0", Severity.CRITICAL, ""), AlertPhase.RAISED, 0.0, 0.0)

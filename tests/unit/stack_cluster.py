@@ -9,9 +9,9 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
-from states.facts import ClaimFact, ClusterFacts, LayerFact
-from states.goal import Direction, Goal
-from states.vocabulary import Layer, Node, Role
+from states.model.facts import ClusterFacts, LayerFact, OperationClaimFact
+from states.model.goal import Direction, Goal
+from states.model.state_enums import Layer, Node, Role
 
 ONE, OTHER = NAMES
 
@@ -53,20 +53,26 @@ password = "hush-hush"
 FENCED = PLAIN + FENCE.format(name=ONE, port=6231) + FENCE.format(name=OTHER, port=6232)
 SIZED = FENCED.replace('mount = "/opt"', 'mount = "/opt"\nsize = "160M"')
 THIRD = "linux-nas03"
-VOTED = FENCED + f"""
+VOTED = (
+    FENCED
+    + f"""
 [node.{THIRD}]
 address = "10.99.0.13"
 replication_address = "10.98.0.13"
 storage = false
 """
+)
 OLD_STACK = FENCED.replace('name = "NASCluster"', 'name = "NASCluster"\nprofile = "rhcs"')
-SERVICE = PLAIN[:PLAIN.index("[filesystem.opt]")] + """
+SERVICE = (
+    PLAIN[: PLAIN.index("[filesystem.opt]")]
+    + """
 [service.files]
 resource = "r0"
 mount = "/srv/files"
 address = "192.0.2.50/24"
 units = ["smbd", "nfs-server"]
 """
+)
 CTDB = FENCED + '\n[samba]\nclustering = "ctdb"\n'
 
 
@@ -79,23 +85,25 @@ def loaded(folder: Path, text: str = FENCED) -> Config:
 
 def goal_of(config: Config, way: Direction = Direction.UP, **changes: Any) -> Goal:
     """What a run on that cluster is to reach."""
-    return evolve(config.goal(way), **changes)
+    return evolve(config.build_goal(way), **changes)
 
 
 def facts_of(config: Config, state: Layer = Layer.UP, like: str = "healthy") -> ClusterFacts:
     """Both nodes with every layer of the stack in one state."""
     seen = pair(like)
-    stack = config.stack()
+    stack = config.build_layer_stack()
     assert stack is not None
     for placed in stack.layers:
         seen = with_layer(seen, placed.name, state, nodes=placed.nodes)
     return seen
 
 
-def with_layer(seen: ClusterFacts, name: str, state: Layer, detail: str = "as an example", nodes: tuple[str, ...] = NAMES) -> ClusterFacts:
+def with_layer(
+    seen: ClusterFacts, name: str, state: Layer, detail: str = "as an example", nodes: tuple[str, ...] = NAMES
+) -> ClusterFacts:
     """The same facts with one layer in another state."""
     for node in nodes:
-        seen = seen.replace(seen.node(node).with_layer(LayerFact(name, state, detail)))
+        seen = seen.with_node(seen.node(node).with_layer(LayerFact(name, state, detail)))
     return seen
 
 
@@ -108,7 +116,7 @@ def blank(config: Config) -> ClusterFacts:
 def with_side(seen: ClusterFacts, node: str, **values: Any) -> ClusterFacts:
     """The same facts with values of one node's side of r0 replaced."""
     found = seen.node(node)
-    return seen.replace(found.with_side("r0", evolve(found.side("r0"), **values)))
+    return seen.with_node(found.with_side("r0", evolve(found.side("r0"), **values)))
 
 
 def all_secondary(seen: ClusterFacts) -> ClusterFacts:
@@ -120,7 +128,7 @@ def all_secondary(seen: ClusterFacts) -> ClusterFacts:
 
 def away(seen: ClusterFacts, node: str = OTHER) -> ClusterFacts:
     """One node cannot be seen."""
-    return seen.replace(evolve(seen.node(node), state=Node.UNREACHABLE, why="no route", sides=(), layers=()))
+    return seen.with_node(evolve(seen.node(node), state=Node.UNREACHABLE, why="no route", sides=(), layers=()))
 
 
 def off(seen: ClusterFacts, node: str = OTHER) -> ClusterFacts:
@@ -128,11 +136,11 @@ def off(seen: ClusterFacts, node: str = OTHER) -> ClusterFacts:
     seen = away(seen, node)
     for other in NAMES:
         if other != node:
-            seen = seen.replace(evolve(seen.node(other), off=(node,)))
+            seen = seen.with_node(evolve(seen.node(other), off=(node,)))
     return seen
 
 
 def claimed(seen: ClusterFacts, node: str, about: str) -> ClusterFacts:
     """A command of an earlier run has not ended on one node."""
-    claim = ClaimFact("op", "start-layer", about, None, running=True)
-    return seen.replace(evolve(seen.node(node), claims=(claim,)))
+    claim = OperationClaimFact("op", "start-layer", about, None, running=True)
+    return seen.with_node(evolve(seen.node(node), claims=(claim,)))

@@ -1,4 +1,5 @@
-"""A captured node as files and tools in a temporary folder, so that the very script that looks at real nodes can look at it."""
+"""A captured node as files and tools in a temporary folder, so that the very script that looks at real nodes can look
+at it."""
 
 from __future__ import annotations
 
@@ -9,15 +10,36 @@ import subprocess
 from pathlib import Path
 
 from orchestrator.probes import look, stack
-from orchestrator.probes.sections import Sections
+from orchestrator.probes.sections import OutputSections
 from orchestrator.probes.stack import ExpectedStack
-from orchestrator.stack.steps import look_calls
+from orchestrator.stack.steps import stack_look_calls
 from tests.unit.captures import CAPTURES
 
-TOOLS = {"dlm_tool status": "dlm_status", "dlm_tool ls": "dlm_ls", "corosync-quorumtool -s": "quorumtool", "ctdb nodestatus": "ctdb_status"}
+TOOLS = {
+    "dlm_tool status": "dlm_status",
+    "dlm_tool ls": "dlm_ls",
+    "corosync-quorumtool -s": "quorumtool",
+    "ctdb nodestatus": "ctdb_status",
+}
 """What the script calls, and the captured output of it."""
-MOVED = ("/sys/", "/proc/", "/run/corosync", "/run/orchestrate", "/etc/ctdb", "/etc/corosync", "/etc/lvm", "/etc/dlm", "/etc/samba",
-         "/etc/orchestrate", "/usr/local/sbin", "/usr/lib", "/dev/drbd", "/dev/ubdb", "/dev/$2", "/opt/")
+MOVED = (
+    "/sys/",
+    "/proc/",
+    "/run/corosync",
+    "/run/orchestrate",
+    "/etc/ctdb",
+    "/etc/corosync",
+    "/etc/lvm",
+    "/etc/dlm",
+    "/etc/samba",
+    "/etc/orchestrate",
+    "/usr/local/sbin",
+    "/usr/lib",
+    "/dev/drbd",
+    "/dev/ubdb",
+    "/dev/$2",
+    "/opt/",
+)
 """Paths of a node that are below `root` here."""
 SYSTEM = ("base64", "cat", "cmp", "dd", "grep", "mv", "rm", "sed", "sleep", "tail", "timeout", "tr")
 """Of this machine's own programs, nothing else is there."""
@@ -68,10 +90,17 @@ class World:
             self.write("/proc/mounts", "")
 
     def _daemons(self) -> None:
-        for unit, pids in re.findall(r"^(\w[\w-]*)\.service cgroup\.events: .*procs: ([\d ]+)$", self.text("units"), re.MULTILINE):
-            self.write(f"/sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs", pids.strip().replace(" ", "\n") + "\n")
+        for unit, pids in re.findall(
+            r"^(\w[\w-]*)\.service cgroup\.events: .*procs: ([\d ]+)$", self.text("units"), re.MULTILINE
+        ):
+            self.write(
+                f"/sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs", pids.strip().replace(" ", "\n") + "\n"
+            )
         listening = re.findall(r"^tcp (\S+)$", self.text("units"), re.MULTILINE)
-        self.write("/proc/net/tcp", "".join(f"{at:4}: {place} 00000000:0000 0A 00000000:00000000\n" for at, place in enumerate(listening)))
+        self.write(
+            "/proc/net/tcp",
+            "".join(f"{at:4}: {place} 00000000:0000 0A 00000000:00000000\n" for at, place in enumerate(listening)),
+        )
 
     def _programs(self) -> None:
         for call, probe in TOOLS.items():
@@ -94,7 +123,10 @@ class World:
         output = self.write(f"/captured/{probe}", words)
         code = int(end.split()[0])
         old = (self._tools / name).read_text() if (self._tools / name).exists() else "#!/bin/sh\n"
-        script = old.removeprefix("#!/bin/sh\n") + f'[ "$1" = {option} ] && {{ cat {shlex.quote(str(output))}; exit {code}; }}'
+        script = (
+            old.removeprefix("#!/bin/sh\n")
+            + f'[ "$1" = {option} ] && {{ cat {shlex.quote(str(output))}; exit {code}; }}'
+        )
         self.tool(name, script)
 
     def device(self, name: str, head: bytes = b"", mebi: int = 2) -> None:
@@ -108,17 +140,21 @@ class World:
     def look(self, expected: ExpectedStack) -> str:
         """What the script prints here."""
         script = look.SCRIPT + "\n" + stack.SCRIPT
-        calls = look_calls(expected)
+        calls = stack_look_calls(expected)
         for path in MOVED:
             script, calls = script.replace(path, f"{self.root}{path}"), calls.replace(path, f"{self.root}{path}")
         calls = calls.replace(f"{self.root}/dev/drbd", "/dev/drbd")
         done = subprocess.run(
-            ["/bin/sh", "-c", f"{script}\n{calls}\nabove"], capture_output=True, text=True, check=False, timeout=60,
+            ["/bin/sh", "-c", f"{script}\n{calls}\nabove"],
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
             env={"PATH": str(self._tools)},
         )
         assert not done.stderr, done.stderr
         return done.stdout.replace(str(self.root), "")
 
-    def sections(self, expected: ExpectedStack) -> Sections:
+    def sections(self, expected: ExpectedStack) -> OutputSections:
         """The same, cut."""
-        return Sections.cut(self.look(expected))
+        return OutputSections.parse(self.look(expected))

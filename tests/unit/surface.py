@@ -21,14 +21,14 @@ import fixtures.lab
 from orchestrator import errors
 from orchestrator.cli import cli
 from orchestrator.config import Config
-from orchestrator.manual import pages
+from orchestrator.manual_search import read_manual_pages
 from orchestrator.recovery.manifest import DamagedArchiveError
 from orchestrator.run.journal import JournalError
-from orchestrator.supervisor.tell.exposition import of_this_process
-from orchestrator.supervisor.tell.http import Page, Pages, Request
-from orchestrator.supervisor.tell.metrics import COUNTERS, GAUGES, Board
-from orchestrator.web import Doorman, WebSite
-from states.goal import Kind
+from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpResponse, HttpServer
+from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, PictureBoard
+from orchestrator.supervisor.listeners.prometheus_format import process_metrics
+from orchestrator.web import PageAccessGuard, StatusWebSite
+from states.model.goal import RefusalKind
 from tests.unit.json_documents import documents
 
 RELEASED = Path(__file__).with_name("released_surface.txt")
@@ -43,13 +43,13 @@ EXITS = {
     "a bug": errors.OrchestrateError.code,
     "wrong usage or configuration": errors.ConfigError.code,
     "an archive that is damaged": DamagedArchiveError.code,
-    "refused by a safety rule": Kind.RULE.value,
-    "a step failed on a node": Kind.FAILED.value,
+    "refused by a safety rule": RefusalKind.RULE.value,
+    "a step failed on a node": RefusalKind.FAILED.value,
     "the journal cannot be used": JournalError.code,
-    "a deadline passed": Kind.DEADLINE.value,
-    "a node cannot be reached": Kind.UNREACHABLE.value,
+    "a deadline passed": RefusalKind.DEADLINE.value,
+    "a node cannot be reached": RefusalKind.UNREACHABLE.value,
     "another command is running": errors.LeaseHeldError.code,
-    "somebody answered no": errors.NotAgreedError.code,
+    "somebody answered no": errors.UserDeclinedError.code,
 }
 NAMED = frozenset({"nodes", "resources", "sides", "volumes", "layers", "not_up", "hung", "services"})
 """Objects in JSON whose keys are names."""
@@ -88,13 +88,13 @@ def keys(section: type, path: str) -> Iterator[str]:
 def tables() -> Iterator[str]:
     """What the manual lists: exit codes, alarms and rules."""
     for page, word, pattern in TABLES:
-        yield from (f"{word} {name}" for name in re.findall(pattern, pages()[page], re.MULTILINE))
+        yield from (f"{word} {name}" for name in re.findall(pattern, read_manual_pages()[page], re.MULTILINE))
 
 
 def metrics() -> Iterator[str]:
     """Each metric and its labels."""
     counters = {f"orchestrate_{name}_total": ("cluster",) for name in COUNTERS}
-    own = {one.name: one.labels for one in of_this_process()}
+    own = {one.name: one.labels for one in process_metrics()}
     for name, labels in ({name: labels for name, (_, labels) in GAUGES.items()} | counters | own).items():
         yield f"metric {name}"
         yield from (f"label {name} {label}" for label in labels)
@@ -102,15 +102,19 @@ def metrics() -> Iterator[str]:
 
 async def routes() -> list[str]:
     """What the supervisor's address answers to."""
-    board = Board()
-    pages = Pages("127.0.0.1:0", board, float, None, WebSite(board, float, Doorman()))
-    asked = {path: await pages.page(Request(b"GET", path, headers={b"host": b"localhost"})) for path in ROUTES}
-    return [f"route {path}" for path, answer in asked.items() if isinstance(answer, Page) and answer.status == 200]
+    board = PictureBoard()
+    pages = HttpServer("127.0.0.1:0", board, float, None, StatusWebSite(board, float, PageAccessGuard()))
+    asked = {
+        path: await pages.route_request(HttpRequest(b"GET", path, headers={b"host": b"localhost"})) for path in ROUTES
+    }
+    return [
+        f"route {path}" for path, answer in asked.items() if isinstance(answer, HttpResponse) and answer.status == 200
+    ]
 
 
 def python() -> Iterator[str]:
     """The functions of `fixtures.lab` that the lab's page shows, with their parameters."""
-    example = re.search(r"^## From Python\n(.*?)^## ", pages()["lab"], re.MULTILINE | re.DOTALL)
+    example = re.search(r"^## From Python\n(.*?)^## ", read_manual_pages()["lab"], re.MULTILINE | re.DOTALL)
     assert example is not None
     for name in sorted({"__init__", *re.findall(r"\blab\.(\w+)\(", example[1])}):
         parameters = list(inspect.signature(getattr(fixtures.lab.Lab, name)).parameters)[1:]
@@ -143,8 +147,14 @@ def offered() -> set[str]:
     """All of it."""
     exits = (f"exit {code} {meaning}" for meaning, code in EXITS.items())
     return {
-        *commands(cli, "orchestrate"), *keys(Config, ""), *tables(), *metrics(), *exits,
-        *anyio.run(routes), *python(), *json_keys(),
+        *commands(cli, "orchestrate"),
+        *keys(Config, ""),
+        *tables(),
+        *metrics(),
+        *exits,
+        *anyio.run(routes),
+        *python(),
+        *json_keys(),
     }
 
 

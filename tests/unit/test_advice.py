@@ -11,17 +11,26 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
-from orchestrator.advised import READ_THE_FILE, advice_document, with_file
+from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_option, advice_to_json
 from orchestrator.cli import COMMANDS, main, status
-from orchestrator.render import draw_status
-from states.advice.served import Answer, served
-from states.facts import ClusterFacts, NodeFacts
-from states.goal import Direction
-from states.planning.next_step import next_step
-from states.remedy import UP, Advice, ByHand, Task, for_a_reader, ours, repeating, then_again
-from states.rules.verify import Verification
-from states.supervision import Watcher
-from states.vocabulary import ConnectionState, Node, Role
+from orchestrator.render import print_status_and_next_step
+from states.advice.serving_summary import ServingState, summarize_serving
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Direction
+from states.model.remedy import (
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advice_for_status_or_alarm,
+    orchestrate_command,
+    task_then_retry_advice,
+    with_command_to_repeat,
+)
+from states.model.state_enums import ConnectionState, Node, Role
+from states.model.supervisor_status import SupervisorIdentity
+from states.planning.next_step_advice import next_step
+from states.rules.online_verify import VerifyResult
 from tests.unit.stack_cluster import FENCED, PLAIN, SERVICE, facts_of, loaded
 
 NOBODY = """
@@ -55,13 +64,22 @@ def typed(*words):
 
 def drawn(config, facts):
     out = io.StringIO()
-    draw_status(config, facts, out)
+    print_status_and_next_step(config, facts, out)
     return out.getvalue()
 
 
 def plain_up(situation):
-    return evolve(situation.goal, direction=Direction.UP, degraded=False, fences=False, unasked=False, apply_config=False, consents=(),
-                  only=frozenset(), leave=frozenset())
+    return evolve(
+        situation.goal,
+        direction=Direction.UP,
+        degraded=False,
+        fences=False,
+        unasked=False,
+        apply_config=False,
+        consents=(),
+        only=frozenset(),
+        leave=frozenset(),
+    )
 
 
 @pytest.fixture
@@ -73,8 +91,13 @@ def file(tmp_path, monkeypatch):
 
 
 def test_whenever_the_data_cannot_be_used_there_is_a_next_step():
-    lacking = [one.name for one in situations() if served(plain_up(one), one.facts).answer is not Answer.YES
-               and not any(node.managers for node in one.facts.nodes) and next_step(plain_up(one), one.facts) is None]
+    lacking = [
+        one.name
+        for one in situations()
+        if summarize_serving(plain_up(one), one.facts).answer is not ServingState.YES
+        and not any(node.managers for node in one.facts.nodes)
+        and next_step(plain_up(one), one.facts) is None
+    ]
     assert not lacking
 
 
@@ -85,12 +108,15 @@ def test_a_pair_that_runs_has_no_next_step(name):
 
 
 def test_every_command_that_reads_the_file_keeps_it():
-    assert set(COMMANDS) - set(READ_THE_FILE) == {"init", "explain", "completion", "graph", "lab", "demo"}
-    text = "first `orchestrate fence-ack a`, then: orchestrate up. See orchestrate explain up, /run/orchestrate up and `orchestrate` status"
-    kept = with_file(text, Path("my pair.toml"))
+    assert set(COMMANDS) - set(COMMANDS_WITH_CONFIG) == {"init", "explain", "completion", "graph", "lab", "demo"}
+    text = (
+        "first `orchestrate fence-ack a`, then: orchestrate up. See orchestrate explain up, /run/orchestrate up and "
+        "`orchestrate` status"
+    )
+    kept = add_config_option(text, Path("my pair.toml"))
     named = "orchestrate -c 'my pair.toml'"
     assert kept == text.replace("`orchestrate f", f"`{named} f").replace(": orchestrate", f": {named}")
-    assert with_file(kept, Path("my pair.toml")) == kept
+    assert add_config_option(kept, Path("my pair.toml")) == kept
 
 
 @pytest.mark.parametrize("words", [("-c", "b.toml", "status"), ("status", "-c", "b.toml"), ("-c", "b.toml", "up")])
@@ -105,7 +131,12 @@ def test_a_script_gets_words_that_work_in_any_folder(file, capsys):
     advice = json.loads(capsys.readouterr().out)["advice"]
     assert advice["argv"] == ["orchestrate", "-c", str(file.absolute()), "up"]
     assert (advice["task"]["kind"], advice["task"]["node"], advice["machine"]) == ("make-reachable", "nas1", None)
-    assert advice_document(Advice(command=ours("fence", "a")), None)["argv"] == ["orchestrate", "fence", "a", "--yes"]
+    assert advice_to_json(Advice(command=orchestrate_command("fence", "a")), None)["argv"] == [
+        "orchestrate",
+        "fence",
+        "a",
+        "--yes",
+    ]
 
 
 def test_a_second_file_wins_with_a_warning(file, capsys):
@@ -123,26 +154,37 @@ def test_without_a_file_status_points_to_init(file, capsys, monkeypatch):
 
 def test_after_status_with_nodes_a_repair_begins_with_init(file, tmp_path):
     config = loaded(tmp_path, SERVICE)
-    facts = ClusterFacts(tuple(NodeFacts(name, Node.UNREACHABLE) for name in config.names))
+    facts = ClusterFacts(tuple(NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
     Path("cluster.toml").unlink(missing_ok=True)
-    assert status.as_document(config, facts, {}, ("fs1", "fs2"))["advice"]["argv"] == ["orchestrate", "init", "fs1", "fs2"]
+    assert status.status_to_json(config, facts, {}, ("fs1", "fs2"))["advice"]["argv"] == [
+        "orchestrate",
+        "init",
+        "fs1",
+        "fs2",
+    ]
     Path("cluster.toml").touch()
-    assert status.as_document(config, facts, {}, ("fs1",))["advice"]["argv"] == ["orchestrate", "-c", "cluster-1.toml", "init", "fs1"]
+    assert status.status_to_json(config, facts, {}, ("fs1",))["advice"]["argv"] == [
+        "orchestrate",
+        "-c",
+        "cluster-1.toml",
+        "init",
+        "fs1",
+    ]
 
 
 def test_advice_to_repeat_a_command_gets_that_command():
-    advice = then_again(Task(ByHand.REPAIR_NODE, "make room on a", "a"))
+    advice = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "make room on a", "a"))
     assert str(advice) == "make room on a. Then run the same command again"
-    assert repeating(advice, ours("down")).command == ours("down")
-    assert for_a_reader(advice).command == UP
+    assert with_command_to_repeat(advice, orchestrate_command("down")).command == orchestrate_command("down")
+    assert advice_for_status_or_alarm(advice).command == UP
 
 
 def test_a_dead_node_has_one_next_step_with_its_name(tmp_path):
     config = loaded(tmp_path, SERVICE)
     facts = load(HERE / "service-lost").facts
     advice = next_step(plain_up(load(HERE / "service-lost")), facts)
-    assert advice.command == ours("fence", ONE)
-    text = drawn(config, facts.replace(evolve(facts.node(ONE), why=f"unreachable: {ONE}: timed out")))
+    assert advice.command == orchestrate_command("fence", ONE)
+    text = drawn(config, facts.with_node(evolve(facts.node(ONE), why=f"unreachable: {ONE}: timed out")))
     assert "NODE" not in text
     assert text.count("type next") == 1
     assert f"{ONE} cannot be reached: timed out\n" in text
@@ -154,17 +196,19 @@ def test_resources_with_their_primaries_on_different_nodes_can_all_be_used():
     for node, name in product((ONE, OTHER), ("r0", "r1")):
         role = Role.PRIMARY if (node == ONE) == (name == "r0") else Role.SECONDARY
         side = evolve(load(HERE / "there").facts.node(node).side("r0"), role=role)
-        facts = facts.replace(facts.node(node).with_side(name, side))
-    answer = served(situation.goal, facts)
-    assert (answer.answer, answer.summary) == (Answer.YES, f"All data can be used: r0 on {ONE}; r1 on {OTHER}.")
+        facts = facts.with_node(facts.node(node).with_side(name, side))
+    answer = summarize_serving(situation.goal, facts)
+    assert (answer.answer, answer.summary) == (ServingState.YES, f"All data can be used: r0 on {ONE}; r1 on {OTHER}.")
 
 
 def test_a_service_that_runs_on_both_nodes_is_said_to():
     situation = load(HERE / "service-serves")
     one, other = situation.facts.nodes
-    both = situation.facts.replace(evolve(other, layers=one.layers).with_side("r0", evolve(other.side("r0"), role=Role.PRIMARY)))
-    assert f"runs on both {ONE} and {OTHER}" in served(situation.goal, both).summary
-    assert "both" not in served(situation.goal, situation.facts).summary
+    both = situation.facts.with_node(
+        evolve(other, layers=one.layers).with_side("r0", evolve(other.side("r0"), role=Role.PRIMARY))
+    )
+    assert f"runs on both {ONE} and {OTHER}" in summarize_serving(situation.goal, both).summary
+    assert "both" not in summarize_serving(situation.goal, situation.facts).summary
 
 
 def test_a_take_over_is_promised_only_while_a_supervisor_watches(tmp_path):
@@ -172,18 +216,23 @@ def test_a_take_over_is_promised_only_while_a_supervisor_watches(tmp_path):
     facts = facts_of(config)
 
     def watched(digest):
-        return drawn(config, ClusterFacts(tuple(evolve(node, watcher=Watcher("a:1:1", "root@a", digest)) for node in facts.nodes)))
+        return drawn(
+            config,
+            ClusterFacts(
+                tuple(evolve(node, watcher=SupervisorIdentity("a:1:1", "root@a", digest)) for node in facts.nodes)
+            ),
+        )
 
-    assert promise in watched(status.digest_of(config))
+    assert promise in watched(status.config_digest(config))
     assert promise not in watched("another")
     assert promise not in drawn(config, facts)
 
 
 def test_an_old_verify_does_not_vouch_for_copies_that_are_apart(tmp_path):
     config = loaded(tmp_path)
-    facts, same = facts_of(config), Verification("r0", 0.0, ONE, 0)
+    facts, same = facts_of(config), VerifyResult("r0", 0.0, ONE, 0)
     alone = ConnectionState.STAND_ALONE
     apart = ClusterFacts(tuple(node.with_side("r0", evolve(node.side("r0"), connection=alone)) for node in facts.nodes))
-    assert status.still_counts(same, config, facts)
-    assert not status.still_counts(same, config, apart)
-    assert status.still_counts(evolve(same, blocks=1), config, apart)
+    assert status.is_verify_result_current(same, config, facts)
+    assert not status.is_verify_result_current(same, config, apart)
+    assert status.is_verify_result_current(evolve(same, blocks=1), config, apart)

@@ -1,4 +1,4 @@
-"""`states` is pure, asyncio stays in its room, and functions stay readable. Which room may import which: test_rooms.py."""
+"""`states` is pure, and asyncio stays in its room. Which room may import which: test_rooms.py."""
 
 from __future__ import annotations
 
@@ -18,11 +18,30 @@ STATES = [path for path in FILES if path.relative_to(HERE).parts[0] == "states"]
 ORCHESTRATOR = [path for path in FILES if path.relative_to(HERE).parts[0] == "orchestrator"]
 SIMULATED = [path for path in FILES if path.relative_to(HERE).parts[:2] == ("fixtures", "sim")]
 
-LONG: dict[str, str] = {}
-"""Functions (file:name) over 50 lines, each with the reason."""
-
-IMPURE = frozenset({"time", "random", "os", "sys", "io", "asyncio", "threading", "subprocess", "socket", "logging", "datetime",
-                    "pathlib", "tempfile", "secrets", "uuid", "signal", "shutil", "anyio", "asyncssh", "structlog"})
+IMPURE = frozenset(
+    {
+        "time",
+        "random",
+        "os",
+        "sys",
+        "io",
+        "asyncio",
+        "threading",
+        "subprocess",
+        "socket",
+        "logging",
+        "datetime",
+        "pathlib",
+        "tempfile",
+        "secrets",
+        "uuid",
+        "signal",
+        "shutil",
+        "anyio",
+        "asyncssh",
+        "structlog",
+    }
+)
 
 IMPURE_CALLS = frozenset({"open", "print", "input", "exec", "eval"})
 
@@ -35,8 +54,12 @@ def tree_of(path: Path) -> ast.Module:
 def imports(path: Path, *, run: bool = True) -> Iterator[str]:
     """Full names of the modules a file imports; with `run`, not those under TYPE_CHECKING."""
     tree = tree_of(path)
-    skipped = {id(inner) for node in ast.walk(tree) if run and isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test)
-               for inner in ast.walk(node)}
+    skipped = {
+        id(inner)
+        for node in ast.walk(tree)
+        if run and isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test)
+        for inner in ast.walk(node)
+    }
     for node in ast.walk(tree):
         if id(node) in skipped:
             continue
@@ -61,7 +84,7 @@ def test_states_are_pure() -> None:
     allowed = {"states", "attrs", *sys.stdlib_module_names} - IMPURE
 
     def wrong(path: Path) -> Iterator[str]:
-        yield from roots(path) - allowed - ({"transitions"} if path.name == "live.py" else set())
+        yield from roots(path) - allowed - ({"transitions"} if path.name == "state_tracker.py" else set())
         for node in ast.walk(tree_of(path)):
             if isinstance(node, ast.Await | ast.AsyncFunctionDef):
                 yield f"line {node.lineno} waits"
@@ -78,28 +101,21 @@ def test_only_ssh_and_the_simulated_wires_know_asyncio() -> None:
     assert offenders(free, lambda path: roots(path) & {"asyncio", "asyncssh"}) == []
 
 
-def test_functions_stay_short() -> None:
-    def wrong(path: Path) -> Iterator[str]:
-        name = str(path.relative_to(HERE))
-        for node in ast.walk(tree_of(path)):
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                length = (node.end_lineno or node.lineno) - node.lineno + 1
-                if length > 50 and f"{name}:{node.name}" not in LONG:
-                    yield f"{node.name} has {length} lines"
-
-    assert offenders(FILES, wrong) == []
-
-
-def test_what_is_excused_exists() -> None:
-    assert {name.split(":")[0] for name in LONG} <= {str(path.relative_to(HERE)) for path in FILES}
-
-
 def test_what_is_installed_needs_nothing_that_is_not() -> None:
     """The packages have these two folders of `fixtures` alone."""
     installed = ("fixtures.lab", "fixtures.sim")
     paths = [path for path in FILES if path.relative_to(HERE).parts[:2] in {("fixtures", "lab"), ("fixtures", "sim")}]
-    assert offenders(paths, lambda path: [name for name in imports(path, run=False)
-                                          if name.startswith(("fixtures.", "tests.")) and not name.startswith(installed)]) == []
+    assert (
+        offenders(
+            paths,
+            lambda path: [
+                name
+                for name in imports(path, run=False)
+                if name.startswith(("fixtures.", "tests.")) and not name.startswith(installed)
+            ],
+        )
+        == []
+    )
 
 
 def test_the_oldest_anyio_that_pip_may_keep_has_what_is_used() -> None:

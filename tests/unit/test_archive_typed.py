@@ -19,7 +19,7 @@ def test_show_and_restore(tmp_path: Path) -> None:
     torn, target = split(), tmp_path / "image"
     archive = made(tmp_path / "r0", torn)
     said = run("show", str(archive.folder), "--verify").output
-    for word in ("only nas02 had", f"{torn.saved.blocks} blocks", "after a crash", "Every checksum is right", ONE):
+    for word in ("only nas02 had", f"{torn.saved.block_count} blocks", "after a crash", "Every checksum is right", ONE):
         assert word in said
     shown = json.loads(run("show", str(archive.folder), "--json").output)
     assert shown["union"] == [list(run) for run in torn.saved.runs]

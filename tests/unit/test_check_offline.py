@@ -19,7 +19,7 @@ def checked(path: Path, text: str, *options: str) -> Result:
 
 @pytest.fixture(autouse=True)
 def nothing_connects(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("orchestrator.cli.check.reaching", None)
+    monkeypatch.setattr("orchestrator.cli.check.connect_to_nodes", None)
 
 
 def test_a_good_file_is_shown_as_it_is_understood(tmp_path: Path) -> None:
@@ -42,13 +42,16 @@ def test_without_fencing_it_says_why(tmp_path: Path) -> None:
     assert f"fencing: none, because there is no [node.{OTHER}.fence]" in done.output
 
 
-@pytest.mark.parametrize(("fences", "said"), [
-    ("", "a lost node is switched off by hand"),
-    (
-        "".join(f'[node.{name}.fence]\nmethod = "agent"\nagent = "fence_ipmilan"\n' for name in (ONE, OTHER)),
-        "a supervisor, or the command `fence`, switches a lost node off",
-    ),
-])
+@pytest.mark.parametrize(
+    ("fences", "said"),
+    [
+        ("", "a lost node is switched off by hand"),
+        (
+            "".join(f'[node.{name}.fence]\nmethod = "agent"\nagent = "fence_ipmilan"\n' for name in (ONE, OTHER)),
+            "a supervisor, or the command `fence`, switches a lost node off",
+        ),
+    ],
+)
 def test_fencing_of_a_service_is_shown(tmp_path: Path, fences: str, said: str) -> None:
     nodes = "".join(f'[node.{name}]\naddress = "192.0.2.{number}"\n' for number, name in enumerate((ONE, OTHER), 1))
     resource = '[resource.r0]\ndisk = "/dev/vg0/r0"\nprimaries = 1\n'

@@ -1,4 +1,5 @@
-"""Service checks: the real script between two network namespaces, what a supervisor makes of its rounds, and the section's mistakes."""
+"""Service checks: the real script between two network namespaces, what a supervisor makes of its rounds, and the
+section's mistakes."""
 
 from __future__ import annotations
 
@@ -11,13 +12,21 @@ import time
 import pytest
 from attrs import evolve
 
-from orchestrator.config.checks import CheckSection, check_problems
 from orchestrator.config.service import ServiceSection
+from orchestrator.config.service_checks import CheckSection, check_section_problems
 from orchestrator.probes import checks
-from states.checks import FAILED_ROUNDS, Cure, Heard, Record, Reply, Round, Route
-from states.vocabulary import Layer
+from states.model.service_checks import (
+    FAILED_ROUNDS_LIMIT,
+    CheckHistory,
+    CheckOutcome,
+    CheckReply,
+    CheckRound,
+    CheckRoute,
+    RepairAction,
+)
+from states.model.state_enums import Layer
 
-ADDRESS, ROUTER, ROUTE = "10.99.0.50", "10.99.0.1", Route("files", "r0", "nas01", "nas02")
+ADDRESS, ROUTER, ROUTE = "10.99.0.50", "10.99.0.1", CheckRoute("files", "r0", "nas01", "nas02")
 SERVER = """
 import http.server, socket
 class Page(http.server.BaseHTTPRequestHandler):
@@ -57,22 +66,42 @@ def network():
 
 def asked(space, units=(), **keys):
     section = ServiceSection("r0", "/srv", f"{ADDRESS}/24", list(units), check=CheckSection(timeout=3, **keys))
-    done = subprocess.run(["ip", "netns", "exec", space, "sh", "-c", checks.asking_script(section)], capture_output=True, text=True,
-                          timeout=90, check=True)
-    return checks.read_round(done.stdout, section, ROUTE)
+    done = subprocess.run(
+        ["ip", "netns", "exec", space, "sh", "-c", checks.health_check_script(section)],
+        capture_output=True,
+        text=True,
+        timeout=90,
+        check=True,
+    )
+    return checks.parse_health_check_round(done.stdout, section, ROUTE)
 
 
 def test_each_kind_of_check_is_asked_at_the_address(network):
     asker, server = network
-    with subprocess.Popen(["ip", "netns", "exec", server, sys.executable, "-c", SERVER], stdout=subprocess.PIPE) as process:
+    with subprocess.Popen(
+        ["ip", "netns", "exec", server, sys.executable, "-c", SERVER], stdout=subprocess.PIPE
+    ) as process:
         try:
             process.stdout.readline()
-            found = asked(asker, ["smbd"], ports=[80, 81], urls=["http://files.example/a%20b?k=$(x)'", "http://files.example"],
-                          commands=[f'[ "$ADDRESS" = {ADDRESS} ]', "echo no; exit 3", "no-such-program"])
+            found = asked(
+                asker,
+                ["smbd"],
+                ports=[80, 81],
+                urls=["http://files.example/a%20b?k=$(x)'", "http://files.example"],
+                commands=[f'[ "$ADDRESS" = {ADDRESS} ]', "echo no; exit 3", "no-such-program"],
+            )
         finally:
             process.kill()
     assert [one.heard for one in found.replies] == [
-        Heard.PASSED, Heard.REFUSED, Heard.HUNG, Heard.PASSED, Heard.REFUSED, Heard.PASSED, Heard.FAILED, Heard.NOT_ASKED]
+        CheckOutcome.PASSED,
+        CheckOutcome.REFUSED,
+        CheckOutcome.HUNG,
+        CheckOutcome.PASSED,
+        CheckOutcome.REFUSED,
+        CheckOutcome.PASSED,
+        CheckOutcome.FAILED,
+        CheckOutcome.NOT_ASKED,
+    ]
     assert (found.replies[4].said, found.replies[6].said) == ("answers with status 503", "ended with 3: no")
     assert "k=" not in found.replies[3].check
 
@@ -81,16 +110,49 @@ def test_each_kind_of_check_is_asked_at_the_address(network):
 def test_https_needs_no_valid_certificate(network, tmp_path):
     asker, server = network
     key, certificate = tmp_path / "key", tmp_path / "certificate"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=other",
-                    "-keyout", key, "-out", certificate], check=True, capture_output=True, timeout=60)
-    words = ["ip", "netns", "exec", server, "openssl", "s_server", "-www", "-accept", "443", "-key", key, "-cert", certificate]
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-subj",
+            "/CN=other",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+        ],
+        check=True,
+        capture_output=True,
+        timeout=60,
+    )
+    words = [
+        "ip",
+        "netns",
+        "exec",
+        server,
+        "openssl",
+        "s_server",
+        "-www",
+        "-accept",
+        "443",
+        "-key",
+        key,
+        "-cert",
+        certificate,
+    ]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         try:
             assert any("ACCEPT" in line for line in process.stdout)
             found = asked(asker, urls=["https://files.example/", "http://files.example:443/"])
         finally:
             process.kill()
-    assert [one.heard for one in found.replies] == [Heard.PASSED, Heard.REFUSED]
+    assert [one.heard for one in found.replies] == [CheckOutcome.PASSED, CheckOutcome.REFUSED]
 
 
 def test_a_silent_address_is_told_from_a_node_that_is_cut_off(network):
@@ -98,52 +160,65 @@ def test_a_silent_address_is_told_from_a_node_that_is_cut_off(network):
     assert asked(server) is None, "a node does not ask itself"
     ip("-n", server, "addr", "del", f"{ADDRESS}/24", "dev", "eth0")
     found = asked(asker)
-    assert (found.reached, found.witness) == (False, True)
+    assert (found.address_answered, found.witness) == (False, True)
     ip("-n", server, "addr", "del", f"{ROUTER}/24", "dev", "eth0")
     assert not asked(asker).witness
 
 
 def heard(how, *, automatic=False, **more):
-    return Round(ROUTE, ADDRESS, (Reply("port", how, "fails", automatic),), **{"pinged": True, **more})
+    return CheckRound(ROUTE, ADDRESS, (CheckReply("port", how, "fails", automatic),), **{"pinged": True, **more})
 
 
-def verdict(first, then, rounds=FAILED_ROUNDS):
-    record = Record()
+def verdict(first, then, rounds=FAILED_ROUNDS_LIMIT):
+    record = CheckHistory()
     for at, found in enumerate((*first, *[then] * rounds)):
-        record = record.after(found, 60, 1000.0 + at, dark=False)
-    return record.failing and (record.failing.state, record.failing.cure)
+        record = record.with_round(found, 60, 1000.0 + at, dark=False)
+    return record.lasting_fault and (record.lasting_fault.state, record.lasting_fault.cure)
 
 
-WELL, SILENT = [heard(Heard.PASSED)], heard(Heard.SILENT, pinged=False, witness=True)
+WELL, SILENT = [heard(CheckOutcome.PASSED)], heard(CheckOutcome.SILENT, pinged=False, witness=True)
 
 
-@pytest.mark.parametrize(("first", "then", "expected"), [
-    (WELL, heard(Heard.REFUSED), (Layer.FAILED, Cure.RESTART)),
-    ([], heard(Heard.REFUSED), (Layer.FAILED, Cure.NONE)),
-    ([], heard(Heard.REFUSED, automatic=True), None),
-    ([], heard(Heard.HUNG, automatic=True), (Layer.FAILED, Cure.RESTART)),
-    (WELL, heard(Heard.REFUSED, age=0.5), (Layer.STARTING, Cure.NONE)),
-    (WELL, heard(Heard.REFUSED, age=30), (Layer.FAILED, Cure.RESTART)),
-    (WELL, heard(Heard.NOT_ASKED), (Layer.UNKNOWN, Cure.NONE)),
-    (WELL, SILENT, (Layer.FAILED, Cure.MOVE)),
-    ([], SILENT, (Layer.FAILED, Cure.NONE)),
-    ([], evolve(SILENT, unresolved=True), (Layer.FAILED, Cure.MOVE)),
-    (WELL, evolve(SILENT, witness=False), (Layer.UNKNOWN, Cure.NONE)),
-])
+@pytest.mark.parametrize(
+    ("first", "then", "expected"),
+    [
+        (WELL, heard(CheckOutcome.REFUSED), (Layer.FAILED, RepairAction.RESTART)),
+        ([], heard(CheckOutcome.REFUSED), (Layer.FAILED, RepairAction.NONE)),
+        ([], heard(CheckOutcome.REFUSED, automatic=True), None),
+        ([], heard(CheckOutcome.HUNG, automatic=True), (Layer.FAILED, RepairAction.RESTART)),
+        (WELL, heard(CheckOutcome.REFUSED, age=0.5), (Layer.STARTING, RepairAction.NONE)),
+        (WELL, heard(CheckOutcome.REFUSED, age=30), (Layer.FAILED, RepairAction.RESTART)),
+        (WELL, heard(CheckOutcome.NOT_ASKED), (Layer.UNKNOWN, RepairAction.NONE)),
+        (WELL, SILENT, (Layer.FAILED, RepairAction.MOVE)),
+        ([], SILENT, (Layer.FAILED, RepairAction.NONE)),
+        ([], evolve(SILENT, unresolved=True), (Layer.FAILED, RepairAction.MOVE)),
+        (WELL, evolve(SILENT, witness=False), (Layer.UNKNOWN, RepairAction.NONE)),
+    ],
+)
 def test_only_a_fault_that_lasts_and_is_proved_is_repaired(first, then, expected):
     assert verdict(first, then) == expected
-    assert verdict(first, then, FAILED_ROUNDS - 1) is None
+    assert verdict(first, then, FAILED_ROUNDS_LIMIT - 1) is None
 
 
 def test_rounds_of_a_node_that_was_cut_off_do_not_count_against_the_other_one():
-    cut_off = [evolve(SILENT, witness=False)] * FAILED_ROUNDS
+    cut_off = [evolve(SILENT, witness=False)] * FAILED_ROUNDS_LIMIT
     assert verdict([*WELL, *cut_off], SILENT, 1) is None
 
 
-@pytest.mark.parametrize(("keys", "key"), [
-    ({"ports": [0]}, "ports"), ({"urls": ["ftp://a"]}, "urls"), ({"urls": ["http://a/b c"]}, "urls"),
-    ({"urls": ["http://a:99999"]}, "urls"),
-    ({"urls": ["http://a/\\r"]}, "urls"), ({"commands": [" "]}, "commands"), ({"timeout": 0}, "timeout"), ({"grace": -1}, "grace"),
-])
+@pytest.mark.parametrize(
+    ("keys", "key"),
+    [
+        ({"ports": [0]}, "ports"),
+        ({"urls": ["ftp://a"]}, "urls"),
+        ({"urls": ["http://a/b c"]}, "urls"),
+        ({"urls": ["http://a:99999"]}, "urls"),
+        ({"urls": ["http://a/\\r"]}, "urls"),
+        ({"commands": [" "]}, "commands"),
+        ({"timeout": 0}, "timeout"),
+        ({"grace": -1}, "grace"),
+    ],
+)
 def test_mistakes_name_their_key(keys, key):
-    assert [text.partition(":")[0] for text in check_problems(CheckSection(**keys), ADDRESS)] == [f".check.{key}"]
+    assert [text.partition(":")[0] for text in check_section_problems(CheckSection(**keys), ADDRESS)] == [
+        f".check.{key}"
+    ]

@@ -1,5 +1,5 @@
-"""What the commands say, and their exit codes, where nothing can be reached or what was typed cannot be meant. Real connections, to
-ports of this machine that nobody listens on: no command gets as far as a node."""
+"""What the commands say, and their exit codes, where nothing can be reached or what was typed cannot be meant. Real
+connections, to ports of this machine that nobody listens on: no command gets as far as a node."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from unittest.mock import ANY, Mock
 import click
 import pytest
 
-from orchestrator.cli import COMMANDS, TEST_NODES, cli, main
-from orchestrator.render.screen import Screen
+from orchestrator.cli import COMMANDS, TEST_NODE_COMMANDS, cli, main
+from orchestrator.render.progress_screen import ProgressScreen
 
 UNREACHABLE = """
 [cluster]
@@ -60,12 +60,30 @@ def config(tmp_path: Path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("words", [
-    ("check",), ("plan",), ("up",), ("down",), ("down", "--node", "nas1"), ("restart", "--rolling"), ("status",), ("status", "--json"),
-    ("verify", "r0"), ("maintenance", "on"), ("maintenance", "off", "nas1"), ("recover-splitbrain", "r0"), ("recover-splitbrain", "--all"),
-    ("recover-splitbrain", "r0", "--plan"), ("recover-splitbrain", "r0", "--victim", "nas1"), ("watch", "--once"),
-])
-def test_a_node_that_cannot_be_reached_is_exit_6_and_is_named(config: Path, words: tuple[str, ...], capsys: Capture) -> None:
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("check",),
+        ("plan",),
+        ("up",),
+        ("down",),
+        ("down", "--node", "nas1"),
+        ("restart", "--rolling"),
+        ("status",),
+        ("status", "--json"),
+        ("verify", "r0"),
+        ("maintenance", "on"),
+        ("maintenance", "off", "nas1"),
+        ("recover-splitbrain", "r0"),
+        ("recover-splitbrain", "--all"),
+        ("recover-splitbrain", "r0", "--plan"),
+        ("recover-splitbrain", "r0", "--victim", "nas1"),
+        ("watch", "--once"),
+    ],
+)
+def test_a_node_that_cannot_be_reached_is_exit_6_and_is_named(
+    config: Path, words: tuple[str, ...], capsys: Capture
+) -> None:
     assert typed(config, *words) == 6
     said = capsys.readouterr()
     assert "nas1 (root@127.0.0.1:1): Connection refused" in said.out + said.err
@@ -89,41 +107,46 @@ def test_where_nobody_can_be_told_that_a_node_is_off_none_is_told_to_say_so(conf
     assert "fence-ack" not in said
 
 
-@pytest.mark.parametrize(("words", "said"), [
-    (("down", "--node", "nas3"), "there is no node nas3"),
-    (("maintenance", "on", "nas3"), "there is no node nas3"),
-    (("fence", "nas3", "--yes"), "there is no node nas3"),
-    (("fence-ack", "nas3", "--yes"), "there is no node nas3"),
-    (("fence", "nas1", "--yes"), "has no [filesystem.NAME] and no [service.NAME]"),
-    (("recover-splitbrain", "r0", "--victim", "nas3"), "there is no node nas3"),
-    (("recover-splitbrain", "r1"), "there is no resource r1"),
-    (("recover-splitbrain",), "name one resource, or give --all"),
-    (("recover-splitbrain", "r0", "--plan", "--forget"), "--forget cannot be combined with --plan"),
-    (("verify", "r1"), "there is no resource r1"),
-    (("verify", "r0", "--repair", "nas3"), "there is no node nas3"),
-    (("journal", "-n", "0"), "x>=1"),
-    (("graph", "nothing"), "is not one of"),
-    (("--log", "/dev/null/log", "up"), "--log /dev/null/log: cannot be written: Not a directory"),
-    (("nothing",), "No such command"),
-    (("statsu",), "Did you mean 'status'?"),
-    (("splitbrain", "shwo"), "Did you mean 'show'?"),
-    (("status", "--jsno"), "Did you mean '--json'?"),
-    (("down", "--node", "nsa1"), "Did you mean 'nas1'?"),
-    (("down", "--node", "nas3"), "Did you mean 'nas1' or 'nas2'?"),
-    (("verify", "R0"), "Did you mean 'r0'?"),
-    (("verify", "r0", "--repair", "nas_1"), "Did you mean 'nas1'?"),
-    (("explain", "splt-brain"), "Did you mean 'split-brain'?"),
-    (("lab", "uo"), "Did you mean 'up'?"),
-    (("lab", "stauts"), "Did you mean 'status'?"),
-    (("recover", "r0"), "Did you mean 'recover-splitbrain'?"),
-    (("maint", "on"), "Did you mean 'maintenance'?"),
-    (("start",), "Did you mean 'up'?"),
-    (("stop", "nas1"), "Did you mean 'down'?"),
-    (("version",), "Did you mean '--version'?"),
-    (("--json", "status"), " status --json"),
-    (("splitbrain", "--verify", "show"), " splitbrain show --verify"),
-])
-def test_what_cannot_be_meant_is_exit_2_and_named(config: Path, words: tuple[str, ...], said: str, capsys: Capture) -> None:
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (("down", "--node", "nas3"), "there is no node nas3"),
+        (("maintenance", "on", "nas3"), "there is no node nas3"),
+        (("fence", "nas3", "--yes"), "there is no node nas3"),
+        (("fence-ack", "nas3", "--yes"), "there is no node nas3"),
+        (("fence", "nas1", "--yes"), "has no [filesystem.NAME] and no [service.NAME]"),
+        (("recover-splitbrain", "r0", "--victim", "nas3"), "there is no node nas3"),
+        (("recover-splitbrain", "r1"), "there is no resource r1"),
+        (("recover-splitbrain",), "name one resource, or give --all"),
+        (("recover-splitbrain", "r0", "--plan", "--forget"), "--forget cannot be combined with --plan"),
+        (("verify", "r1"), "there is no resource r1"),
+        (("verify", "r0", "--repair", "nas3"), "there is no node nas3"),
+        (("journal", "-n", "0"), "x>=1"),
+        (("graph", "nothing"), "is not one of"),
+        (("--log", "/dev/null/log", "up"), "--log /dev/null/log: cannot be written: Not a directory"),
+        (("nothing",), "No such command"),
+        (("statsu",), "Did you mean 'status'?"),
+        (("splitbrain", "shwo"), "Did you mean 'show'?"),
+        (("status", "--jsno"), "Did you mean '--json'?"),
+        (("down", "--node", "nsa1"), "Did you mean 'nas1'?"),
+        (("down", "--node", "nas3"), "Did you mean 'nas1' or 'nas2'?"),
+        (("verify", "R0"), "Did you mean 'r0'?"),
+        (("verify", "r0", "--repair", "nas_1"), "Did you mean 'nas1'?"),
+        (("explain", "splt-brain"), "Did you mean 'split-brain'?"),
+        (("lab", "uo"), "Did you mean 'up'?"),
+        (("lab", "stauts"), "Did you mean 'status'?"),
+        (("recover", "r0"), "Did you mean 'recover-splitbrain'?"),
+        (("maint", "on"), "Did you mean 'maintenance'?"),
+        (("start",), "Did you mean 'up'?"),
+        (("stop", "nas1"), "Did you mean 'down'?"),
+        (("version",), "Did you mean '--version'?"),
+        (("--json", "status"), " status --json"),
+        (("splitbrain", "--verify", "show"), " splitbrain show --verify"),
+    ],
+)
+def test_what_cannot_be_meant_is_exit_2_and_named(
+    config: Path, words: tuple[str, ...], said: str, capsys: Capture
+) -> None:
     assert typed(config, *words) == 2
     assert said in capsys.readouterr().err
 
@@ -136,8 +159,11 @@ def test_another_system_than_linux_is_no_bug(config: Path, capsys: Capture, monk
 
 
 def test_help_may_be_a_word(capsys: Capture) -> None:
-    for words, name in ((("help",), " [OPTIONS] COMMAND"), (("help", "status"), " status [OPTIONS]"),
-                        (("lab", "help", "cut"), " lab cut [OPTIONS]")):
+    for words, name in (
+        (("help",), " [OPTIONS] COMMAND"),
+        (("help", "status"), " status [OPTIONS]"),
+        (("lab", "help", "cut"), " lab cut [OPTIONS]"),
+    ):
         with pytest.raises(SystemExit) as end:
             main(list(words))
         assert end.value.code == 0
@@ -162,7 +188,7 @@ def leaves(command: click.Command, *path: str) -> Iterator[tuple[tuple[str, ...]
     if isinstance(command, click.Group):
         context = click.Context(command)
         for name in command.list_commands(context):
-            if name not in TEST_NODES:
+            if name not in TEST_NODE_COMMANDS:
                 yield from leaves(command.get_command(context, name), *path, name)
     else:
         yield path, command
@@ -176,17 +202,34 @@ def test_every_command_has_json_also_for_what_it_refuses(config: Path, path: tup
     assert any("--json" in one.opts for one in COMMANDS_FOR_SCRIPTS[path].params)
     assert typed(config, *path, "--json", "--qqqqqq") == 2
     said = capsys.readouterr()
-    assert json.loads(said.out) == {"error": {
-        "rule": None, "what": "No such option '--qqqqqq'.", "seen": None, "advice": ANY, "exit_code": 2,
-        "type_next": json.loads(said.out)["error"]["type_next"]}}
+    assert json.loads(said.out) == {
+        "error": {
+            "rule": None,
+            "what": "No such option '--qqqqqq'.",
+            "seen": None,
+            "advice": ANY,
+            "exit_code": 2,
+            "type_next": json.loads(said.out)["error"]["type_next"],
+        }
+    }
     assert json.loads(said.out)["error"]["type_next"].endswith(f" {' '.join(path)} --help")
     assert "Error: No such option" in said.err
 
 
-@pytest.mark.parametrize("words", [
-    ("up",), ("down",), ("restart", "--rolling"), ("verify", "r0"), ("maintenance", "on"), ("recover-splitbrain", "r0"),
-])
-def test_a_refusal_is_a_document_with_its_message_in_parts(config: Path, words: tuple[str, ...], capsys: Capture) -> None:
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("up",),
+        ("down",),
+        ("restart", "--rolling"),
+        ("verify", "r0"),
+        ("maintenance", "on"),
+        ("recover-splitbrain", "r0"),
+    ],
+)
+def test_a_refusal_is_a_document_with_its_message_in_parts(
+    config: Path, words: tuple[str, ...], capsys: Capture
+) -> None:
     assert typed(config, *words, "--json") == 6
     said = capsys.readouterr()
     (error,) = json.loads(said.out).values()
@@ -214,7 +257,10 @@ def test_mistakes_in_the_file_are_listed_as_what_was_seen(config: Path, capsys: 
 def test_a_bug_and_an_interruption_are_documents(
     config: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for raised, code, what in ((ValueError("oh"), 1, "a bug: ValueError: oh"), (KeyboardInterrupt(), 130, "interrupted")):
+    for raised, code, what in (
+        (ValueError("oh"), 1, "a bug: ValueError: oh"),
+        (KeyboardInterrupt(), 130, "interrupted"),
+    ):
         monkeypatch.setattr("orchestrator.cli.journal.read_config", Mock(side_effect=raised))
         monkeypatch.setenv("XDG_STATE_HOME", str(config.parent))
         assert typed(config, "journal", "--json") == code
@@ -242,8 +288,13 @@ def test_every_command_explains_itself(config: Path, command: str, capsys: Captu
 def test_a_full_stdout_is_no_bug(config: Path, words: tuple[str, ...]) -> None:
     """A process of its own, for Python writes what is left on its way out."""
     with Path("/dev/full").open("w") as full:
-        done = subprocess.run([sys.executable, "-m", "orchestrator", "-c", str(config), *words], stdout=full, stderr=subprocess.PIPE,
-                              text=True, check=False)
+        done = subprocess.run(
+            [sys.executable, "-m", "orchestrator", "-c", str(config), *words],
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+            check=False,
+        )
     assert done.returncode == 74, done.stderr
     assert "stdout cannot be written: No space left on device" in done.stderr
     assert "bug" not in done.stderr
@@ -256,8 +307,13 @@ def test_a_reader_that_has_gone_is_no_bug(config: Path, words: tuple[str, ...]) 
     """`orchestrate journal | head -1`, where the shell looks at more than the last code."""
     reader, writer = os.pipe()
     os.close(reader)
-    done = subprocess.run([sys.executable, "-m", "orchestrator", "-c", str(config), *words], stdout=writer, stderr=subprocess.PIPE,
-                          text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "orchestrator", "-c", str(config), *words],
+        stdout=writer,
+        stderr=subprocess.PIPE,
+        text=True,
+        check=False,
+    )
     os.close(writer)
     assert (done.returncode, done.stderr) == (141, "")
 
@@ -278,8 +334,8 @@ def test_a_run_goes_on_when_its_progress_cannot_be_printed(monkeypatch: pytest.M
     went_on = False
     with suppress(OSError), os.fdopen(writer, "w", buffering=1) as stderr:
         monkeypatch.setattr(sys, "stderr", stderr)
-        screen = Screen(quiet=False, log=Mock())
-        screen.note("the first line")
-        screen.note("the second line")
+        screen = ProgressScreen(quiet=False, log=Mock())
+        screen.show_message("the first line")
+        screen.show_message("the second line")
         went_on = True
     assert went_on

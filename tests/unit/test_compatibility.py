@@ -13,9 +13,17 @@ def test_nothing_that_was_released_has_gone() -> None:
     assert sorted(LINES - offered()) == []
 
 
-@pytest.mark.parametrize("line", [
-    "option orchestrate up --degraded flag", "key resource.NAME.disk", "metric orchestrate_alarm", "route /healthz",
-    "exit 3 refused by a safety rule", "json status nodes.NAME.state", "python fixtures.lab.Lab.power_off",
-])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "option orchestrate up --degraded flag",
+        "key resource.NAME.disk",
+        "metric orchestrate_alarm",
+        "route /healthz",
+        "exit 3 refused by a safety rule",
+        "json status nodes.NAME.state",
+        "python fixtures.lab.Lab.power_off",
+    ],
+)
 def test_every_kind_of_promise_is_on_the_list(line: str) -> None:
     assert line in LINES

@@ -13,17 +13,23 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from orchestrator.cli import COMMANDS, cli, main
-from orchestrator.cli.completion import PLACES
-from orchestrator.cli.manpages import man_pages
+from orchestrator.cli.completion import SCRIPT_PATHS
+from orchestrator.cli.manpages import render_man_pages
 
-TOML = '[cluster]\nname = "x"\n[node.nas1]\naddress = "127.0.0.1"\n[node.nas2]\naddress = "127.0.0.2"\n[resource.r0]\ndisk = "/dev/vdb"\n'
+TOML = (
+    '[cluster]\nname = "x"\n[node.nas1]\naddress = "127.0.0.1"\n[node.nas2]\naddress = "127.0.0.2"\n[resource.r0]\n'
+    'disk = "/dev/vdb"\n'
+)
 Capture = pytest.CaptureFixture[str]
 
 
 def completed(words: str) -> list[str]:
     """What a shell would offer for the last of these words."""
     *before, last = words.split(" ")
-    return [one.value for one in ShellComplete(cli, {}, "orchestrate", "_ORCHESTRATE_COMPLETE").get_completions(before, last)]
+    return [
+        one.value
+        for one in ShellComplete(cli, {}, "orchestrate", "_ORCHESTRATE_COMPLETE").get_completions(before, last)
+    ]
 
 
 def test_names_come_from_the_cluster_that_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -42,20 +48,23 @@ def test_names_come_from_the_cluster_that_is_named(tmp_path: Path, monkeypatch: 
 
 def test_the_file_may_be_named_behind_the_command(tmp_path: Path, capsys: Capture) -> None:
     (tmp_path / "a.toml").write_text(TOML)
-    for words in (["-c", str(tmp_path / "a.toml"), "check", "--offline"], ["check", "--offline", "-c", str(tmp_path / "a.toml")]):
+    for words in (
+        ["-c", str(tmp_path / "a.toml"), "check", "--offline"],
+        ["check", "--offline", "-c", str(tmp_path / "a.toml")],
+    ):
         with pytest.raises(SystemExit):
             main(words)
         assert capsys.readouterr().out.startswith("cluster x: nas1, nas2")
 
 
-@pytest.mark.parametrize("shell", PLACES)
+@pytest.mark.parametrize("shell", SCRIPT_PATHS)
 def test_one_command_installs_it(shell: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     monkeypatch.setenv("SHELL", f"/bin/{shell}")
     with pytest.raises(SystemExit) as end:
         main(["completion"])
     assert end.value.code == 0
-    script = tmp_path / PLACES[shell]
+    script = tmp_path / SCRIPT_PATHS[shell]
     assert str(script) in capsys.readouterr().out
     assert f"_ORCHESTRATE_COMPLETE={shell}_complete" in script.read_text()
     assert (tmp_path / "man/man1/orchestrate-up.1").exists()
@@ -64,7 +73,7 @@ def test_one_command_installs_it(shell: str, tmp_path: Path, monkeypatch: pytest
 
 
 def test_a_man_page_says_what_help_says() -> None:
-    pages = man_pages()
+    pages = render_man_pages()
     assert set(pages) == {"orchestrate.1", *(f"orchestrate-{name}.1" for name in COMMANDS)}
     for name in COMMANDS:
         command = cli.get_command(click.Context(cli), name)
@@ -75,7 +84,9 @@ def test_a_man_page_says_what_help_says() -> None:
         assert (command.help or "").strip().splitlines()[0].strip("\b ")[:40] in text.replace("\n", " "), name
 
 
-def test_a_folder_that_cannot_be_written_leaves_the_script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
+def test_a_folder_that_cannot_be_written_leaves_the_script(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture
+) -> None:
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "file"))
     with pytest.raises(SystemExit) as end:

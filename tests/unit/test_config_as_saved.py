@@ -11,12 +11,12 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from orchestrator.config import load
-from orchestrator.config.load import understand
-from orchestrator.config.mistakes import MistakesError
-from orchestrator.config.syntax import read_toml
-from orchestrator.config.text import MOST_BYTES
+from orchestrator.config.decode_and_normalize import MOST_BYTES
+from orchestrator.config.errors import ConfigMistakesError
+from orchestrator.config.load import parse_config_leniently
+from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.errors import ConfigError
-from orchestrator.render.cluster import cluster_lines
+from orchestrator.render.config_summary import config_summary_lines
 from tests.unit.stack_cluster import CTDB, FENCED, OLD_STACK, PLAIN, VOTED
 
 ROOT = Path(__file__).parents[2]
@@ -104,15 +104,15 @@ def edited(draw: st.DrawFn) -> str:
 def says_where(path: Path) -> str:
     """Load a file. The message, if it is refused; "" if it is good."""
     began = time.process_time()
-    found = understand(path)
+    found = parse_config_leniently(path)
     assert time.process_time() - began < 5
-    assert all(cluster_lines(found.config))
+    assert all(config_summary_lines(found.config))
     if not found.mistakes:
         load(path)
         return ""
     lines = path.read_bytes().count(b"\n") + path.read_bytes().count(b"\r") + 1
     assert [one for one in found.mistakes if not 1 <= one.line <= lines] == []
-    with pytest.raises(MistakesError, match=r"\bline [1-9][0-9]*\b") as caught:
+    with pytest.raises(ConfigMistakesError, match=r"\bline [1-9][0-9]*\b") as caught:
         load(path)
     return str(caught.value)
 
@@ -185,7 +185,11 @@ WRONG = [
     ('"/dev/vg0/r0"', r'"\dev\r0"', ["line {}, column 9: a \\ between", r"Write: disk = '\dev\r0'"]),
     ('path = "team"', 'path = "a"\npath = "b"', ["path is in line {} already", 'path = "b"']),
     ("[share.team]", "[share.Team Data]", ["line {}, column 13: a name with blanks", 'Write: [share."Team Data"]']),
-    ("[resource.r0]", "[resource r0]", ["line {}, column 11: a dot was expected before the name", "Write: [resource.r0]"]),
+    (
+        "[resource.r0]",
+        "[resource r0]",
+        ["line {}, column 11: a dot was expected before the name", "Write: [resource.r0]"],
+    ),
     ("[resource.r0]", '[resource "r0"]', ["a dot was expected before the name", "Write: [resource.r0]"]),
     ("[resource.r0]", "[resource.r0] ; data", ["a comment begins with #", "Write: [resource.r0]\n"]),
     ('"/dev/vg0/r0"', '"/dev/vg0/r0" // data', ["a comment begins with #", 'Write: disk = "/dev/vg0/r0"\n']),
@@ -199,7 +203,7 @@ def test_one_mistake_is_named_once_and_with_what_was_meant(tmp_path: Path, old: 
     path = tmp_path / "cluster.toml"
     text = GOOD.replace(old, new, 1)
     path.write_text(text)
-    with pytest.raises(MistakesError) as caught:
+    with pytest.raises(ConfigMistakesError) as caught:
         load(path)
     assert len(caught.value.mistakes) == 1
     line = text[: text.index(new)].count("\n") + 1
@@ -208,13 +212,15 @@ def test_one_mistake_is_named_once_and_with_what_was_meant(tmp_path: Path, old: 
 
 
 def test_a_quote_that_is_never_closed_is_found_where_it_begins() -> None:
-    found = read_toml("[resource.r0]\ndisk = '/dev/sdb\nprimaries = 1\n")
+    found = read_toml_leniently("[resource.r0]\ndisk = '/dev/sdb\nprimaries = 1\n")
     assert found.data == {"resource": {"r0": {"disk": "/dev/sdb", "primaries": 1}}}
     assert [(one.line, one.column, one.write) for one in found.mistakes] == [(2, 8, 'disk = "/dev/sdb"')]
 
 
 def test_a_section_without_its_name_gets_no_empty_one() -> None:
-    assert [(one.what, one.write) for one in read_toml("[resource.]\n").mistakes] == [("a name was expected behind the dot", "")]
+    assert [(one.what, one.write) for one in read_toml_leniently("[resource.]\n").mistakes] == [
+        ("a name was expected behind the dot", "")
+    ]
 
 
 def test_all_mistakes_are_named_in_their_order(tmp_path: Path) -> None:
@@ -225,7 +231,7 @@ def test_all_mistakes_are_named_in_their_order(tmp_path: Path) -> None:
         .replace('"/srv/data"', '"srv/data"')
         .replace('name = "nas"', 'nam = "nas"')
     )
-    with pytest.raises(MistakesError) as caught:
+    with pytest.raises(ConfigMistakesError) as caught:
         load(path)
     assert [one.line for one in caught.value.mistakes] == [3, 24, 25, 29]
 

@@ -8,13 +8,13 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, load
-from orchestrator.recovery.consents import OperatorChoice, consents_for
-from orchestrator.render.assessment import draw_assessment
-from states.facts import ClaimFact
-from states.goal import Goal, Ledger, Steps
-from states.planning.assessment import Assessment, assess
+from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents
+from orchestrator.render.split_brain import print_split_brain_assessment
+from states.model.facts import OperationClaimFact
+from states.model.goal import Goal, ReadySteps, RunLedger
 from states.planning.decide import decide
-from states.rules.recovery import not_taken_back
+from states.planning.split_brain_assessment import SplitBrainAssessment, assess_split_brain
+from states.rules.split_brain_recovery import refuse_late_victim_withdrawal
 
 SITUATION = load(HERE / "recover-two-split")
 FACTS, GOAL = SITUATION.facts, evolve(SITUATION.goal, consents=())
@@ -22,35 +22,37 @@ VICTIM = "linux-nas02"
 NAMED = "linux-nas01"
 
 
-def assessed(goal: Goal = GOAL) -> tuple[Assessment, ...]:
-    return tuple(assess(goal, FACTS, one.name) for one in goal.resources)
+def assessed(goal: Goal = GOAL) -> tuple[SplitBrainAssessment, ...]:
+    return tuple(assess_split_brain(goal, FACTS, one.name) for one in goal.resources)
 
 
-def said(found: tuple[Assessment, ...]) -> OperatorChoice:
+def said(found: tuple[SplitBrainAssessment, ...]) -> OperatorChoice:
     return OperatorChoice("anna", VICTIM, told={one.resource: one.token for one in found})
 
 
 def test_under_a_stack_all_that_are_split_are_recovered_together(capsys: pytest.CaptureFixture[str]) -> None:
     found = assessed()
-    consents = consents_for(GOAL, FACTS, found, said(found), one=False)
-    assert isinstance(decide(evolve(GOAL, consents=consents), FACTS, Ledger()), Steps)
-    draw_assessment(found[0], sys.stdout)
+    consents = decide_consents(GOAL, FACTS, found, said(found), one=False)
+    assert isinstance(decide(evolve(GOAL, consents=consents), FACTS, RunLedger()), ReadySteps)
+    print_split_brain_assessment(found[0], sys.stdout)
     assert f"type: orchestrate recover-splitbrain --all --victim {VICTIM}" in " ".join(capsys.readouterr().out.split())
 
 
 def test_without_one_each_is_a_case_of_its_own() -> None:
     goal = evolve(GOAL, stack=None)
     found = assessed(goal)
-    (consent,) = consents_for(goal, FACTS, found[:1], said(found), one=True)
+    (consent,) = decide_consents(goal, FACTS, found[:1], said(found), one=True)
     assert (consent.resource, consent.victim) == ("r0", VICTIM)
 
 
 def test_whoever_was_named_is_taken_back_until_a_discard_is_claimed() -> None:
     situation = load(HERE / "recover-other-victim-on-record")
     wanted, node = situation.goal.resources[0], situation.facts.node(NAMED)
-    assert not_taken_back(situation.facts, wanted) is None
+    assert refuse_late_victim_withdrawal(situation.facts, wanted) is None
     (record,) = node.recoveries
-    claim = ClaimFact(f"run-001-discard-changes-r0-{record.consent.token}", "discard-changes", "r0", None, running=False)
-    refused = not_taken_back(situation.facts.replace(evolve(node, claims=(claim,))), wanted)
+    claim = OperationClaimFact(
+        f"run-001-discard-changes-r0-{record.consent.identifiers_token}", "discard-changes", "r0", None, running=False
+    )
+    refused = refuse_late_victim_withdrawal(situation.facts.with_node(evolve(node, claims=(claim,))), wanted)
     assert refused is not None
     assert "has begun" in refused[0]

@@ -16,7 +16,9 @@ def test_a_service_that_does_not_start_again_is_no_failed_upgrade(tmp_path: Path
         program.write_text(f'#!/bin/sh\necho {name} "$1" >>{tmp_path}/done\ntest "$1" != try-restart\n')
         program.chmod(0o755)
     script = (DEB / "postinst").read_text().replace("/run/systemd/system", str(tmp_path))
-    done = subprocess.run(["/bin/sh", "-c", script, "postinst", "configure", "0.1.0"], env={"PATH": str(tmp_path)}, check=False)
+    done = subprocess.run(
+        ["/bin/sh", "-c", script, "postinst", "configure", "0.1.0"], env={"PATH": str(tmp_path)}, check=False
+    )
     assert done.returncode == 0
     assert (tmp_path / "done").read_text().endswith("deb-systemd-invoke try-restart\n"), "it asks policy-rc.d"
     assert "chmod" not in (tmp_path / "done").read_text(), "an upgrade keeps the mode of /etc/orchestrate"

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.definitions.dump import read_definitions
-from orchestrator.definitions.obstacles import unreadable
+from orchestrator.definitions.obstacles import unreadable_config_obstacle
+from orchestrator.definitions.parse_dump import parse_definitions
 from orchestrator.drbd import steps
 from orchestrator.probes import look
-from orchestrator.probes.sections import Sections
+from orchestrator.probes.sections import OutputSections
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "captures" / "dump"
 DRBDADM = """#!/bin/sh
@@ -23,11 +23,14 @@ case $* in *"{bad}"*) echo "r0.res:3: Parse error"; exit 10 ;; esac >&2
 
 
 def define(folder: Path, bad: str, *words: str) -> subprocess.CompletedProcess[str]:
-    """One `define` on a machine whose /etc/drbd.d is `folder`, and whose drbdadm refuses what has `bad` in its words."""
+    """One `define` on a machine whose /etc/drbd.d is `folder`, and whose drbdadm refuses what has `bad` in its
+    words."""
     tool = folder / "drbdadm"
     tool.write_text(DRBDADM.replace("{bad}", bad))
     tool.chmod(0o755)
-    script = f"{look.SCRIPT}\n{steps.SCRIPT}\nold=no adm={tool}\ndefine \"$@\"".replace("/etc/drbd.d", str(folder / "drbd.d"))
+    script = f'{look.SCRIPT}\n{steps.SCRIPT}\nold=no adm={tool}\ndefine "$@"'.replace(
+        "/etc/drbd.d", str(folder / "drbd.d")
+    )
     call = ["sh", "-c", script, "sh", f"{folder}/drbd.d/{words[0]}.res", *words]
     return subprocess.run(call, capture_output=True, text=True, timeout=20, check=False)
 
@@ -35,7 +38,9 @@ def define(folder: Path, bad: str, *words: str) -> subprocess.CompletedProcess[s
 @pytest.mark.parametrize("domain", ["", ".example.com"])
 def test_the_definition_tells_the_peers_number(tmp_path: Path, domain: str) -> None:
     own = f"on {socket.gethostname().partition('.')[0]}{domain} {{"
-    dump = (RECORDED / "other-node-first.9.txt").read_text().replace("on fs1 {", own).replace("node-id 1;", "node-id 7;")
+    dump = (
+        (RECORDED / "other-node-first.9.txt").read_text().replace("on fs1 {", own).replace("node-id 1;", "node-id 7;")
+    )
     (tmp_path / "dump").write_text(dump)
     tool = tmp_path / "drbdadm"
     tool.write_text(f"#!/bin/sh\ncat {tmp_path}/dump\n")
@@ -74,9 +79,12 @@ def test_a_file_that_drbdadm_does_not_read_leaves_no_trace(tmp_path: Path, bad: 
 def test_a_node_that_lacks_its_address_tells_its_definitions(tmp_path: Path) -> None:
     """drbdadm then refuses `dump`, though its files are right; while a cable is cut, `status` is needed most."""
     tool = tmp_path / "drbdadm"
-    tool.write_text(f"#!/bin/sh\n[ $1 = --dry-run ] && exec cat {RECORDED}/own.84.txt\necho IP not found on this host. >&2; exit 10\n")
+    tool.write_text(
+        f"#!/bin/sh\n[ $1 = --dry-run ] && exec cat {RECORDED}/own.84.txt\necho IP not found on this host. >&2; exit "
+        "10\n"
+    )
     tool.chmod(0o755)
     script = f"{look.SCRIPT}\nold=no adm={tool}\nlook_definitions - 0 - 0 -"
-    said = Sections.cut(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
-    assert [one.name for one in read_definitions(said.get("definitions") or "")] == ["r0"]
-    assert "bring up the network interface" in unreadable("fs1", said.get("unreadable") or "").remedy
+    said = OutputSections.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
+    assert [one.name for one in parse_definitions(said.get("definitions") or "")] == ["r0"]
+    assert "bring up the network interface" in unreadable_config_obstacle("fs1", said.get("unreadable") or "").remedy

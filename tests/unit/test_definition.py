@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config, load
-from orchestrator.definitions.definition import Read, Told, read_definition
-from orchestrator.drbd.files import resource_file
-from states.facts import Definition, Generation
-from states.vocabulary import Layer
+from orchestrator.definitions.compare_with_config import DefinitionComparison, DefinitionTexts, compare_definition
+from orchestrator.drbd.files import render_resource_file
+from states.model.facts import DefinitionFact, DrbdGeneration
+from states.model.state_enums import Layer
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "captures" / "dump"
 CLUSTER = """
@@ -28,7 +28,9 @@ disk = "/dev/vdb"
 minor = 1
 """
 ONE = CLUSTER + "primaries = 1\n"
-ALL_KEYS = ONE + """protocol = "C"
+ALL_KEYS = (
+    ONE
+    + """protocol = "C"
 port = 7789
 ping_timeout = 5
 after_sb_0pri = "disconnect"
@@ -42,8 +44,19 @@ c_min_rate = "10M"
 c_fill_target = "1M"
 max_buffers = 8000
 """
-SAME = ("own", "protocol-outside-net", "once-for-both-nodes", "device-without-minor", "device-by-minor", "default-left-out", "1024k-for-1M",
-        "address-with-ipv4", "names-in-quotes", "other-node-first")
+)
+SAME = (
+    "own",
+    "protocol-outside-net",
+    "once-for-both-nodes",
+    "device-without-minor",
+    "device-by-minor",
+    "default-left-out",
+    "1024k-for-1M",
+    "address-with-ipv4",
+    "names-in-quotes",
+    "other-node-first",
+)
 BOTH = pytest.mark.parametrize("utils", ["84", "9"])
 
 
@@ -52,12 +65,16 @@ def configured(folder: Path, text: str) -> Config:
     return load(folder / "cluster.toml")
 
 
-def read(config: Config, dump: str, file: str = "", refused: str = "", links: dict[str, str] | None = None) -> Read:
-    told = Told(dump, refused, file, links or {})
-    return read_definition("fs1", "r0", told, resource_file(config, "r0", Generation.V84), config.given["r0"])
+def read(
+    config: Config, dump: str, file: str = "", refused: str = "", links: dict[str, str] | None = None
+) -> DefinitionComparison:
+    told = DefinitionTexts(dump, refused, file, links or {})
+    return compare_definition(
+        "fs1", "r0", told, render_resource_file(config, "r0", DrbdGeneration.V84), config.given["r0"]
+    )
 
 
-def recorded(folder: Path, text: str, name: str, utils: str = "84") -> Definition:
+def recorded(folder: Path, text: str, name: str, utils: str = "84") -> DefinitionFact:
     """What a recorded node is told, with its file at r0.res."""
     dump = (RECORDED / f"{name}.{utils}.txt").read_text().replace(f"/{name}.res", "/r0.res")
     return read(configured(folder, text), dump, (RECORDED / f"{name}.res").read_text()).defined
@@ -89,7 +106,7 @@ def test_only_what_differs_is_changed(tmp_path: Path) -> None:
 def test_a_secret_with_signs_is_read_back(tmp_path: Path) -> None:
     for secret in ("Geheim;123", "Geheim#123", "two words"):
         config = configured(tmp_path, ONE + f'shared_secret = "{secret}"\n')
-        text = resource_file(config, "r0", Generation.V84)
+        text = render_resource_file(config, "r0", DrbdGeneration.V84)
         found = read(config, text, text)
         assert found.defined.state is Layer.UP
         assert dict(found.due)["shared-secret"] == secret
@@ -97,15 +114,33 @@ def test_a_secret_with_signs_is_read_back(tmp_path: Path) -> None:
         assert (changed.state, changed.new) == (Layer.FAILED, text.replace(secret, f"{secret}9"))
 
 
-@pytest.mark.parametrize(("name", "rule", "says", "types"), [
-    ("two-volumes", "same-device", "r0 has 2 volumes: 0 on /dev/vdb, 1 on /dev/vdc",
-     'write into cluster.toml, below [resource.r0.volume.1]: minor = 2, disk = "/dev/vdc"'),
-    ("external-metadata", "same-device", "r0 is on /dev/vdb with its metadata on /dev/vdc",
-     'write meta_disk = "/dev/vdc" below [resource.r0]'),
-    ("elsewhere", "cannot-describe", "r0 is defined for fs3 and fs4, not for fs1 and fs2", "use drbdadm for r0"),
-    ("another-name", "keep-definition", "/dev/drbd1 belongs to resource data (/etc/drbd.d/r0.res:1 on fs1), not to r0", "[resource.data]"),
-])
-def test_what_stands_in_the_way_is_named_and_nothing_replaces_it(tmp_path: Path, name: str, rule: str, says: str, types: str) -> None:
+@pytest.mark.parametrize(
+    ("name", "rule", "says", "types"),
+    [
+        (
+            "two-volumes",
+            "same-device",
+            "r0 has 2 volumes: 0 on /dev/vdb, 1 on /dev/vdc",
+            'write into cluster.toml, below [resource.r0.volume.1]: minor = 2, disk = "/dev/vdc"',
+        ),
+        (
+            "external-metadata",
+            "same-device",
+            "r0 is on /dev/vdb with its metadata on /dev/vdc",
+            'write meta_disk = "/dev/vdc" below [resource.r0]',
+        ),
+        ("elsewhere", "cannot-describe", "r0 is defined for fs3 and fs4, not for fs1 and fs2", "use drbdadm for r0"),
+        (
+            "another-name",
+            "keep-definition",
+            "/dev/drbd1 belongs to resource data (/etc/drbd.d/r0.res:1 on fs1), not to r0",
+            "[resource.data]",
+        ),
+    ],
+)
+def test_what_stands_in_the_way_is_named_and_nothing_replaces_it(
+    tmp_path: Path, name: str, rule: str, says: str, types: str
+) -> None:
     found = recorded(tmp_path, ONE, name)
     assert (found.rule, found.new) == (rule, "")
     assert says in found.seen
@@ -114,8 +149,8 @@ def test_what_stands_in_the_way_is_named_and_nothing_replaces_it(tmp_path: Path,
 
 
 def test_status_names_it_too(tmp_path: Path) -> None:
-    told = Told((RECORDED / "two-volumes.84.txt").read_text(), "", "", {})
-    assert "r0 has 2 volumes" in read_definition("fs1", "r0", told, None, frozenset()).defined.seen
+    told = DefinitionTexts((RECORDED / "two-volumes.84.txt").read_text(), "", "", {})
+    assert "r0 has 2 volumes" in compare_definition("fs1", "r0", told, None, frozenset()).defined.seen
 
 
 @pytest.mark.parametrize("name", ["address-in-connection", "two-paths"])
@@ -144,11 +179,19 @@ def test_two_names_of_one_disk_are_one_disk(tmp_path: Path) -> None:
     config = configured(tmp_path, ONE.replace("/dev/vdb", "/dev/vg0/r0"))
     dump = (RECORDED / "own.84.txt").read_text().replace("/dev/vdb", "/dev/mapper/vg0-r0")
     assert read(config, dump).defined.rule == "same-device"
-    assert read(config, dump, links={"/dev/vg0/r0": "/dev/dm-3", "/dev/mapper/vg0-r0": "/dev/dm-3"}).defined.state is Layer.UP
+    assert (
+        read(config, dump, links={"/dev/vg0/r0": "/dev/dm-3", "/dev/mapper/vg0-r0": "/dev/dm-3"}).defined.state
+        is Layer.UP
+    )
 
 
 def test_another_resource_on_the_same_disk_is_named(tmp_path: Path) -> None:
-    dump = (RECORDED / "another-name.84.txt").read_text().replace("drbd1 minor 1", "drbd5 minor 5").replace(":7789", ":7799")
+    dump = (
+        (RECORDED / "another-name.84.txt")
+        .read_text()
+        .replace("drbd1 minor 1", "drbd5 minor 5")
+        .replace(":7789", ":7799")
+    )
     assert read(configured(tmp_path, ONE), dump).defined.seen.startswith("/dev/vdb belongs to resource data")
 
 
@@ -160,16 +203,20 @@ def test_a_definition_in_another_file_is_used_and_changed_there(tmp_path: Path) 
     assert "/etc/drbd.d/own.res:1" in found.seen
     assert 'protocol = "C"' in found.remedy
     source = "# mine\nresource other { disk { on-io-error detach; } }\n" + (RECORDED / "own.res").read_text()
-    told = Told(dump, "", "", {}, source)
+    told = DefinitionTexts(dump, "", "", {}, source)
     config = configured(tmp_path, ONE + 'protocol = "B"\n')
-    found = read_definition("fs1", "r0", told, resource_file(config, "r0", Generation.V84), config.given["r0"]).defined
+    found = compare_definition(
+        "fs1", "r0", told, render_resource_file(config, "r0", DrbdGeneration.V84), config.given["r0"]
+    ).defined
     assert (found.rule, found.place, "--apply-config" in found.remedy) == ("", "/etc/drbd.d/own.res:1", True)
     changed = [(old, new) for old, new in zip(source.splitlines(), found.new.splitlines(), strict=True) if old != new]
     assert [(old.strip(), new.strip()) for old, new in changed] == [("protocol C;", "protocol B;")]
 
 
 def test_where_drbdadm_can_read_nothing_nothing_is_written(tmp_path: Path) -> None:
-    found = read(configured(tmp_path, ONE), "", refused="drbd.d/b.res:2: conflicting use of resource section 'a' ...").defined
+    found = read(
+        configured(tmp_path, ONE), "", refused="drbd.d/b.res:2: conflicting use of resource section 'a' ..."
+    ).defined
     assert (found.rule, found.new) == ("keep-definition", "")
     assert "b.res:2: conflicting use" in found.seen
 
@@ -178,13 +225,13 @@ def test_a_file_that_defines_something_else_is_kept(tmp_path: Path) -> None:
     config = configured(tmp_path, ONE)
     assert "defines data" in read(config, "", "resource data { }").defined.seen
     assert "does not read" in read(config, "", "resource r0 { }").defined.seen
-    assert read(config, "", "# nothing yet\n").defined.new == resource_file(config, "r0", Generation.V84)
+    assert read(config, "", "# nothing yet\n").defined.new == render_resource_file(config, "r0", DrbdGeneration.V84)
 
 
 def test_a_file_of_ours_follows_cluster_toml_in_everything(tmp_path: Path) -> None:
-    text = resource_file(configured(tmp_path, ONE + 'shared_secret = "hush"\n'), "r0", Generation.V84)
+    text = render_resource_file(configured(tmp_path, ONE + 'shared_secret = "hush"\n'), "r0", DrbdGeneration.V84)
     now = configured(tmp_path, ONE.replace("minor = 1", "minor = 2") + "port = 7790\n")
-    assert read(now, text, text).defined.new == resource_file(now, "r0", Generation.V84)
+    assert read(now, text, text).defined.new == render_resource_file(now, "r0", DrbdGeneration.V84)
 
 
 def test_two_primaries_are_never_advised(tmp_path: Path) -> None:
@@ -193,7 +240,13 @@ def test_two_primaries_are_never_advised(tmp_path: Path) -> None:
 
 
 def test_other_resources_in_the_same_file_stay(tmp_path: Path) -> None:
-    data = (RECORDED / "another-name.res").read_text().replace("drbd1", "drbd5").replace("vdb", "vde").replace(":7789", ":7799")
+    data = (
+        (RECORDED / "another-name.res")
+        .read_text()
+        .replace("drbd1", "drbd5")
+        .replace("vdb", "vde")
+        .replace(":7789", ":7799")
+    )
     file = data + (RECORDED / "own.res").read_text()
     found = read(configured(tmp_path, ONE + 'after_sb_0pri = "disconnect"\nprotocol = "B"\n'), file, file).defined
     assert found.new == file.replace("protocol C;", "protocol B;")
@@ -201,7 +254,7 @@ def test_other_resources_in_the_same_file_stay(tmp_path: Path) -> None:
 
 def test_a_secret_may_have_another_hash(tmp_path: Path) -> None:
     config = configured(tmp_path, ONE + 'shared_secret = "hush"\n')
-    text = resource_file(config, "r0", Generation.V84).replace("cram-hmac-alg sha1", "cram-hmac-alg sha256")
+    text = render_resource_file(config, "r0", DrbdGeneration.V84).replace("cram-hmac-alg sha1", "cram-hmac-alg sha256")
     found = read(config, text, text)
     assert found.defined.state is Layer.UP
     assert dict(found.due)["cram-hmac-alg"] == "sha256"
@@ -209,7 +262,9 @@ def test_a_secret_may_have_another_hash(tmp_path: Path) -> None:
 
 def test_what_common_says_counts_and_the_resource_can_say_otherwise(tmp_path: Path) -> None:
     own = (RECORDED / "own.84.txt").read_text().replace("/own.res", "/r0.res")
-    dump = own.replace("        protocol           C;\n", "").replace("common {\n", "common {\n    net {\n        protocol A;\n    }\n")
+    dump = own.replace("        protocol           C;\n", "").replace(
+        "common {\n", "common {\n    net {\n        protocol A;\n    }\n"
+    )
     file = (RECORDED / "own.res").read_text().replace("\t\tprotocol C;\n", "")
     found = read(configured(tmp_path, ONE + 'protocol = "C"\n'), dump, file).defined
     assert found.detail == "net/protocol: the node has A, cluster.toml wants C"
@@ -221,12 +276,21 @@ def test_nine_takes_a_name_without_its_domain_and_in_capitals(tmp_path: Path, na
     """`uname -n` prints these. The drbdadm of 8.4 does not take them, and says that it ignores the resource."""
     text = ONE.replace("[node.fs1]", f'[node."{names[0]}"]').replace("[node.fs2]", f'[node."{names[1]}"]')
     for utils, state in (("9", Layer.UP), ("84", Layer.FAILED)):
-        dump = (RECORDED / f"own.{utils}.txt").read_text().replace(": not ignored", ": ignored" if utils == "84" else ": not ignored")
+        dump = (
+            (RECORDED / f"own.{utils}.txt")
+            .read_text()
+            .replace(": not ignored", ": ignored" if utils == "84" else ": not ignored")
+        )
         assert read(configured(tmp_path, text), dump).defined.state is state
 
 
 @pytest.mark.parametrize(("as_found", "state"), [(True, Layer.UP), (False, Layer.FAILED)])
 def test_a_file_of_ours_stays_as_it_is_once_cluster_toml_leaves_it_to_the_nodes(tmp_path, as_found, state):
-    wanted = resource_file(configured(tmp_path, ONE), "r0", Generation.V84)
+    wanted = render_resource_file(configured(tmp_path, ONE), "r0", DrbdGeneration.V84)
     there = wanted.replace("c-plan-ahead 20", "c-plan-ahead 0")
-    assert read_definition("fs1", "r0", Told(there, "", there, {}), wanted, frozenset(), as_found=as_found).defined.state is state
+    assert (
+        compare_definition(
+            "fs1", "r0", DefinitionTexts(there, "", there, {}), wanted, frozenset(), as_found=as_found
+        ).defined.state
+        is state
+    )

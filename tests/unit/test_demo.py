@@ -10,18 +10,28 @@ import sys
 import time
 from pathlib import Path
 
-from orchestrator.run.journal import read
+from orchestrator.run.journal import read_records
 
 ROOT = Path(__file__).parents[2]
 
 
 def start(folder: Path, *words: str, path: str | None = None) -> subprocess.Popen[str]:
     """The demo. `path`: a PATH on which the lab does not find what it needs."""
-    env = os.environ | {"PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(folder / "cache")} | ({"PATH": path} if path else {})
+    env = (
+        os.environ
+        | {"PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(folder / "cache")}
+        | ({"PATH": path} if path else {})
+    )
     env.pop("ORCHESTRATE_LAB", None)
     argv = [sys.executable, "-m", "orchestrator", "demo", *words]
     return subprocess.Popen(
-        argv, cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+        argv,
+        cwd=folder,
+        env=env,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),  # noqa: PLW1509 - tests started in the background ignore it
     )
 
@@ -70,7 +80,7 @@ def test_where_no_lab_can_be_made_the_nodes_are_simulated_and_it_says_so(tmp_pat
     assert stdout.count("DualPrimary") == 2  # `up` ends with it, `status` sees it
     assert "copying" in rest
     assert gone(tmp_path)
-    kinds = [record["kind"] for record in read(tmp_path / "lab" / "simulated" / "journal.jsonl")]
+    kinds = [record["kind"] for record in read_records(tmp_path / "lab" / "simulated" / "journal.jsonl")]
     assert kinds.count("intent") == kinds.count("outcome") > 0
 
 
@@ -79,8 +89,10 @@ def test_a_folder_that_cannot_be_created_is_named(tmp_path: Path) -> None:
     with start(tmp_path, "--simulated", "--dir", "file") as demo:
         stdout, said = demo.communicate(timeout=100)
     assert (demo.returncode, stdout) == (2, "")
-    assert said == ("orchestrate: file/simulated cannot be created: Not a directory\n"
-                    "  To use another folder: orchestrate demo --simulated --dir FOLDER\n")
+    assert said == (
+        "orchestrate: file/simulated cannot be created: Not a directory\n"
+        "  To use another folder: orchestrate demo --simulated --dir FOLDER\n"
+    )
 
 
 def test_a_service_is_shown_and_moved(tmp_path: Path) -> None:
@@ -112,7 +124,8 @@ def test_kept_nodes_stay_until_ctrl_c(tmp_path: Path) -> None:
         assert (status.returncode, "DualPrimary" in status.stdout) == (0, True)
         typed = ["status"], ["watch", "--once"], ["maintenance", "on", "linux-nas01"], ["supervise", "--check"]
         status, watched, kept, checked = (
-            json.loads(subprocess.check_output([*argv[:-1], *words, "--json"], cwd=ROOT, text=True)) for words in typed)
+            json.loads(subprocess.check_output([*argv[:-1], *words, "--json"], cwd=ROOT, text=True)) for words in typed
+        )
         assert watched["resources"]["r0"]["sides"].keys() == status["resources"]["r0"]["sides"].keys()
         assert kept == {"maintenance": True, "nodes": ["linux-nas01"], "taken_down": []}
         assert checked == [{"cluster": "simulated", "alarms": [], "repair": None}]

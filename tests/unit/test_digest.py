@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.config import load
-from orchestrator.config.digest import digest_of
+from orchestrator.config.digest import config_digest
 
 FILE = """
 [cluster]
@@ -23,14 +23,17 @@ mount = "/srv/files"
 """
 
 
-@pytest.mark.parametrize(("old", "new", "same"), [
-    ("[cluster]", "# a remark\n[ssh]\nuser = 'admin'\n[supervise]\nlisten = ''\nflaps = 3\n[cluster]", True),
-    ("first-secret", "other-secret", True),
-    ("/srv/files", "/srv/other", False),
-    ("/dev/vdb", "/dev/vdc", False),
-    ("[cluster]", "[supervise]\npolicy = 'observe'\n[cluster]", False),
-])
+@pytest.mark.parametrize(
+    ("old", "new", "same"),
+    [
+        ("[cluster]", "# a remark\n[ssh]\nuser = 'admin'\n[supervise]\nlisten = ''\nflaps = 3\n[cluster]", True),
+        ("first-secret", "other-secret", True),
+        ("/srv/files", "/srv/other", False),
+        ("/dev/vdb", "/dev/vdc", False),
+        ("[cluster]", "[supervise]\npolicy = 'observe'\n[cluster]", False),
+    ],
+)
 def test_what_counts(tmp_path, old, new, same):
     (tmp_path / "a.toml").write_text(FILE)
     (tmp_path / "b.toml").write_text(FILE.replace(old, new))
-    assert (digest_of(load(tmp_path / "a.toml")) == digest_of(load(tmp_path / "b.toml"))) is same
+    assert (config_digest(load(tmp_path / "a.toml")) == config_digest(load(tmp_path / "b.toml"))) is same

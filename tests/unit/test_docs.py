@@ -15,29 +15,38 @@ from attrs import fields
 from orchestrator import config
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
-from orchestrator.config import stack as stack_config
+from orchestrator.config import stack_sections as stack_config
 from orchestrator.config import supervise as supervise_config
-from states import distributions
-from states.diagnosis.stuck import WAY_OUT
-from states.goal import Kind
-from states.planning.stack import WAY_OUT as LAYER_WAY_OUT
+from states.diagnosis.stuck_refusals import WAY_OUT
+from states.model import distributions
+from states.model.goal import RefusalKind
+from states.model.profiles import MODERN, NFS, RHCS, SAMBA_LAYERS, LayerSpec
+from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
 from states.rules.invariants import RULES
-from states.rules.stack import LAYER_RULES
-from states.stacks import MODERN, NFS, RHCS, SERVERS, LayerSpec
+from states.rules.stack_layers import LAYER_RULES
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 README = ROOT / "README.md"
 PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md")))
 SECTIONS = {
-    config.ClusterSection: "[cluster]", config.SshSection: "[ssh]", config.NodeSection: "[node.NAME]",
-    config.ResourceSection: "[resource.NAME]", config.ResyncSection: "[resource.NAME.resync]",
+    config.ClusterSection: "[cluster]",
+    config.SshSection: "[ssh]",
+    config.NodeSection: "[node.NAME]",
+    config.ResourceSection: "[resource.NAME]",
+    config.ResyncSection: "[resource.NAME.resync]",
     config.VolumeSection: "[resource.NAME.volume.N]",
-    supervise_config.SuperviseSection: "[supervise]", supervise_config.AlertsSection: "[supervise.alerts]",
-    stack_config.FenceSection: "[node.NAME.fence]", stack_config.CorosyncSection: "[corosync]",
-    supervise_config.NamesSection: "[supervise.names]", supervise_config.PageSection: "[supervise.page]",
-    stack_config.FilesystemSection: "[filesystem.NAME]", stack_config.ShareSection: "[share.NAME]", stack_config.SambaSection: "[samba]",
-    stack_config.NfsSection: "[nfs]", service_config.ServiceSection: "[service.NAME]",
+    supervise_config.SuperviseSection: "[supervise]",
+    supervise_config.AlertsSection: "[supervise.alerts]",
+    stack_config.FenceSection: "[node.NAME.fence]",
+    stack_config.CorosyncSection: "[corosync]",
+    supervise_config.NamesSection: "[supervise.names]",
+    supervise_config.PageSection: "[supervise.page]",
+    stack_config.FilesystemSection: "[filesystem.NAME]",
+    stack_config.ShareSection: "[share.NAME]",
+    stack_config.SambaSection: "[samba]",
+    stack_config.NfsSection: "[nfs]",
+    service_config.ServiceSection: "[service.NAME]",
 }
 SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
 TABLE_OF_NAMES = re.compile(r"(?<=^<!-- names -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
@@ -57,7 +66,9 @@ def anchors(page: Path) -> set[str]:
 
 def section(page: str, heading: str) -> str:
     """The text below one heading."""
-    found = re.search(rf"^(#+) {re.escape(heading)}\n(.*?)(?=^#|\Z)", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)
+    found = re.search(
+        rf"^(#+) {re.escape(heading)}\n(.*?)(?=^#|\Z)", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL
+    )
     assert found is not None, f"{page} has no heading {heading!r}"
     return found[2]
 
@@ -86,7 +97,7 @@ def test_the_examples_are_good_configurations(tmp_path: Path) -> None:
         for number, text in enumerate(re.findall(r"^```toml\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)):
             path = tmp_path / f"{page.stem}{number}.toml"
             path.write_text(text)
-            assert config.load(path).names == ("linux-nas01", "linux-nas02")
+            assert config.load(path).node_names == ("linux-nas01", "linux-nas02")
 
 
 def names_of_refusals() -> set[str]:
@@ -94,7 +105,12 @@ def names_of_refusals() -> set[str]:
     literal = re.compile(r"Refused\(\s*\"([a-z-]+)\"")
     found = {name for path in SOURCES for name in literal.findall(path.read_text())}
     found |= {name for path in SOURCES for name in re.findall(r"LayerViolation\(\s*\"([a-z-]+)\"", path.read_text())}
-    return found | set(RULES) | {rule.name for rule in LAYER_RULES} | {rule for way in (WAY_OUT, LAYER_WAY_OUT) for rule, _ in way.values()}
+    return (
+        found
+        | set(RULES)
+        | {rule.name for rule in LAYER_RULES}
+        | {rule for way in (WAY_OUT, LAYER_WAY_OUT) for rule, _ in way.values()}
+    )
 
 
 def test_every_rule_is_described() -> None:
@@ -136,35 +152,50 @@ def test_every_command_and_option_is_described() -> None:
 
 
 def test_every_exit_code_is_described() -> None:
-    codes = {"0", "1", "2", "10", "75", *(str(kind.value) for kind in Kind)}
+    codes = {"0", "1", "2", "10", "75", *(str(kind.value) for kind in RefusalKind)}
     assert codes <= set(re.findall(r"^\| (\d+) \|", section("commands.md", "Exit codes"), re.MULTILINE))
 
 
-PAGES_OF_LAYERS = {"layers.md": (*MODERN, *SERVERS["ctdb"], NFS), "rhcs.md": (*RHCS, *SERVERS["plain"])}
+PAGES_OF_LAYERS = {"layers.md": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS), "rhcs.md": (*RHCS, *SAMBA_LAYERS["plain"])}
 
 
 def layer_table(specs: tuple[LayerSpec, ...]) -> str:
     """Every layer above DRBD, from the data."""
     rows = ["\n| layer | needs | to start it | to stop it | |\n|---|---|---|---|---|\n"]
     for one in specs:
-        about = [("each file system", one.volume), ("made once", one.once), ("data", one.data), ("file", one.file),
-                 ("copied", one.copied), ("joint", one.joint), ("sized", one.grows), ("all at once", one.together),
-                 ("no Primary without it", one.holds_role)]
-        cells = [f"`{one.name}`", ", ".join(one.needs) or "-", one.start or "-", one.stop or "stays",
-                 ", ".join(text for text, holds in about if holds)]
+        about = [
+            ("each file system", one.volume),
+            ("made once", one.once),
+            ("data", one.data),
+            ("file", one.file),
+            ("copied", one.copied),
+            ("joint", one.joint),
+            ("sized", one.grows),
+            ("all at once", one.together),
+            ("no Primary without it", one.holds_role),
+        ]
+        cells = [
+            f"`{one.name}`",
+            ", ".join(one.needs) or "-",
+            one.start or "-",
+            one.stop or "stays",
+            ", ".join(text for text, holds in about if holds),
+        ]
         rows.append(f"| {' | '.join(cells)} |\n")
     return "".join(rows) + "\n"
 
 
 @pytest.mark.parametrize(("page", "specs"), PAGES_OF_LAYERS.items(), ids=list(PAGES_OF_LAYERS))
 def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]) -> None:
-    assert TABLE_OF_LAYERS.findall((DOCS / page).read_text()) == [layer_table(specs)], f"the table in docs/{page} is old: make docs"
+    assert TABLE_OF_LAYERS.findall((DOCS / page).read_text()) == [layer_table(specs)], (
+        f"the table in docs/{page} is old: make docs"
+    )
 
 
 def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     page = (DOCS / "layers.md").read_text()
-    code = "".join((ROOT / path).read_text() for path in ("states/stacks.py", "orchestrator/stack/act.sh"))
-    for line in ('NFS = LayerSpec(', "start_nfs()", "stop_nfs()"):
+    code = "".join((ROOT / path).read_text() for path in ("states/model/profiles.py", "orchestrator/stack/act.sh"))
+    for line in ("NFS = LayerSpec(", "start_nfs()", "stop_nfs()"):
         (said,) = re.findall(rf"^{re.escape(line)}.*$", page, re.MULTILINE)
         assert said in code
     assert '"nfs": _nfs' in (ROOT / "orchestrator/probes/stack.py").read_text()
@@ -172,17 +203,19 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
 
 def names_table() -> str:
     """What each distribution calls the packages and units, as the page shows it."""
-    rows = [("to install them", *distributions.INSTALL)]
+    rows = [("to install them", *distributions.INSTALL_COMMANDS)]
     rows += [(f"package with `{program}`", *names) for program, names in distributions.PACKAGES.items()]
     main = {kind: [cell.split()[0] for cell in cells] for kind, cells in distributions.UNITS.items()}
     rows += [(f"unit: {kind}", *names) for kind, names in main.items() if len(set(names)) > 1]
-    rows.append(("options of the services", *distributions.DEFAULTS))
+    rows.append(("options of the services", *distributions.DAEMON_OPTION_FOLDERS))
     head = f"\n| | {' | '.join(distributions.FAMILIES)} |\n|{'---|' * 4}\n"
     return head + "".join(f"| {' | '.join(cell or '(the kernel)' for cell in row)} |\n" for row in rows) + "\n"
 
 
 def test_the_table_of_names_is_the_data() -> None:
-    assert TABLE_OF_NAMES.findall((DOCS / "layers.md").read_text()) == [names_table()], "the table in docs/layers.md is old: make docs"
+    assert TABLE_OF_NAMES.findall((DOCS / "layers.md").read_text()) == [names_table()], (
+        "the table in docs/layers.md is old: make docs"
+    )
 
 
 if __name__ == "__main__":

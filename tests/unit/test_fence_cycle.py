@@ -1,5 +1,5 @@
-"""orchestrate-fence: a node that hangs is switched off, seen to be off, and switched on again; who is not off, whoever says so;
-and which peer DRBD means."""
+"""orchestrate-fence: a node that hangs is switched off, seen to be off, and switched on again; who is not off, whoever
+says so; and which peer DRBD means."""
 
 from __future__ import annotations
 
@@ -42,7 +42,8 @@ def test_who_does_not_come_on_is_off_and_that_is_said(fence: Fence) -> None:
 
 
 def test_whom_dlm_had_shot_drbd_need_not_shoot_again(fence: Fence) -> None:
-    """The lock manager is quicker where DRBD has still to miss an answer. Shot twice, a node would lose its power as it boots."""
+    """The lock manager is quicker where DRBD has still to miss an answer. Shot twice, a node would lose its power as it
+    boots."""
     fence.agent(GOOD)
     assert fence.dlm().wait(20) == 0
     assert fence.drbd().wait(20) == 7
@@ -75,7 +76,8 @@ def test_drbd_9_has_a_number_for_its_peer_and_no_name(fence: Fence) -> None:
 
 @pytest.mark.parametrize(("later", "code"), [(-60, 7), (60, None)])
 def test_promoted_alone_beside_whom_was_back_meanwhile(fence: Fence, later: int, code: int | None) -> None:
-    """What is kept of a node that was shot once says nothing about it once it was a member again: DRBD has it fenced anew."""
+    """What is kept of a node that was shot once says nothing about it once it was a member again: DRBD has it fenced
+    anew."""
     fence.agent(GOOD, method="manual")
     fence.run.mkdir()
     shot = uptime() - 100
@@ -93,13 +95,17 @@ def test_promoted_alone_beside_whom_was_back_meanwhile(fence: Fence, later: int,
 
 @pytest.mark.parametrize("how", ["--ack", "--node"])
 def test_a_helper_that_is_killed_with_its_question_leaves_no_trace(fence: Fence, how: str) -> None:
-    """The lock manager asks for the node, is told that it is off, and kills its helper before that one has taken its question back."""
+    """The lock manager asks for the node, is told that it is off, and kills its helper before that one has taken its
+    question back."""
     fence.agent(GOOD)
     asked, dlm = fence.run / f"asked.{VICTIM}", fence.root / "dlm"
-    fence.program("dlm_tool", f'''#!/bin/sh
+    fence.program(
+        "dlm_tool",
+        f"""#!/bin/sh
 echo "$1" >>{dlm}
 case $1 in status) echo "node 2 X add 1" ;; fence_ack) echo "1 dlm" >{asked} ;; esac
-''')
+""",
+    )
     assert fence.start(how, VICTIM).wait(20) == 0
     assert dlm.read_text().split()[-1] == "fence_ack"
     assert not asked.exists()

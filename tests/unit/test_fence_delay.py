@@ -22,7 +22,8 @@ def test_the_delay_ends_when_the_other_caller_or_a_human_says_that_the_node_is_o
 
 @pytest.mark.parametrize("caller", ["dlm", "drbd"])
 def test_after_a_power_cut_there_is_no_delay(fence: Fence, caller: str) -> None:
-    """The power switch says that the first node is off, so that one cannot shoot first. It is switched off all the same."""
+    """The power switch says that the first node is off, so that one cannot shoot first. It is switched off all the
+    same."""
     fence.agent(RECORDS + 'grep -q action=off "$0.stdin.$$" || { echo "Status: OFF"; exit 2; }\n', delay="3600")
     process = fence.dlm() if caller == "dlm" else fence.drbd()
     assert process.wait(20) == (0 if caller == "dlm" else 7)

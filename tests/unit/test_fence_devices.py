@@ -1,4 +1,5 @@
-"""orchestrate-fence with the files that cluster.toml gives it: several agents, their time limits, and a node that still answers."""
+"""orchestrate-fence with the files that cluster.toml gives it: several agents, their time limits, and a node that still
+answers."""
 
 from __future__ import annotations
 
@@ -7,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import load
-from orchestrator.config.load import understand
+from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
 from orchestrator.probes.stack import ExpectedFile
-from orchestrator.stack.files import FENCE_FOLDER, fence_files, own_addresses
+from orchestrator.stack.files import FENCE_FOLDER, node_only_addresses, render_fence_files
 from tests.unit.test_fence_script import VICTIM, fence
 
 __all__ = ["fence"]
@@ -33,8 +34,10 @@ mount = "/srv/web"
 [node.nas02.fence]
 """
 BMC = 'agent = "fence_plug"\noptions = {plug = "bmc"}\n'
-STRIPS = "".join(f'[node.nas02.fence.device.{name}]\nagent = "fence_plug"\nlevel = 2\noptions = {{plug = "{name}"}}\n'
-                 for name in ("left", "right"))
+STRIPS = "".join(
+    f'[node.nas02.fence.device.{name}]\nagent = "fence_plug"\nlevel = 2\noptions = {{plug = "{name}"}}\n'
+    for name in ("left", "right")
+)
 PLUG = """#!/bin/sh
 while IFS='=' read -r key value; do case $key in plug) plug=$value ;; action) action=$value ;; esac; done
 [ $action != metadata ] || { printf '\\t<parameter name="power_timeout">\\n\\t\\t<content type="second" default="150"  />\\n'; exit; }
@@ -56,12 +59,18 @@ def written(folder: Path, section: str) -> Path:
 
 def install(fence, section, answers="false"):
     """The files of that [node.nas02.fence]. `answers`: a command that tells whether the node answers a ping."""
-    for file in fence_files(load(written(fence.root, section)))[1:]:
+    for file in render_fence_files(load(written(fence.root, section)))[1:]:
         (fence.home / file.path.removeprefix(FENCE_FOLDER)).write_text(file.text)
     fence.program("ping", f"#!/bin/sh\n: >{fence.root}/pinged\n{answers}\n")
     fence.program("sleep", "#!/bin/sh\nexec /bin/sleep 0.01\n")
-    waits = f'[ $action != off ] || until [ -e {fence.run}/answered.{VICTIM} ]; do /bin/sleep 0.01; done\n' if answers != "false" else ""
-    return fence.program("fence_plug", PLUG.replace('echo "$plug', waits + 'echo "$plug'))  # a real agent is slower than a ping
+    waits = (
+        f"[ $action != off ] || until [ -e {fence.run}/answered.{VICTIM} ]; do /bin/sleep 0.01; done\n"
+        if answers != "false"
+        else ""
+    )
+    return fence.program(
+        "fence_plug", PLUG.replace('echo "$plug', waits + 'echo "$plug')
+    )  # a real agent is slower than a ping
 
 
 def run(fence, *words):
@@ -73,12 +82,15 @@ def calls(agent):
     return Path(f"{agent}.calls").read_text().splitlines()
 
 
-@pytest.mark.parametrize(("dead", "called", "off"), [
-    ((), ["bmc off"], True),
-    (("bmc",), ["bmc off", "left off", "right off"], True),
-    (("bmc", "right"), ["bmc off", "left off", "right off"], False),
-    (("bmc", "left"), ["bmc off", "left off"], False),
-])
+@pytest.mark.parametrize(
+    ("dead", "called", "off"),
+    [
+        ((), ["bmc off"], True),
+        (("bmc",), ["bmc off", "left off", "right off"], True),
+        (("bmc", "right"), ["bmc off", "left off", "right off"], False),
+        (("bmc", "left"), ["bmc off", "left off"], False),
+    ],
+)
 def test_the_bmc_or_else_both_power_strips(fence, dead, called, off):
     agent = install(fence, BMC + STRIPS)
     for plug in dead:
@@ -124,54 +136,78 @@ def test_a_node_is_off_if_a_whole_level_says_so(fence, off, code):
     assert (found, said.count("says OFF"), said.count("says ON")) == (code, len(off), 3 - len(off))
 
 
-@pytest.mark.parametrize(("section", "seconds"), [
-    (BMC, "168"), (f"{BMC}timeout = 250\n", "250"), (f'{BMC}action = "reboot"\n', "300"),
-    ('agent = "fence_plug"\noptions = {plug = "bmc", power_timeout = "40", delay = "7"}\n', "65"),
-])
+@pytest.mark.parametrize(
+    ("section", "seconds"),
+    [
+        (BMC, "168"),
+        (f"{BMC}timeout = 250\n", "250"),
+        (f'{BMC}action = "reboot"\n', "300"),
+        ('agent = "fence_plug"\noptions = {plug = "bmc", power_timeout = "40", delay = "7"}\n', "65"),
+    ],
+)
 def test_the_time_limit_is_the_agent_s_own_unless_one_is_written(fence, section, seconds):
     install(fence, section)
     fence.program("timeout", '#!/bin/sh\n[ "$1 $2" != "-k 5" ] || exit 124\nexec /usr/bin/timeout "$@"\n')
     assert f"failed: no answer within {seconds} s" in run(fence, "--node")[1]
-    assert load(fence.root / "cluster.toml").fence_seconds(VICTIM) > int(seconds)
+    assert load(fence.root / "cluster.toml").fence_timeout_seconds(VICTIM) > int(seconds)
 
 
-@pytest.mark.parametrize(("section", "why", "fencing"), [
-    ('agent = "fence_sbd"', "cuts no power", "manual"), ('agent = "fence_scsi"', "node's own disks", "manual"),
-    ('agent = "fence_heuristics_ping"', "cuts no power", "manual"),
-    ('agent = "fence_ipmilan"\naction = "reboot"\noptions = {method = "Cycle"}', "before the power is gone", "manual"),
-    ('agent = "fence_ipmilan"\noptions = {method = "cycle"}', "before the power is gone", "agent"),
-    ('agent = "fence_virsh"\noptions = {pcmk_host_map = "nas02:vm2"}', 'plug = "..."', "agent"),
-])
-def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not_relied_on(tmp_path, section, why, fencing):
+@pytest.mark.parametrize(
+    ("section", "why", "fencing"),
+    [
+        ('agent = "fence_sbd"', "cuts no power", "manual"),
+        ('agent = "fence_scsi"', "node's own disks", "manual"),
+        ('agent = "fence_heuristics_ping"', "cuts no power", "manual"),
+        (
+            'agent = "fence_ipmilan"\naction = "reboot"\noptions = {method = "Cycle"}',
+            "before the power is gone",
+            "manual",
+        ),
+        ('agent = "fence_ipmilan"\noptions = {method = "cycle"}', "before the power is gone", "agent"),
+        ('agent = "fence_virsh"\noptions = {pcmk_host_map = "nas02:vm2"}', 'plug = "..."', "agent"),
+    ],
+)
+def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not_relied_on(
+    tmp_path, section, why, fencing
+):
     path = written(tmp_path, section)
-    (mistake,) = understand(path).mistakes
+    (mistake,) = parse_config_leniently(path).mistakes
     assert why in mistake.what
     config = load(path)
-    assert config.fencing == fencing
-    table = fence_files(config)[1]
+    assert config.fencing_mode == fencing
+    table = render_fence_files(config)[1]
     assert table.text.splitlines()[1].split()[2] == fencing
     released = table.text.replace("nas02 manual", "nas02 agent")
-    assert fencing == "agent" or ExpectedFile(table.path, table.text, earlier=table.earlier).replaces(released)
+    assert fencing == "agent" or ExpectedFile(table.path, table.text, earlier=table.earlier).may_overwrite(released)
 
 
-@pytest.mark.parametrize(("section", "why"), [
-    (BMC + STRIPS.replace("fence_plug", "fence_mpath"), "cuts no power"), (STRIPS.replace("level = 2", "level = 0"), "from 1 to 9"),
-    (f"timeout = 30\n{STRIPS}", "need an agent"), (STRIPS.replace(".left", '."a b"'), "a name of"),
-])
+@pytest.mark.parametrize(
+    ("section", "why"),
+    [
+        (BMC + STRIPS.replace("fence_plug", "fence_mpath"), "cuts no power"),
+        (STRIPS.replace("level = 2", "level = 0"), "from 1 to 9"),
+        (f"timeout = 30\n{STRIPS}", "need an agent"),
+        (STRIPS.replace(".left", '."a b"'), "a name of"),
+    ],
+)
 def test_a_wrong_device_is_a_mistake(tmp_path, section, why):
     with pytest.raises(ConfigError, match=why):
         load(written(tmp_path, section))
 
 
-@pytest.mark.parametrize("line", ['address = "192.0.2.2:2222"', 'address = "127.0.0.1"', 'address = "nas02.example.com"'])
+@pytest.mark.parametrize(
+    "line", ['address = "192.0.2.2:2222"', 'address = "127.0.0.1"', 'address = "nas02.example.com"']
+)
 def test_an_address_at_which_another_machine_may_answer_is_not_tested(tmp_path, line):
     path = written(tmp_path, BMC)
     path.write_text(path.read_text().replace('address = "192.0.2.2"', line))
-    assert own_addresses(load(path), VICTIM) == ("198.51.100.2",)
+    assert node_only_addresses(load(path), VICTIM) == ("198.51.100.2",)
 
 
 def test_a_secret_that_looks_like_a_variable_is_noted_and_not_shown(tmp_path):
-    (note,) = understand(written(tmp_path, 'agent = "fence_plug"\noptions = {password = "${IPMI_PASSWORD}", ip = "pa$$word"}')).notes
+    (note,) = parse_config_leniently(
+        written(tmp_path, 'agent = "fence_plug"\noptions = {password = "${IPMI_PASSWORD}", ip = "pa$$word"}')
+    ).notes
     assert note.key == "node.nas02.fence.options.password"
     assert "IPMI" not in str(note)
 
@@ -193,4 +229,4 @@ def test_too_many_sections_are_the_only_mistake_that_is_named(tmp_path, kind, co
 def test_what_plan_would_refuse_is_noted(tmp_path, line, noted):
     path = written(tmp_path, BMC)
     path.write_text(path.read_text().replace('[service.web]\nresource = "r0"\nmount = "/srv/web"\n', line))
-    assert ["dual-primary-gate" in one.what for one in understand(path).notes] == [True] * noted
+    assert ["dual-primary-gate" in one.what for one in parse_config_leniently(path).notes] == [True] * noted

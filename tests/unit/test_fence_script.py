@@ -1,7 +1,8 @@
-"""orchestrate-fence itself, in /bin/sh: one shot for two who ask, the favourite's delay once, and what each caller is told.
+"""orchestrate-fence itself, in /bin/sh: one shot for two who ask, the favourite's delay once, and what each caller is
+told.
 
-Agents are small scripts. What takes time is held back with a pipe and let go by the test; nothing is slept for but the delay
-under test.
+Agents are small scripts. What takes time is held back with a pipe and let go by the test; nothing is slept for but the
+delay under test.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ RECORDS = """#!/bin/sh
 cat >"$0.stdin.$$"
 echo "$$" >>"$0.calls"
 """
-GOOD, BAD = RECORDS + "exit 0\n", RECORDS + "echo 'Unable to connect'; python3 -c 'import warnings; warnings.warn(\"old\")'; exit 1\n"
+GOOD, BAD = (
+    RECORDS + "exit 0\n",
+    RECORDS + "echo 'Unable to connect'; python3 -c 'import warnings; warnings.warn(\"old\")'; exit 1\n",
+)
 HELD = """#!/bin/sh
 cat >/dev/null
 echo x >>"$0.calls"
@@ -41,7 +45,10 @@ class Fence:
         for folder in (self.home, self._bin):
             folder.mkdir()
         text = FENCE_SCRIPT
-        for old, new in (("/etc/orchestrate/fence RUN=/run/orchestrate", f"{self.home} RUN={self.run}"), (">/dev/kmsg", f">>{root}/kmsg")):
+        for old, new in (
+            ("/etc/orchestrate/fence RUN=/run/orchestrate", f"{self.home} RUN={self.run}"),
+            (">/dev/kmsg", f">>{root}/kmsg"),
+        ):
             assert old in text
             text = text.replace(old, new)
         self.script = root / "orchestrate-fence"
@@ -60,14 +67,21 @@ class Fence:
     def agent(self, text: str, *, delay: str = "0", method: str = "agent", limit: str = "20") -> Path:
         """The victim's agent, and the table that names it."""
         path = self.program("fence_test", text)
-        self.nodes(f"1 {FAVOURITE} agent fence_test off {limit} 5", f"2 {VICTIM} {method} fence_test off {limit} {delay}")
+        self.nodes(
+            f"1 {FAVOURITE} agent fence_test off {limit} 5", f"2 {VICTIM} {method} fence_test off {limit} {delay}"
+        )
         (self.home / VICTIM).write_text("ip=192.0.2.1\npassword=hush\n")
         return path
 
     def start(self, *arguments: str, stdin: str = "", **environment: str) -> subprocess.Popen[str]:
         process = subprocess.Popen(
-            ["/bin/sh", str(self.script), *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            env={"PATH": f"{self._bin}:/usr/sbin:/usr/bin:/sbin:/bin", **environment}, start_new_session=True,
+            ["/bin/sh", str(self.script), *arguments],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            env={"PATH": f"{self._bin}:/usr/sbin:/usr/bin:/sbin:/bin", **environment},
+            start_new_session=True,
         )
         self._started.append(process)
         assert process.stdin is not None
@@ -221,7 +235,9 @@ def test_two_who_ask_at_once_share_one_shot(fence: Fence) -> None:
 def joined(fence: Fence, seconds: int, state: str = "X") -> None:
     """The lock manager says when the victim became a member, in seconds since boot."""
     times = "rem 0 fail 0 fence 0 at 0 0"
-    (fence.root / "members").write_text(f"cluster nodeid 1 quorate 1\nnode 1 M add 1 {times}\nnode 2 {state} add {seconds} {times}\n")
+    (fence.root / "members").write_text(
+        f"cluster nodeid 1 quorate 1\nnode 1 M add 1 {times}\nnode 2 {state} add {seconds} {times}\n"
+    )
     fence.program("dlm_tool", f"#!/bin/sh\ncat {fence.root}/members\n")
 
 
@@ -265,7 +281,7 @@ def test_who_asks_later_shoots_again(fence: Fence) -> None:
 
 
 def test_who_is_second_shoots_himself_if_the_first_failed(fence: Fence) -> None:
-    agent = fence.agent(HELD + 'exit 1\n')
+    agent = fence.agent(HELD + "exit 1\n")
     os.mkfifo(f"{agent}.gate")
     first = fence.dlm()
     until(lambda: fence.calls() == 1)
@@ -298,7 +314,9 @@ def test_drbd_whose_agent_fails_waits_anew_once_the_switch_answers(fence: Fence)
     until(lambda: fence.calls() >= 2)
     (fence.root / "bin/fence_test.mended").touch()
     assert drbd.wait(20) == 7
-    assert naps.read_text().split().count("0.7") == 2  # both nodes may have their switches back at one moment: the delay counts from there
+    assert (
+        naps.read_text().split().count("0.7") == 2
+    )  # both nodes may have their switches back at one moment: the delay counts from there
 
 
 def sees(fence: Fence, cstate: str, case: str) -> None:
@@ -318,9 +336,15 @@ def test_drbd_that_has_its_peer_again_shoots_nobody(fence: Fence) -> None:
     assert "nobody is shot" in fence.told()
 
 
-@pytest.mark.parametrize(("cstate", "case"), [
-    ("WFConnection", "up"), ("WFConnection", "fencing"), ("", "up"), ("Connected", "healed-unfenced"),
-])
+@pytest.mark.parametrize(
+    ("cstate", "case"),
+    [
+        ("WFConnection", "up"),
+        ("WFConnection", "fencing"),
+        ("", "up"),
+        ("Connected", "healed-unfenced"),
+    ],
+)
 def test_a_peer_that_is_still_away_or_whose_locks_wait_is_shot(fence: Fence, cstate: str, case: str) -> None:
     """The link may be back and the locks not: then one of the two has to go, and nothing moves before."""
     fence.agent(GOOD)
@@ -359,7 +383,9 @@ def test_a_human_who_has_to_do_it_is_waited_for(fence: Fence) -> None:
 
 def test_a_human_s_word_is_kept_and_lets_the_lock_manager_go_on(fence: Fence) -> None:
     fence.agent(BAD, method="manual")
-    fence.program("dlm_tool", f'#!/bin/sh\necho "$*" >>{fence.root}/dlm\n[ "$1" = status ] && echo "node 2 X add 1"\nexit 0\n')
+    fence.program(
+        "dlm_tool", f'#!/bin/sh\necho "$*" >>{fence.root}/dlm\n[ "$1" = status ] && echo "node 2 X add 1"\nexit 0\n'
+    )
     before = uptime()
     assert fence.start("--ack", VICTIM).wait(20) == 0
     assert fence.off_at() >= before
@@ -367,9 +393,15 @@ def test_a_human_s_word_is_kept_and_lets_the_lock_manager_go_on(fence: Fence) ->
     assert fence.calls() == 0
 
 
-@pytest.mark.parametrize(("says", "code"), [
-    ("echo 'Status: ON'; exit 0", 0), ("echo 'Status: OFF'; exit 2", 3), ("echo 'Connection timed out'; exit 1", 1), ("exit 2", 1),
-])
+@pytest.mark.parametrize(
+    ("says", "code"),
+    [
+        ("echo 'Status: ON'; exit 0", 0),
+        ("echo 'Status: OFF'; exit 2", 3),
+        ("echo 'Connection timed out'; exit 1", 1),
+        ("exit 2", 1),
+    ],
+)
 def test_whether_the_agent_reaches_the_power_switch(fence: Fence, says: str, code: int) -> None:
     """fence_ipmilan exits 2 where the node is off. Nothing is remembered of it."""
     agent = fence.agent(RECORDS + says + "\n", delay="3600")

@@ -6,16 +6,27 @@ import gc
 
 import pytest
 
-from orchestrator.config.problems import MOST_RESOURCES
+from orchestrator.config.validate import MOST_RESOURCES
 from orchestrator.errors import ConfigError
 from tests.bench.growth import ROWS, configured, seconds
 
-SIZES = {"plan": 6, "decide": 20, "judge": 20, "volumes": 15, "watched": 20, "config": 60,
-         "sections": 20_000, "journal": 2000, "last": 2000, "names": 1000}
-"""The smaller of two sizes, the other one is ten times as large. At it, the work itself outweighs what is the same for every size."""
+SIZES = {
+    "plan": 6,
+    "decide": 20,
+    "judge": 20,
+    "volumes": 15,
+    "watched": 20,
+    "config": 60,
+    "sections": 20_000,
+    "journal": 2000,
+    "last": 2000,
+    "names": 1000,
+}
+"""The smaller of two sizes, the other one is ten times as large. At it, the work itself outweighs what is the same for
+every size."""
 MOST = 35
-"""Times as long as the smaller one that the larger one may take. Work that grows with its size takes about 10 times as long, work that
-grows with the square takes up to 100 times."""
+"""Times as long as the smaller one that the larger one may take. Work that grows with its size takes about 10 times as
+long, work that grows with the square takes up to 100 times."""
 
 
 @pytest.mark.parametrize("name", ROWS)

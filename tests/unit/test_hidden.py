@@ -12,14 +12,14 @@ import pytest
 from click.testing import CliRunner
 
 from orchestrator.cli.journal import journal
-from orchestrator.commands import Command
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from orchestrator.hidden import hide
-from orchestrator.node.hiding import HidingTransport, Secrets
-from orchestrator.node.remote import Remote
+from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command
 from orchestrator.run.journal import Journal
-from orchestrator.transport import Exited, Outcome, Signalled
+from orchestrator.text.redact import redact_secrets
+from orchestrator.transport import CommandExited, KilledBySignal, Outcome
 
 TEXT = """
 [cluster]
@@ -37,8 +37,11 @@ address = "192.0.2.2"
 disk = "/dev/sdb1"
 shared_secret = "TopSecret4711"
 """
-DRBDADM = ("r0: Failure: (146) VERIFYAlgNotAvail\nCommand '/lib/drbd/drbdsetup-84 connect r0 ipv4:192.0.2.1:7789 --cram-hmac-alg=sha1 "
-           "--shared-secret={} --verify-alg=sha999 --protocol=C' terminated with exit code 10")
+DRBDADM = (
+    "r0: Failure: (146) VERIFYAlgNotAvail\n"
+    "Command '/lib/drbd/drbdsetup-84 connect r0 ipv4:192.0.2.1:7789 --cram-hmac-alg=sha1 --shared-secret={} "
+    "--verify-alg=sha999 --protocol=C' terminated with exit code 10"
+)
 STEP = f"==step connect:r0:nas01 10.00\n{DRBDADM}\n==result connect:r0:nas01 10 10.05\n"
 FILE = '==file r0\nresource r0 { net { shared-secret "TopSecret4711"; } }\n'
 
@@ -53,10 +56,11 @@ class Says:
         return self._outcome
 
     @asynccontextmanager
-    async def follow(self, command: Command) -> AsyncIterator[AsyncIterator[str]]:
+    async def stream_lines(self, command: Command) -> AsyncIterator[AsyncIterator[str]]:
         async def lines() -> AsyncIterator[str]:
             yield "10.0 exists resource name:r0"
             yield "[ 10.0] smbd: bad password TopSecret4711"
+
         yield lines()
 
 
@@ -68,25 +72,29 @@ def config_file(tmp_path: Path) -> Path:
 
 
 def said(config_file: Path, outcome: Outcome) -> Outcome:
-    transport = HidingTransport(Says(outcome), Secrets.of(load(config_file)))  # type: ignore[arg-type]
+    transport = RedactingTransport(Says(outcome), SecretRedactor.from_config(load(config_file)))  # type: ignore[arg-type]
     return anyio.run(transport.run, Command("nas01", ("x",)))
 
 
 @pytest.mark.parametrize("secret", ["TopSecret4711", "another's", "'quoted one'", "with blanks; and more"])
 def test_what_a_step_s_tool_prints_back_has_no_secret(config_file: Path, secret: str) -> None:
     """An old secret, too, which cluster.toml does not have any more."""
-    outcome = said(config_file, Exited(0, (STEP.format(secret) + FILE).encode(), b""))
-    assert isinstance(outcome, Exited)
+    outcome = said(config_file, CommandExited(0, (STEP.format(secret) + FILE).encode(), b""))
+    assert isinstance(outcome, CommandExited)
     step, _, rest = outcome.stdout.decode().partition("==file r0\n")
     assert secret not in step
     assert "--shared-secret=(hidden) --verify-alg=sha999" in step
     assert "TopSecret4711" in rest, "it is compared with cluster.toml, and not shown"
 
 
-@pytest.mark.parametrize("outcome", [
-    Exited(1, b"login failed: admin/hush hush", b"--password 'x y' TopSecret4711"), Signalled("TERM", b"TopSecret4711", b"hush hush"),
-    Exited(0, b"==fencing\nnas02 100 fence_ipmilan off failed: hush hush\n==end 1.00", b"TopSecret4711"),
-])
+@pytest.mark.parametrize(
+    "outcome",
+    [
+        CommandExited(1, b"login failed: admin/hush hush", b"--password 'x y' TopSecret4711"),
+        KilledBySignal("TERM", b"TopSecret4711", b"hush hush"),
+        CommandExited(0, b"==fencing\nnas02 100 fence_ipmilan off failed: hush hush\n==end 1.00", b"TopSecret4711"),
+    ],
+)
 def test_complaints_and_fence_agents_have_none_either(config_file: Path, outcome: Outcome) -> None:
     found = repr(said(config_file, outcome))
     assert [word for word in ("TopSecret", "hush", "x y") if word in found] == []
@@ -95,36 +103,48 @@ def test_complaints_and_fence_agents_have_none_either(config_file: Path, outcome
 
 def test_followed_logs_have_none(config_file: Path) -> None:
     async def read() -> list[str]:
-        transport = HidingTransport(Says(Exited(0, b"", b"")), Secrets.of(load(config_file)))  # type: ignore[arg-type]
-        async with transport.follow(Command("nas01", ("x",))) as lines:
+        transport = RedactingTransport(Says(CommandExited(0, b"", b"")), SecretRedactor.from_config(load(config_file)))  # type: ignore[arg-type]
+        async with transport.stream_lines(Command("nas01", ("x",))) as lines:
             return [line async for line in lines]
 
     assert anyio.run(read) == ["10.0 exists resource name:r0", "[ 10.0] smbd: bad password (hidden)"]
 
 
-@pytest.mark.parametrize(("text", "hidden"), [
-    ("--shared-secret=a;b --x", "--shared-secret=(hidden) --x"), ('shared-secret "a b"; #', "shared-secret (hidden); #"),
-    ("--password=hush -o off", "--password=(hidden) -o off"), ("passwd=hush ip=1", "passwd=(hidden) ip=1"),
-    ('{"password": "hush", "ip": 1}', '{"password": (hidden), "ip": 1}'), ("nsupdate -y hmac-sha256:key:AbC= x", "nsupdate -y (hidden) x"),
-])
+@pytest.mark.parametrize(
+    ("text", "hidden"),
+    [
+        ("--shared-secret=a;b --x", "--shared-secret=(hidden) --x"),
+        ('shared-secret "a b"; #', "shared-secret (hidden); #"),
+        ("--password=hush -o off", "--password=(hidden) -o off"),
+        ("passwd=hush ip=1", "passwd=(hidden) ip=1"),
+        ('{"password": "hush", "ip": 1}', '{"password": (hidden), "ip": 1}'),
+        ("nsupdate -y hmac-sha256:key:AbC= x", "nsupdate -y (hidden) x"),
+    ],
+)
 def test_what_stands_behind_its_name(text: str, hidden: str) -> None:
-    assert hide(text) == hidden
-    assert hide(hidden) == hidden
+    assert redact_secrets(text) == hidden
+    assert redact_secrets(hidden) == hidden
 
 
-@pytest.mark.parametrize("text", [
-    "cram-hmac-alg is 'sha1'; (setting shared-secret: it is not the same on both)", "shared-secret is 'one secret' in the running kernel",
-    "refused our key: wrong password or user",
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "cram-hmac-alg is 'sha1'; (setting shared-secret: it is not the same on both)",
+        "shared-secret is 'one secret' in the running kernel",
+        "refused our key: wrong password or user",
+    ],
+)
 def test_our_own_words_about_secrets_stay(text: str) -> None:
-    assert hide(text) == text
+    assert redact_secrets(text) == text
 
 
 def test_an_old_journal_is_shown_without_them(config_file: Path) -> None:
     path = config_file.parent / "journal.jsonl"
     with Journal(path, lambda: 1.0) as old:
-        old.write({"kind": "end", "run": "1", "said": DRBDADM.format("an-old-one"), "code": 4},
-                  {"kind": "end", "run": "2", "said": "the agent said hush hush", "code": 4})
+        old.write(
+            {"kind": "end", "run": "1", "said": DRBDADM.format("an-old-one"), "code": 4},
+            {"kind": "end", "run": "2", "said": "the agent said hush hush", "code": 4},
+        )
     for arguments in ([], ["--json"]):
         shown = CliRunner().invoke(journal, arguments, obj={"config": config_file}, standalone_mode=False)
         assert shown.exception is None
@@ -142,11 +162,17 @@ def test_a_secret_of_the_wrong_kind_is_not_quoted(config_file: Path, good: str, 
 
 def test_json_of_a_look_and_reprs_have_none(config_file: Path) -> None:
     config = load(config_file)
-    remote = Remote(config, HidingTransport(Says(Exited(0, b"", b"")), Secrets.of(config)), lambda: 0.0)  # type: ignore[arg-type]
-    assert [word for word in ("TopSecret", "hush") if word in json.dumps([repr(config), repr(remote), repr(Secrets.of(config))])] == []
+    remote = NodeScriptRunner(
+        config, RedactingTransport(Says(CommandExited(0, b"", b"")), SecretRedactor.from_config(config)), lambda: 0.0
+    )  # type: ignore[arg-type]
+    assert [
+        word
+        for word in ("TopSecret", "hush")
+        if word in json.dumps([repr(config), repr(remote), repr(SecretRedactor.from_config(config))])
+    ] == []
 
 
 @pytest.mark.parametrize(("word", "by_stdin"), [("TopSecret4711", True), ("admin", False)])
 def test_only_what_can_be_kept_secret_costs_a_session_of_its_own(word: str, by_stdin: bool) -> None:
     command = Command("nas01", ("sh", "-c", f"write_files /x 0600 password={word}"))
-    assert (Secrets((word,)).keep_from_ps(command).stdin is not None) is by_stdin
+    assert (SecretRedactor((word,)).move_secrets_to_stdin(command).stdin is not None) is by_stdin

@@ -1,4 +1,3 @@
-# ruff: noqa: E501 - the cases are a table: one line each
 """`orchestrate journal` has words for every kind of record that anything writes."""
 
 from __future__ import annotations
@@ -10,26 +9,44 @@ from typing import Any
 
 import pytest
 
-from orchestrator.render import draw_journal
-from orchestrator.run.journal import open_intents
+from orchestrator.render import print_journal
+from orchestrator.run.journal import intents_without_outcome
 
 ROOT = Path(__file__).parents[2] / "orchestrator"
 KINDS: dict[str, tuple[dict[str, Any], str]] = {
     "run": ({"run": "1", "goal": "up"}, "run 1: up"),
-    "intent": ({"op": "1", "key": "attach:r0:a", "node": "a", "effect": "idempotent", "because": "so"}, "intent   attach:r0:a (idempotent): so"),
-    "outcome": ({"op": "1", "key": "save-changes:r0:a", "said": "saved", "text": "here:/a"}, "save-changes:r0:a: saved: here:/a"),
+    "intent": (
+        {"op": "1", "key": "attach:r0:a", "node": "a", "effect": "idempotent", "because": "so"},
+        "intent   attach:r0:a (idempotent): so",
+    ),
+    "outcome": (
+        {"op": "1", "key": "save-changes:r0:a", "said": "saved", "text": "here:/a"},
+        "save-changes:r0:a: saved: here:/a",
+    ),
     "moved": ({"resource": "r0", "from": "", "to": "Down", "event": "", "surprise": True}, "- -> Down (no row"),
     "looked": ({"node": "a", "state": "Reachable", "why": ""}, "looked   a: Reachable"),
     "known": ({"resource": "r0", "node": "a", "identifiers": "1:2:3:4"}, "known    r0 on a: 1:2:3:4"),
     "marked": ({"node": "a", "text": "new memory"}, "marked   a: new memory"),
     "awaits": ({"event": "synced", "resource": "r0"}, "waits    r0: until everything is copied"),
-    "came": ({"event": "synced", "resource": "r0", "waited": 1.5}, "waited   r0: until everything is copied, for 1.50 s"),
+    "came": (
+        {"event": "synced", "resource": "r0", "waited": 1.5},
+        "waited   r0: until everything is copied, for 1.50 s",
+    ),
     "end": ({"run": "1", "said": "reached", "code": 0}, "end 1: reached"),
     "assessed": ({"resource": "r0", "token": "abc", "split": True}, "shown r0: split brain, token abc"),
-    "consent": ({"resource": "r0", "victim": "a", "by": "anna", "token": "abc", "seen": {}}, "agreed r0: a loses its changes (token abc), says anna"),
+    "consent": (
+        {"resource": "r0", "victim": "a", "by": "anna", "token": "abc", "seen": {}},
+        "agreed r0: a loses its changes (token abc), says anna",
+    ),
     "reported": ({"resource": "r0", "token": "abc", "place": "/x.report.txt"}, "report of r0: /x.report.txt"),
-    "verified": ({"run": "1", "resource": "r0", "node": "a", "finished": True, "blocks": 3, "runs": [], "marked": 12}, "r0 on a: 3 blocks differ"),
-    "repairing": ({"resource": "r0", "node": "a", "volumes": {"0": [[8, 1]]}}, "repairs  r0: blocks of a that differ are saved, then overwritten"),
+    "verified": (
+        {"run": "1", "resource": "r0", "node": "a", "finished": True, "blocks": 3, "runs": [], "marked": 12},
+        "r0 on a: 3 blocks differ",
+    ),
+    "repairing": (
+        {"resource": "r0", "node": "a", "volumes": {"0": [[8, 1]]}},
+        "repairs  r0: blocks of a that differ are saved, then overwritten",
+    ),
     "kept": ({"resource": "r0", "node": "a", "place": "/x"}, "kept     r0: blocks of a in /x"),
 }
 AS_THEY_ARE = {"alarm", "repair", "repaired"}
@@ -38,7 +55,7 @@ AS_THEY_ARE = {"alarm", "repair", "repaired"}
 
 def words(record: dict[str, Any]) -> str:
     out = io.StringIO()
-    draw_journal((record,), open_intents(()), out)
+    print_journal((record,), intents_without_outcome(()), out)
     return " ".join(out.getvalue().split())
 
 

@@ -20,28 +20,28 @@ from fixtures.sim.clock import on_virtual_clock
 from orchestrator.drbd.steps import SCRIPT
 from orchestrator.errors import StepFailedError
 from orchestrator.node.lease import (
-    SUPERVISOR,
-    TTL,
-    Held,
-    holder,
-    is_dead,
-    machine,
-    read_forbidden,
-    read_held,
-    read_taken,
-    read_unwritten,
-    read_wanted,
-    who_in_words,
-    who_we_are,
+    LEASE_TTL_SECONDS,
+    SUPERVISOR_SUFFIX,
+    LeaseHeldByOther,
+    describe_other_run,
+    describe_this_run,
+    is_holder_dead,
+    local_machine_id,
+    own_holder_id,
+    parse_lease_held,
+    parse_lease_requester,
+    parse_taken_lease_epoch,
+    parse_unwritable_lease_disk,
+    parse_user_denied_lease,
 )
-from orchestrator.node.remote import Answer, Remote
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.probes import look
-from orchestrator.run.tenure import Tenure, held_words, leased
-from orchestrator.run.watch import Silent
+from orchestrator.run.lease_holder import LeaseHolder, describe_lease_holder, hold_lease
+from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.stack.steps import SCRIPT as STACK
-from orchestrator.transport import Exited, Outcome
-from states.facts import NodeFacts
-from states.vocabulary import Node
+from orchestrator.transport import CommandExited, Outcome
+from states.model.facts import NodeFacts
+from states.model.state_enums import Node
 
 SHELLS = [found for name in ("sh", "dash", "bash") if (found := shutil.which(name))]
 
@@ -59,28 +59,28 @@ def test_the_scripts_are_shell(shell: str, script: str) -> None:
 
 
 def test_taken_renewed_held_and_given_back(tmp_path: Path) -> None:
-    assert read_taken(far_side(tmp_path, "lease_take one 30 -").stdout) == 1
-    assert read_taken(far_side(tmp_path, "lease_take one 30 -").stdout) == 1
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take one 30 -").stdout) == 1
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take one 30 -").stdout) == 1
     refused = far_side(tmp_path, "lease_take other 30 -")
     assert refused.returncode == 75
-    held = read_held("node", refused.stdout)
+    held = parse_lease_held("node", refused.stdout)
     assert held is not None
     assert (held.epoch, held.holder) == (1, "one")
     assert 0 < held.left <= 30
     far_side(tmp_path, "lease_drop other")
     assert far_side(tmp_path, "lease_mine one 1").returncode == 0
     far_side(tmp_path, "lease_drop one")
-    assert read_taken(far_side(tmp_path, "lease_take other 30 -").stdout) == 2
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take other 30 -").stdout) == 2
 
 
 def test_a_renewal_that_comes_late_takes_nothing(tmp_path: Path) -> None:
     far_side(tmp_path, "lease_take one 30 -")
-    assert read_taken(far_side(tmp_path, "lease_take one 40 - 1").stdout) == 1
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take one 40 - 1").stdout) == 1
     assert far_side(tmp_path, "lease_mine one 2").returncode != 0
     far_side(tmp_path, "lease_drop one")
     late = far_side(tmp_path, "lease_take one 30 - 1")
-    assert (late.returncode, read_taken(late.stdout)) == (75, None)
-    assert read_taken(far_side(tmp_path, "lease_take other 30 -").stdout) == 2
+    assert (late.returncode, parse_taken_lease_epoch(late.stdout)) == (75, None)
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take other 30 -").stdout) == 2
     assert far_side(tmp_path, "lease_take one 30 - 1").returncode == 75
     assert far_side(tmp_path, "lease_mine other 2").returncode == 0
 
@@ -90,17 +90,17 @@ def test_a_slow_node_gets_one_renewal_at_a_time() -> None:
     begun = []
 
     class Slow:
-        async def renew(self, node: str, holder: str, epoch: int) -> Outcome:
+        async def renew_lease(self, node: str, holder: str, epoch: int) -> Outcome:
             begun.append(anyio.current_time())
             await anyio.sleep(12)
-            return Exited(0, b"", b"")
+            return CommandExited(0, b"", b"")
 
     async def hold() -> None:
-        tenure = Tenure(cast(Remote, Slow()), f"one{SUPERVISOR}", Silent())
-        tenure.check(Answer(NodeFacts("a", Node.REACHABLE, 0.0), epoch=1), anyio.current_time())
+        tenure = LeaseHolder(cast(NodeScriptRunner, Slow()), f"one{SUPERVISOR_SUFFIX}", SilentProgressListener())
+        tenure.check_still_held(NodeReply(NodeFacts("a", Node.REACHABLE, 0.0), epoch=1), anyio.current_time())
         async with anyio.create_task_group() as group:
             for _ in range(30):
-                tenure.renew_soon(group)
+                tenure.start_due_renewals(group)
                 await anyio.sleep(1)
 
     on_virtual_clock(1, hold)
@@ -108,25 +108,25 @@ def test_a_slow_node_gets_one_renewal_at_a_time() -> None:
 
 
 class Hangs:
-    """Two nodes. The second one hangs: it answers after 70 s. `renewed`: when the first one's lease was. `released`: leases that were given
-    back."""
+    """Two nodes. The second one hangs: it answers after 70 s. `renewed`: when the first one's lease was. `released`:
+    leases that were given back."""
 
     def __init__(self) -> None:
         self.config = SimpleNamespace(names=("a", "b"))
         self.renewed: list[float] = []
         self.released: list[str] = []
 
-    async def lease(self, node: str, holder: str, *, zeros: bool) -> Answer:
+    async def take_lease_and_look(self, node: str, holder: str, *, zeros: bool) -> NodeReply:
         if node == "b":
             await anyio.sleep(70)
-        return Answer(NodeFacts(node, Node.REACHABLE, anyio.current_time()), epoch=1)
+        return NodeReply(NodeFacts(node, Node.REACHABLE, anyio.current_time()), epoch=1)
 
-    async def renew(self, node: str, holder: str, epoch: int) -> Outcome:
+    async def renew_lease(self, node: str, holder: str, epoch: int) -> Outcome:
         if node == "a":
             self.renewed.append(anyio.current_time())
-        return Exited(0, b"", b"")
+        return CommandExited(0, b"", b"")
 
-    async def release(self, node: str, holder: str) -> None:
+    async def release_lease(self, node: str, holder: str) -> None:
         self.released.append(node)
 
 
@@ -134,13 +134,13 @@ def test_a_lease_is_renewed_while_the_other_node_hangs_and_while_a_long_step_run
     nodes = Hangs()
 
     async def hold() -> None:
-        async with leased(cast(Remote, nodes), "one", Silent()):
+        async with hold_lease(cast(NodeScriptRunner, nodes), "one", SilentProgressListener()):
             await anyio.sleep(142)  # a power cycle
             raise StepFailedError("it failed")
 
     with pytest.raises(StepFailedError):
         on_virtual_clock(1, hold)
-    assert max(after - before for before, after in pairwise([0.0, *nodes.renewed, 212.0])) < TTL * 3 / 4
+    assert max(after - before for before, after in pairwise([0.0, *nodes.renewed, 212.0])) < LEASE_TTL_SECONDS * 3 / 4
     assert sorted(nodes.released) == ["a", "b"]
 
 
@@ -149,7 +149,7 @@ def test_a_run_that_is_interrupted_during_its_first_look_gives_back_what_it_has(
 
     async def interrupted() -> None:
         with anyio.move_on_after(3):
-            async with leased(cast(Remote, nodes), "one", Silent()):
+            async with hold_lease(cast(NodeScriptRunner, nodes), "one", SilentProgressListener()):
                 raise AssertionError("one node has not answered yet")
 
     on_virtual_clock(1, interrupted)
@@ -167,15 +167,15 @@ def test_what_follows_a_failed_step_in_the_same_call_is_not_begun(tmp_path: Path
 
 def test_a_dead_holder_is_passed_over_and_an_expired_lease_is_free(tmp_path: Path) -> None:
     far_side(tmp_path, "lease_take one 30 -")
-    assert read_taken(far_side(tmp_path, "lease_take other 30 one").stdout) == 2
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take other 30 one").stdout) == 2
     assert far_side(tmp_path, "lease_mine one 1").returncode != 0
-    assert read_taken(far_side(tmp_path / "expired", "lease_take one 0 -").stdout) == 1
-    assert read_taken(far_side(tmp_path / "expired", "lease_take other 30 -").stdout) == 2
+    assert parse_taken_lease_epoch(far_side(tmp_path / "expired", "lease_take one 0 -").stdout) == 1
+    assert parse_taken_lease_epoch(far_side(tmp_path / "expired", "lease_take other 30 -").stdout) == 2
 
 
 def test_a_lease_of_an_earlier_boot_is_free(tmp_path: Path) -> None:
     (tmp_path / "lease").write_text("7 one another-boot 99999999\n")
-    assert read_taken(far_side(tmp_path, "lease_take other 30 -").stdout) == 8
+    assert parse_taken_lease_epoch(far_side(tmp_path, "lease_take other 30 -").stdout) == 8
 
 
 def test_a_step_without_the_lease_does_nothing(tmp_path: Path) -> None:
@@ -224,83 +224,98 @@ def test_a_file_that_cannot_be_written_leaves_the_old_one(tmp_path: Path) -> Non
 
 
 def test_only_a_process_of_this_boot_can_be_known_dead() -> None:
-    assert not is_dead(holder())
+    assert not is_holder_dead(own_holder_id())
     child = subprocess.Popen(["true"])
     child.wait()
-    assert is_dead(f"{machine()}:{child.pid}:1")
-    assert not is_dead(f"0123456789abcdef:{child.pid}:1")
-    assert not is_dead("nonsense")
+    assert is_holder_dead(f"{local_machine_id()}:{child.pid}:1")
+    assert not is_holder_dead(f"0123456789abcdef:{child.pid}:1")
+    assert not is_holder_dead("nonsense")
 
 
 def test_lines_of_a_nodes_answer() -> None:
-    assert read_held("a", "x\n==lease-held 3 m:1:2 17\ny") == Held("a", 3, "m:1:2", 17)
-    assert read_held("a", "==lease-held 3 m:1:2") is None
-    assert read_taken("==lease-taken 4\n") == 4
-    assert read_taken("lease-taken 4") is None
+    assert parse_lease_held("a", "x\n==lease-held 3 m:1:2 17\ny") == LeaseHeldByOther("a", 3, "m:1:2", 17)
+    assert parse_lease_held("a", "==lease-held 3 m:1:2") is None
+    assert parse_taken_lease_epoch("==lease-taken 4\n") == 4
+    assert parse_taken_lease_epoch("lease-taken 4") is None
 
 
-# -- a supervisor yields -------------------------------------------------------------------------------------------------
+# -- a supervisor yields -----------------------------------------------------------------------------------------------
+
 
 def test_a_supervisor_hears_who_asks_for_its_lease(tmp_path: Path) -> None:
-    assert read_wanted(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
+    assert parse_lease_requester(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
     refused = far_side(tmp_path, "lease_take other 30 -")
     assert refused.returncode == 75
     heard = far_side(tmp_path, "lease_take one:supervise 30 -").stdout
-    assert (read_wanted(heard), read_taken(heard)) == ("other", 1), "it keeps it for the step in flight"
+    assert (parse_lease_requester(heard), parse_taken_lease_epoch(heard)) == ("other", 1), (
+        "it keeps it for the step in flight"
+    )
     assert far_side(tmp_path, "lease_mine one:supervise 1").returncode == 0
     far_side(tmp_path, "lease_drop one:supervise")
     taken = far_side(tmp_path, "lease_take other 30 -").stdout
-    assert (read_taken(taken), read_wanted(taken)) == (2, "")
+    assert (parse_taken_lease_epoch(taken), parse_lease_requester(taken)) == (2, "")
 
 
 def test_nobody_else_yields(tmp_path: Path) -> None:
     far_side(tmp_path, "lease_take one 30 -; lease_take other 30 -; lease_take third:supervise 30 -")
-    assert read_wanted(far_side(tmp_path, "lease_take one 30 -").stdout) == ""
+    assert parse_lease_requester(far_side(tmp_path, "lease_take one 30 -").stdout) == ""
     far_side(tmp_path / "two", "lease_take one:supervise 30 -; lease_take other:supervise 30 -")
-    assert read_wanted(far_side(tmp_path / "two", "lease_take one:supervise 30 -").stdout) == "", "two of them do not to each other"
+    assert parse_lease_requester(far_side(tmp_path / "two", "lease_take one:supervise 30 -").stdout) == "", (
+        "two of them do not to each other"
+    )
 
 
 def test_who_asked_long_ago_asks_no_more(tmp_path: Path) -> None:
     far_side(tmp_path, "lease_take one:supervise 30 -; lease_take other 30 -")
     words = (tmp_path / "wanted").read_text().split()
     (tmp_path / "wanted").write_text(f"{words[0]} {words[1]} 1\n")
-    assert read_wanted(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
+    assert parse_lease_requester(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
     (tmp_path / "wanted").write_text(f"{words[0]} another-boot 99999999\n")
-    assert read_wanted(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
+    assert parse_lease_requester(far_side(tmp_path, "lease_take one:supervise 30 -").stdout) == ""
 
 
 def test_a_supervisor_is_a_process_as_well() -> None:
-    assert not is_dead(holder() + SUPERVISOR)
+    assert not is_holder_dead(own_holder_id() + SUPERVISOR_SUFFIX)
     child = subprocess.Popen(["true"])
     child.wait()
-    assert is_dead(f"{machine()}:{child.pid}:1{SUPERVISOR}")
+    assert is_holder_dead(f"{local_machine_id()}:{child.pid}:1{SUPERVISOR_SUFFIX}")
 
 
-@pytest.mark.parametrize("holder", ["new", f"new{SUPERVISOR}"], ids=["a command", "the next supervisor"])
+@pytest.mark.parametrize("holder", ["new", f"new{SUPERVISOR_SUFFIX}"], ids=["a command", "the next supervisor"])
 def test_the_lease_of_a_supervisor_that_was_killed_is_taken_over_at_once(holder: str) -> None:
-    killed = f"old{SUPERVISOR}"
+    killed = f"old{SUPERVISOR_SUFFIX}"
 
     class Left:
         config = SimpleNamespace(names=("a",))
 
-        async def ask(self, node: str, holder: str, over: str = "-", *, zeros: bool = False) -> Answer:
+        async def try_take_lease(self, node: str, holder: str, over: str = "-", *, zeros: bool = False) -> NodeReply:
             seen = NodeFacts(node, Node.REACHABLE, anyio.current_time())
-            return Answer(seen, epoch=2) if over == killed else Answer(seen, held=Held(node, 1, killed, 20 - int(anyio.current_time())))
+            return (
+                NodeReply(seen, epoch=2)
+                if over == killed
+                else NodeReply(seen, held=LeaseHeldByOther(node, 1, killed, 20 - int(anyio.current_time())))
+            )
 
-        lease = ask
+        take_lease_and_look = try_take_lease
 
     async def take() -> None:
         with anyio.fail_after(0.1):
-            await Tenure(cast(Remote, Left()), holder, Silent(), killed.__eq__).take()
+            await LeaseHolder(
+                cast(NodeScriptRunner, Left()), holder, SilentProgressListener(), killed.__eq__
+            ).acquire_all()
 
     on_virtual_clock(1, take)
 
 
 def test_two_marks_and_neither_ends_the_other(tmp_path: Path) -> None:
-    assert read_stands(far_side(tmp_path, "stand maintenance 'new memory'; stand taken-down down; stand taken-down -").stdout)
+    assert read_stands(
+        far_side(tmp_path, "stand maintenance 'new memory'; stand taken-down down; stand taken-down -").stdout
+    )
     assert (tmp_path / "maintenance").read_text() == "new memory\n"
     assert not (tmp_path / "taken-down").exists()
-    assert read_stands(far_side(tmp_path, "stand taken-down down; stand maintenance -").stdout), "who ends the one hears of the other"
+    assert read_stands(far_side(tmp_path, "stand taken-down down; stand maintenance -").stdout), (
+        "who ends the one hears of the other"
+    )
     assert not (tmp_path / "maintenance").exists()
     assert not read_stands(far_side(tmp_path, "stand taken-down -").stdout)
 
@@ -320,8 +335,8 @@ def test_a_disk_that_keeps_nothing_is_named(tmp_path: Path, shell: str, full: bo
     else:
         state.write_text("no folder, and none can be made")
     said = far_side(state, "lease_take one 30 -; echo a look", shell).stdout
-    assert (read_taken(said), said.endswith("a look\n")) == (None, True)
-    assert "%" in read_unwritten(said), "a line of df"
+    assert (parse_taken_lease_epoch(said), said.endswith("a look\n")) == (None, True)
+    assert "%" in parse_unwritable_lease_disk(said), "a line of df"
     if not full:
         refused = far_side(state, "stand maintenance 'new memory'", shell)
         assert (refused.returncode, "%" in refused.stderr) == (73, True)
@@ -330,7 +345,7 @@ def test_a_disk_that_keeps_nothing_is_named(tmp_path: Path, shell: str, full: bo
 def test_a_file_with_a_password_is_nobody_else_s_from_the_start(tmp_path: Path) -> None:
     """`chmod` shows the mode that the file had until then."""
     path = tmp_path / "cluster.conf"
-    script = f"chmod() {{ stat -c %a {path}.new; command chmod \"$@\"; }}; write_files {path} 0640 hush"
+    script = f'chmod() {{ stat -c %a {path}.new; command chmod "$@"; }}; write_files {path} 0640 hush'
     assert far_side(tmp_path, f"{STACK}\n{script}").stdout == "600\n"
     assert (path.read_text(), path.stat().st_mode & 0o777) == ("hush", 0o640)
 
@@ -338,9 +353,11 @@ def test_a_file_with_a_password_is_nobody_else_s_from_the_start(tmp_path: Path) 
 @pytest.mark.parametrize(("user", "forbidden"), [("0", ""), ("1000", "admin")])
 def test_who_is_not_root_is_told_so_and_not_of_a_full_disk(tmp_path: Path, user: str, forbidden: str) -> None:
     (tmp_path / "file").touch()
-    said = far_side(tmp_path / "file", f"id() {{ case $1 in -u) echo {user} ;; *) echo admin ;; esac; }}; lease_take one 30 -").stdout
-    assert read_forbidden(said) == forbidden
-    assert bool(read_unwritten(said)) is not bool(forbidden)
+    said = far_side(
+        tmp_path / "file", f"id() {{ case $1 in -u) echo {user} ;; *) echo admin ;; esac; }}; lease_take one 30 -"
+    ).stdout
+    assert parse_user_denied_lease(said) == forbidden
+    assert bool(parse_unwritable_lease_disk(said)) is not bool(forbidden)
 
 
 def test_whose_lease_it_is_is_said_in_words(tmp_path: Path) -> None:
@@ -348,24 +365,28 @@ def test_whose_lease_it_is_is_said_in_words(tmp_path: Path) -> None:
     began = datetime.now().astimezone().replace(hour=14, minute=2)
     name = f"lease_who='up root@admin1 {began.timestamp():.0f}'"
     far_side(tmp_path, f"{name}; lease_take one 30 -")
-    held = read_held("nas01", far_side(tmp_path, "lease_take other 30 -").stdout)
+    held = parse_lease_held("nas01", far_side(tmp_path, "lease_take other 30 -").stdout)
     assert held is not None
-    assert held_words(held) == "Another `orchestrate up` (root@admin1, since 14:02) is running"
+    assert describe_lease_holder(held) == "Another `orchestrate up` (root@admin1, since 14:02) is running"
     (tmp_path / "lease").write_text((tmp_path / "lease").read_text().replace("one", "older"))
-    held = read_held("nas01", far_side(tmp_path, "lease_take other 30 -").stdout)
+    held = parse_lease_held("nas01", far_side(tmp_path, "lease_take other 30 -").stdout)
     assert held is not None
-    assert (held.who, "older" in held_words(held), "nas01" in held_words(held)) == ("", True, True)
+    assert (held.who, "older" in describe_lease_holder(held), "nas01" in describe_lease_holder(held)) == (
+        "",
+        True,
+        True,
+    )
 
 
 def test_a_run_that_began_on_another_day_is_said_with_its_date() -> None:
     began = datetime(2026, 3, 1, 14, 2).astimezone()
-    who = who_in_words(f"supervise root@admin1 {began.timestamp():.0f}")
+    who = describe_other_run(f"supervise root@admin1 {began.timestamp():.0f}")
     assert who == "Another `orchestrate supervise` (root@admin1, since 2026-03-01 14:02)"
-    assert who_in_words("") == ""
+    assert describe_other_run("") == ""
 
 
 def test_a_run_has_a_name_for_people() -> None:
-    command, where, at = who_we_are("up", 1766412120.4).split()
+    command, where, at = describe_this_run("up", 1766412120.4).split()
     assert (command, "@" in where, at) == ("up", True, "1766412120")
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.drbd.steps import SCRIPT as STEPS
-from orchestrator.probes.disk import read_disk
+from orchestrator.probes.disk import parse_backing_disk_facts
 from orchestrator.probes.look import SCRIPT
 from orchestrator.probes.stack import SCRIPT as STACK
-from states.vocabulary import Metadata
+from states.model.state_enums import MetadataState
 
 LOG = """[    4.580000] systemd[1]: Reached target
 [  129.230000] block drbd1: disk( Diskless -> Attaching )
@@ -22,18 +22,21 @@ def sh(script: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(["sh", "-c", f"{SCRIPT}\n{script}"], capture_output=True, text=True, check=False, timeout=20)
 
 
-@pytest.mark.parametrize(("code", "said", "metadata"), [
-    (1, "", Metadata.MISSING),                                   # drbd-utils 9.22, get-gi
-    (255, "", Metadata.MISSING),                                 # before 9.4, and since 9.32
-    (255, "No valid meta data found", Metadata.MISSING),
-    (20, "open(/dev/vdb) failed: Device or resource busy", Metadata.UNKNOWN),
-    (255, "pread(5,...,4096,536866816) failed: Input/output error", Metadata.UNKNOWN),
-    (127, "sh: drbdmeta: not found", Metadata.UNKNOWN),
-])
-def test_what_drbdmeta_prints_decides_and_not_its_code(code: int, said: str, metadata: Metadata) -> None:
+@pytest.mark.parametrize(
+    ("code", "said", "metadata"),
+    [
+        (1, "", MetadataState.MISSING),  # drbd-utils 9.22, get-gi
+        (255, "", MetadataState.MISSING),  # before 9.4, and since 9.32
+        (255, "No valid meta data found", MetadataState.MISSING),
+        (20, "open(/dev/vdb) failed: Device or resource busy", MetadataState.UNKNOWN),
+        (255, "pread(5,...,4096,536866816) failed: Input/output error", MetadataState.UNKNOWN),
+        (127, "sh: drbdmeta: not found", MetadataState.UNKNOWN),
+    ],
+)
+def test_what_drbdmeta_prints_decides_and_not_its_code(code: int, said: str, metadata: MetadataState) -> None:
     tools = f"drbdmeta() {{ printf '%s' '{said}'; return {code}; }}; blkid() {{ return 2; }}"
     seen = sh(f"{tools}; generation=8 old=no disk=/dev/vdb sys=/nowhere; look_unused /dev/vdb 777 -").stdout
-    assert read_disk(f"disk /dev/vdb\n{seen}").get("metadata", Metadata.UNKNOWN) is metadata
+    assert parse_backing_disk_facts(f"disk /dev/vdb\n{seen}").get("metadata", MetadataState.UNKNOWN) is metadata
 
 
 @pytest.mark.parametrize(("written", "before"), [(200, True), (100, False), (-5, False)])
@@ -53,10 +56,15 @@ exists device name:r1 volume:0 minor:11 disk:UpToDate client:no quorum:yes size:
 exists -"""
 
 
-@pytest.mark.parametrize(("roles", "minor", "primary"), [
-    (("Primary", "Secondary"), 1, True), (("Secondary", "Primary"), 1, False), (("Secondary", "Primary"), 11, True),
-    (("Primary", "Primary"), 2, False),
-])
+@pytest.mark.parametrize(
+    ("roles", "minor", "primary"),
+    [
+        (("Primary", "Secondary"), 1, True),
+        (("Secondary", "Primary"), 1, False),
+        (("Secondary", "Primary"), 11, True),
+        (("Primary", "Primary"), 2, False),
+    ],
+)
 def test_drbd_9_is_asked_for_the_role(roles: tuple[str, str], minor: int, primary: bool) -> None:
     """Its device is never read-only, and opening it would promote it."""
     tools = f"generation=9 setup=said; said() {{ printf '%s\\n' '{EVENTS.format(*roles)}'; }}"
@@ -65,13 +73,18 @@ def test_drbd_9_is_asked_for_the_role(roles: tuple[str, str], minor: int, primar
 
 def test_drbd_9_is_told_how_fast_to_copy() -> None:
     """Resync settings belong to the peer's device there, and `attach` and `connect` do not send them."""
-    done = sh(f"{STEPS}\ngeneration=9 old=no setup=: adm=typed; typed() {{ printf '%s\\n' \"$1\"; }}; attach r0 1 no no").stdout.split()
+    done = sh(
+        f"{STEPS}\ngeneration=9 old=no setup=: adm=typed; typed() {{ printf '%s\\n' \"$1\"; }}; attach r0 1 no no"
+    ).stdout.split()
     assert done == ["new-resource", "new-peer", "new-path", "new-minor", "peer-device-options", "attach"]
 
 
 MOUNTED = {
     "a volume, by the name that mount gives it": ("vg0-r0", "254:3 / /mnt rw - ext4 /dev/mapper/vg0-r0 rw"),
-    "btrfs, which has a number of its own": ("vg0-r0", "0:47 / /mnt rw shared:9 - btrfs /dev/mapper/vg0-r0 rw,subvol=/"),
+    "btrfs, which has a number of its own": (
+        "vg0-r0",
+        "0:47 / /mnt rw shared:9 - btrfs /dev/mapper/vg0-r0 rw,subvol=/",
+    ),
     "a partition": ("", "8:17 / /mnt rw,relatime shared:1 - ext4 /dev/sdb1 rw"),
 }
 
@@ -87,39 +100,65 @@ def test_a_disk_that_is_mounted_without_drbd_is_seen(tmp_path: Path, case: str) 
     (tmp_path / "mountinfo").write_text(f"29 1 8:1 / / rw - ext4 /dev/sda1 rw\n41 29 {line}\n")
     script = SCRIPT.replace("/sys/class/block", str(tmp_path)).replace("/proc/self/mountinfo", f"{tmp_path}/mountinfo")
     tools = f"resolve() {{ disk=/dev/dm-3 sys={tmp_path}/dm-3; }}; generation=8 old=no"
-    done = subprocess.run(["sh", "-c", f"{script.replace('[ -b ', '[ -n ')}\n{tools}; look_disk /dev/vg0/r0 0 - yes r0"],
-                          capture_output=True, text=True, check=False, timeout=20)
-    assert read_disk(done.stdout)["holders"] == ("mount:/mnt",)
+    done = subprocess.run(
+        ["sh", "-c", f"{script.replace('[ -b ', '[ -n ')}\n{tools}; look_disk /dev/vg0/r0 0 - yes r0"],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=20,
+    )
+    assert parse_backing_disk_facts(done.stdout)["holders"] == ("mount:/mnt",)
 
 
 def test_btrfs_on_drbd_keeps_the_device_in_use(tmp_path: Path) -> None:
     (tmp_path / "drbd0").mkdir()
     (tmp_path / "drbd0" / "dev").write_text("147:0\n")
-    (tmp_path / "mountinfo").write_text("41 29 0:47 / /srv/files rw,relatime shared:23 - btrfs /dev/drbd0 rw,subvol=/\n")
+    (tmp_path / "mountinfo").write_text(
+        "41 29 0:47 / /srv/files rw,relatime shared:23 - btrfs /dev/drbd0 rw,subvol=/\n"
+    )
     script = SCRIPT.replace("/sys/class/block", str(tmp_path)).replace("/proc/self/mountinfo", f"{tmp_path}/mountinfo")
-    done = subprocess.run(["sh", "-c", f"{script}\nlook_users 0"], capture_output=True, text=True, check=False, timeout=20)
+    done = subprocess.run(
+        ["sh", "-c", f"{script}\nlook_users 0"], capture_output=True, text=True, check=False, timeout=20
+    )
     assert done.stdout == "user mount:/srv/files\none node btrfs on /srv/files\n"
 
 
-@pytest.mark.parametrize(("before", "mounts", "after"), [
-    ("", ("/a",), "used by mount:/a"), ("", ("/a", "/b"), "used by mount:/a mount:/b"), ("kept", ("/a", "/b"), "used by mount:/a mount:/b"),
-    ("used by mount:/a", ("/b",), "used by mount:/a"), ("used by dm-0", (), "used by dm-0"),
-])
-def test_a_disk_that_was_mounted_in_several_places_is_noted(tmp_path: Path, before: str, mounts: tuple[str, ...], after: str) -> None:
+@pytest.mark.parametrize(
+    ("before", "mounts", "after"),
+    [
+        ("", ("/a",), "used by mount:/a"),
+        ("", ("/a", "/b"), "used by mount:/a mount:/b"),
+        ("kept", ("/a", "/b"), "used by mount:/a mount:/b"),
+        ("used by mount:/a", ("/b",), "used by mount:/a"),
+        ("used by dm-0", (), "used by dm-0"),
+    ],
+)
+def test_a_disk_that_was_mounted_in_several_places_is_noted(
+    tmp_path: Path, before: str, mounts: tuple[str, ...], after: str
+) -> None:
     mark = tmp_path / "touched" / "r0"
     mark.parent.mkdir()
     mark.write_text(f"{before}\n")
     held = "".join(f"holder mount:{one}\\n" for one in mounts)
-    done = sh(f"{STEPS}\nSTATE={tmp_path}; sync() {{ :; }}; look_disk() {{ printf 'disk /dev/vdb\\n{held}'; }}; note_use r0 0 /dev/vdb")
+    done = sh(
+        f"{STEPS}\nSTATE={tmp_path}; sync() {{ :; }}; look_disk() {{ printf 'disk /dev/vdb\\n{held}'; }}; note_use r0 "
+        "0 /dev/vdb"
+    )
     assert (done.returncode, mark.read_text()) == (0, f"{after}\n")
 
 
 @pytest.mark.parametrize("other", [":nas02", ""], ids=["with a tie-breaker", "two nodes"])
 def test_every_resource_is_asked_for_the_identifiers_of_the_same_peer(tmp_path: Path, other: str) -> None:
     """DRBD 9. A look at one disk must not change which connection the next resource is asked about."""
-    (tmp_path / "vdb" / "holders" / "drbd7").mkdir(parents=True)  # cluster.toml has another minor than the pair that runs
+    (tmp_path / "vdb" / "holders" / "drbd7").mkdir(
+        parents=True
+    )  # cluster.toml has another minor than the pair that runs
     (tmp_path / "proc-drbd").write_text("version: 9.2.18 (api:2/proto:86-122)\n")
-    script = SCRIPT.replace("/sys/class/block", str(tmp_path)).replace("/proc/drbd", f"{tmp_path}/proc-drbd").replace("[ -b ", "[ -n ")
+    script = (
+        SCRIPT.replace("/sys/class/block", str(tmp_path))
+        .replace("/proc/drbd", f"{tmp_path}/proc-drbd")
+        .replace("[ -b ", "[ -n ")
+    )
     tools = f"""generation=9 old=no setup=said adm=asked own_peer=1 peers=' ' brief=yes other={other}
 said() {{ printf 'exists resource name:r0 role:Secondary\\nexists device name:r0 volume:0 minor:0 disk:UpToDate\\nexists -\\n'; }}
 asked() {{ printf '%s\\n' "$*" >>{tmp_path}/asked; }}"""
@@ -128,9 +167,17 @@ asked() {{ printf '%s\\n' "$*" >>{tmp_path}/asked; }}"""
     assert (tmp_path / "asked").read_text().splitlines() == [f"get-gi r{number}{other}" for number in range(3)]
 
 
-@pytest.mark.parametrize(("generation", "seen", "code"), [
-    (9, "exists -", 0), (9, "exists resource name:r0 role:Secondary\nexists device name:r0 volume:0 minor:1 disk:UpToDate\nexists -", 76),
-])
+@pytest.mark.parametrize(
+    ("generation", "seen", "code"),
+    [
+        (9, "exists -", 0),
+        (
+            9,
+            "exists resource name:r0 role:Secondary\nexists device name:r0 volume:0 minor:1 disk:UpToDate\nexists -",
+            76,
+        ),
+    ],
+)
 def test_a_disk_that_drbd_9_does_not_have_can_be_given_up(generation: int, seen: str, code: int) -> None:
     """Of a resource that is down, events2 prints only its last line (fixtures/captures/three-nodes/17-down)."""
     tools = f"""generation={generation} old=no setup=said adm=typed
@@ -142,11 +189,19 @@ resolve() {{ sys=/nowhere; }}"""
 
 def test_who_waits_for_a_node_without_an_agent_that_failed_gives_no_reason(tmp_path: Path) -> None:
     """The number of dlm_controld's process was shown as the fence agent's words."""
-    files = {"asked.nas02": "12345 dlm", "nodes": "2 nas02 agent fence_ipmilan off 20 0", "dlm.service/cgroup.procs": "871"}
+    files = {
+        "asked.nas02": "12345 dlm",
+        "nodes": "2 nas02 agent fence_ipmilan off 20 0",
+        "dlm.service/cgroup.procs": "871",
+    }
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(f"{text}\n")
-    places = {"/run/orchestrate/": f"{tmp_path}/", "/etc/orchestrate/fence": str(tmp_path), "/sys/fs/cgroup/system.slice": str(tmp_path)}
+    places = {
+        "/run/orchestrate/": f"{tmp_path}/",
+        "/etc/orchestrate/fence": str(tmp_path),
+        "/sys/fs/cgroup/system.slice": str(tmp_path),
+    }
     script = f"{SCRIPT}\n{STACK}"
     for old, new in places.items():
         script = script.replace(old, new)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import anyio
 import pytest
 
-from orchestrator.run.looks import SharedLooks
+from orchestrator.run.shared_looks import SharedLooks
 
 
 class Slow:
@@ -27,14 +27,14 @@ def test_whoever_waits_for_a_look_that_was_ended_gets_another(asked_before):
         looks = SharedLooks(remote, "me")
 
         async def ask():
-            told.append(await looks.after_now("one", connected=True))
+            told.append(await looks.await_fresh_look("one", connected=True))
 
         async with anyio.create_task_group() as group:
             first = anyio.CancelScope()
 
             async def ended():
                 with first:
-                    await looks.after_now("one", connected=False)
+                    await looks.await_fresh_look("one", connected=False)
 
             for _ in range(asked_before):
                 group.start_soon(ask)  # has the turn, so the next look waits for it

@@ -24,4 +24,9 @@ def test_a_checkout_that_was_moved_is_installed_again(tmp_path: Path) -> None:
 
 
 def is_installed(folder: Path) -> bool:
-    return subprocess.run(["make", "-q", ".venv/installed"], cwd=folder, env={"PATH": "/usr/bin:/bin"}, check=False).returncode == 0
+    return (
+        subprocess.run(
+            ["make", "-q", ".venv/installed"], cwd=folder, env={"PATH": "/usr/bin:/bin"}, check=False
+        ).returncode
+        == 0
+    )

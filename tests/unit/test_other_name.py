@@ -6,15 +6,15 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES, pair
-from states.facts import ClusterFacts
-from states.rules.reach import wrong_node
+from states.model.facts import ClusterFacts
+from states.rules.node_reachability import refuse_wrong_machine
 from tests.unit.stack_cluster import ONE, OTHER
 from tests.unit.test_invariants import WANTED
 
 
 def renamed(hostname: str) -> ClusterFacts:
     seen = pair()
-    return seen.replace(evolve(seen.node(ONE), hostname=hostname))
+    return seen.with_node(evolve(seen.node(ONE), hostname=hostname))
 
 
 @pytest.mark.parametrize(("hostname", "evidence", "remedy"), [
@@ -24,7 +24,7 @@ def renamed(hostname: str) -> ClusterFacts:
     (f"{ONE}2",            f"machine at its address is called {ONE}2",   "correct the `address`"),
 ])  # fmt: skip
 def test_it_is_told_what_to_mend(hostname: str, evidence: str, remedy: str) -> None:
-    refused = wrong_node(renamed(hostname), WANTED)
+    refused = refuse_wrong_machine(renamed(hostname), WANTED)
     assert refused is not None
     assert refused.rule == "right-node"
     assert evidence in refused.evidence
@@ -32,5 +32,5 @@ def test_it_is_told_what_to_mend(hostname: str, evidence: str, remedy: str) -> N
 
 
 def test_its_own_name_is_right() -> None:
-    assert wrong_node(pair(), WANTED) is None
+    assert refuse_wrong_machine(pair(), WANTED) is None
     assert NAMES == (ONE, OTHER)

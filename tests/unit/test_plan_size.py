@@ -9,17 +9,19 @@ import states.planning.decide
 import states.planning.plan
 from fixtures.situations import NAMES, STANDS, WANTED, pair
 from fixtures.situations.stacked import read_stack, under, with_stack
-from states.facts import ClusterFacts, LayerFact
-from states.goal import Decision, Direction, Do, Goal, Ledger
+from states.model.facts import ClusterFacts, LayerFact
+from states.model.goal import Action, Decision, Direction, Goal, RunLedger
+from states.model.state_enums import Layer
 from states.planning.decide import decide
-from states.planning.plan import plan
-from states.vocabulary import Layer
+from states.planning.plan import build_plan
 
 
 def cluster(like: str, count: int, *, served: bool, way: Direction = Direction.UP) -> tuple[Goal, ClusterFacts]:
     """So many resources on two nodes in one condition; `served`: with a file system and its share on each."""
     names = [f"r{number}" for number in range(count)]
-    facts = ClusterFacts(tuple(evolve(node, sides=tuple((name, node.side("r0")) for name in names)) for node in pair(like).nodes))
+    facts = ClusterFacts(
+        tuple(evolve(node, sides=tuple((name, node.side("r0")) for name in names)) for node in pair(like).nodes)
+    )
     wanted = tuple(evolve(WANTED, name=name, accept_no_fencing=True) for name in names)
     if not served:
         return Goal(way, wanted), facts
@@ -36,7 +38,7 @@ def test_a_large_cluster_takes_no_more_rounds_than_a_small_one(
 ) -> None:
     rounds = []
 
-    def counted(goal: Goal, facts: ClusterFacts, ledger: Ledger) -> Decision:
+    def counted(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
         rounds[-1] += 1
         return decide(goal, facts, ledger)
 
@@ -44,16 +46,16 @@ def test_a_large_cluster_takes_no_more_rounds_than_a_small_one(
     for count in (2, 60):
         goal, facts = cluster(like, count, served=served, way=way)
         rounds.append(0)
-        found = plan(goal, facts)
+        found = build_plan(goal, facts)
         assert found.refused is None
-        done = {item.step.key for item in found.items if item.step is not None and item.step.do is Do.PROMOTE}
+        done = {item.step.key for item in found.items if item.step is not None and item.step.do is Action.PROMOTE}
         assert len(done) == {"blank": 1, "healthy": 0}.get(like, 2) * count * (way is Direction.UP)
     assert rounds[0] == rounds[1]
 
 
 def test_tables_that_lead_in_circles_are_said_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(states.planning.plan, "after_event", lambda facts, waiting, wanted: facts)
-    refused = plan(*cluster("blank", 2, served=False)).refused
+    monkeypatch.setattr(states.planning.plan, "facts_after_event", lambda facts, waiting, wanted: facts)
+    refused = build_plan(*cluster("blank", 2, served=False)).refused
     assert refused is not None
     assert refused.rule == "no-row"
     assert "peer_found_blank of r0 comes again and again" in refused.evidence
@@ -70,6 +72,6 @@ def test_a_side_and_a_layer_are_found_wherever_a_node_has_them() -> None:
         changed = node.with_layer(LayerFact("boot", Layer.FAILED)).with_side("r2", evolve(node.side("r2"), size=7))
         assert (changed.layer("boot").state, changed.side("r2").size) == (Layer.FAILED, 7)
         assert (len(changed.layers), len(changed.sides)) == (len(node.layers), len(node.sides))
-    assert not one.knows("r3")
+    assert not one.has_resource("r3")
     assert one.side("r3").configured is None
     assert one.layer("none").state is Layer.UNKNOWN

@@ -13,19 +13,28 @@ import pytest
 from orchestrator.config import load
 from orchestrator.drbd import steps as drbd
 from orchestrator.errors import ConfigError
-from orchestrator.node.remote import Remote
-from orchestrator.stack.sender import Sender
-from states.planning.plan import plan
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.stack.sender import StepContext
+from states.planning.plan import build_plan
 from tests.unit.stack_cluster import CTDB, OLD_STACK, SERVICE, blank, goal_of
 
-COMMANDS = ("x'; : >MARK; '", "$(: >MARK)", "`: >MARK`", "x;: >MARK", "x\n: >MARK\n", 'x" : >MARK "', "/x'$(: >MARK)'", "/dev/x;:>MARK")
+COMMANDS = (
+    "x'; : >MARK; '",
+    "$(: >MARK)",
+    "`: >MARK`",
+    "x;: >MARK",
+    "x\n: >MARK\n",
+    'x" : >MARK "',
+    "/x'$(: >MARK)'",
+    "/dev/x;:>MARK",
+)
 """Each makes a file where a shell takes it for more than a word."""
 
 
 def changed(text: str) -> Iterator[str]:
     """The file with such a command in the place of one value, or of one name."""
     for place in re.finditer(r'"[^"\n]*"', text):
-        yield from (text[:place.start()] + json.dumps(command) + text[place.end():] for command in COMMANDS)
+        yield from (text[: place.start()] + json.dumps(command) + text[place.end() :] for command in COMMANDS)
     for name in sorted(set(re.findall(r"^\[\w+\.([\w-]+)\]", text, re.MULTILINE))):
         before, *after = re.split(rf"(?<=\.){name}(?=[\].])", text)
         yield from (json.dumps(command).join((before, *after)) for command in COMMANDS)
@@ -37,15 +46,17 @@ def sent(path: Path) -> Iterator[str]:
         config = load(path)
     except ConfigError:
         return
-    remote = Remote(config, None, lambda: 0.0)  # type: ignore[arg-type]  # it reaches nobody
-    yield from (remote._new_look_call(name, True, True) for name in config.names)
+    remote = NodeScriptRunner(config, None, lambda: 0.0)  # type: ignore[arg-type]  # it reaches nobody
+    yield from (remote._build_look_command(name, True, True) for name in config.node_names)
     facts = blank(config)
-    for item in plan(goal_of(config), facts).items:
+    for item in build_plan(goal_of(config), facts).items:
         if item.step is not None:
-            yield drbd.call(item.step, Sender(config, facts, ""), "op")
+            yield drbd.step_shell_command(item.step, StepContext(config, facts, ""), "op")
 
 
-@pytest.mark.parametrize(("text", "some"), [(CTDB, True), (OLD_STACK, True), (SERVICE, False)], ids=["ctdb", "rhcs", "service"])
+@pytest.mark.parametrize(
+    ("text", "some"), [(CTDB, True), (OLD_STACK, True), (SERVICE, False)], ids=["ctdb", "rhcs", "service"]
+)
 def test_no_value_is_a_command(tmp_path: Path, text: str, some: bool) -> None:
     """`some`: some of them are values that cluster.toml may have, such as a fence agent's password."""
     calls = set()

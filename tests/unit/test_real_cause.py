@@ -4,20 +4,29 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
-from orchestrator.manual import find, pages
-from orchestrator.probes.kernel_log import trouble
-from orchestrator.probes.link_log import link_log
-from orchestrator.probes.look import Expected, read_look
-from orchestrator.probes.stalled import resync_stalled
-from states.advice.check import findings
+from orchestrator.manual_search import read_manual_pages, search_manual
+from orchestrator.probes.kernel_log import last_disconnect_reason
+from orchestrator.probes.link_log import parse_connection_log
+from orchestrator.probes.look import ExpectedResource, parse_node_facts
+from orchestrator.probes.stalled import is_resync_stalled
+from states.advice.cluster_findings import collect_findings
 from states.diagnosis import Cause, diagnose
-from states.facts import Definition, LayerFact
-from states.goal import Direction, Goal, Ledger, Refused, Waiting
-from states.machines.pair import Pair
+from states.machines.resource_pair import Pair
+from states.model.facts import DefinitionFact, LayerFact
+from states.model.goal import Direction, Goal, Refused, RunLedger, Waiting
+from states.model.remedy import UP, ManualTaskKind
+from states.model.state_enums import (
+    NO_MODULE,
+    ConnectionEnding,
+    ConnectionState,
+    DiskState,
+    Layer,
+    MetadataState,
+    ReplicationState,
+    Role,
+)
 from states.planning.decide import decide
-from states.planning.next_step import next_step
-from states.remedy import UP, ByHand
-from states.vocabulary import NO_MODULE, ConnectionState, DiskState, Ending, Layer, Metadata, ReplicationState, Role
+from states.planning.next_step_advice import next_step
 from tests.unit.captures import captured
 
 ONE, OTHER = NAMES
@@ -36,14 +45,14 @@ def seen(one, other, *layers, **of_other):
     """Two sides. `layers` and `of_other` change the second node."""
     facts = pair()
     for name, side in zip(NAMES, (one, other), strict=True):
-        facts = facts.replace(facts.node(name).with_side("r0", evolve(side, node=name)))
+        facts = facts.with_node(facts.node(name).with_side("r0", evolve(side, node=name)))
     for layer in layers:
-        facts = facts.replace(facts.node(OTHER).with_layer(layer))
-    return facts.replace(evolve(facts.node(OTHER), **of_other))
+        facts = facts.with_node(facts.node(OTHER).with_layer(layer))
+    return facts.with_node(evolve(facts.node(OTHER), **of_other))
 
 
 def diagnosed(facts, wanted=WANTED):
-    return diagnose(Pair.of(facts, wanted, Ledger()), facts)
+    return diagnose(Pair.from_facts(facts, wanted, RunLedger()), facts)
 
 
 def up(wanted=WANTED):
@@ -51,14 +60,40 @@ def up(wanted=WANTED):
 
 
 CASES = {
-    Cause.HANDLER: (seen(TRYING, evolve(ATTACHED, trouble=trouble(HANDLER_LOG), link=link_log(HANDLER_LOG))),
-                    f"before-resync-target on {OTHER} ended with exit code 1"),
+    Cause.HANDLER: (
+        seen(
+            TRYING,
+            evolve(ATTACHED, trouble=last_disconnect_reason(HANDLER_LOG), link=parse_connection_log(HANDLER_LOG)),
+        ),
+        f"before-resync-target on {OTHER} ended with exit code 1",
+    ),
     Cause.NO_MODULE: (seen(TRYING, DOWN, LayerFact("module", Layer.DOWN, NO_MODULE)), f"{OTHER} has no DRBD module"),
     Cause.OTHER_NAME: (seen(TRYING, DOWN, hostname="renamed"), "called renamed"),
-    Cause.NO_DEVICE: (seen(TRYING, evolve(DOWN, signature="/dev/vg0/r0 does not exist", backing_size=None, metadata=Metadata.UNKNOWN,
-                                          identifiers=None)), "/dev/vg0/r0 does not exist"),
-    Cause.DEFINITION: (seen(TRYING, evolve(DOWN, defined=Definition(Layer.FAILED, rule="keep-definition", seen="it lacks an address",
-                                                                   remedy="bring up its interface"))), "it lacks an address"),
+    Cause.NO_DEVICE: (
+        seen(
+            TRYING,
+            evolve(
+                DOWN,
+                signature="/dev/vg0/r0 does not exist",
+                backing_size=None,
+                metadata=MetadataState.UNKNOWN,
+                identifiers=None,
+            ),
+        ),
+        "/dev/vg0/r0 does not exist",
+    ),
+    Cause.DEFINITION: (
+        seen(
+            TRYING,
+            evolve(
+                DOWN,
+                defined=DefinitionFact(
+                    Layer.FAILED, rule="keep-definition", seen="it lacks an address", remedy="bring up its interface"
+                ),
+            ),
+        ),
+        "it lacks an address",
+    ),
 }
 
 
@@ -69,33 +104,35 @@ def test_what_keeps_a_side_down_is_named_and_up_alone_is_not_advised(cause):
     assert (found.kind, words in found.summary) == (cause, True), found
     advice = next_step(up(), facts)
     assert advice.command != UP or advice.first is not None, advice
-    assert [one for one in findings(up(), facts) if one.weight.value == "problem"]
+    assert [one for one in collect_findings(up(), facts) if one.weight.value == "problem"]
 
 
 def test_a_handler_is_no_administrator():
-    assert link_log(HANDLER_LOG).ended is Ending.GAVE_UP
+    assert parse_connection_log(HANDLER_LOG).ended is ConnectionEnding.GAVE_UP
 
 
 def blocked(*nodes):
     facts = seen(TRYING, TRYING)
     for name in nodes:
-        facts = facts.replace(facts.node(name).with_layer(LayerFact("port", Layer.DOWN, "iptables blocks it", commands=OPENS)))
+        facts = facts.with_node(
+            facts.node(name).with_layer(LayerFact("port", Layer.DOWN, "iptables blocks it", commands=OPENS))
+        )
     return facts
 
 
 def test_the_owners_firewall_gets_the_command_that_opens_it():
     facts = blocked(*NAMES)
-    refused = decide(up(BY_HAND), facts, Ledger())
+    refused = decide(up(BY_HAND), facts, RunLedger())
     assert isinstance(refused, Refused), "up does not wait first"
-    reported = [one.advice for one in findings(up(BY_HAND), facts) if one.where == ONE]
+    reported = [one.advice for one in collect_findings(up(BY_HAND), facts) if one.where == ONE]
     for advice in (refused.advice, diagnosed(facts, BY_HAND).advice, next_step(up(BY_HAND), facts), *reported):
         assert (advice.machine, advice.command) == (ONE, ("sh", "-c", "; ".join(OPENS)))
     assert reported
 
 
 def test_up_waits_if_one_direction_is_open_or_the_sides_have_just_begun():
-    assert isinstance(decide(up(BY_HAND), blocked(ONE), Ledger()), Waiting)
-    assert decide(up(BY_HAND), blocked(*NAMES), Ledger(sent=((f"connect:r0:{ONE}", 1.0),))).deadline == 15
+    assert isinstance(decide(up(BY_HAND), blocked(ONE), RunLedger()), Waiting)
+    assert decide(up(BY_HAND), blocked(*NAMES), RunLedger(sent=((f"connect:r0:{ONE}", 1.0),))).deadline == 15
 
 
 PROC = """version: 8.4.11 (api:1/proto:86-101)
@@ -106,47 +143,80 @@ PROC = """version: 8.4.11 (api:1/proto:86-101)
 """
 
 
-@pytest.mark.parametrize(("proc", "progress", "stalled"), [
-    (PROC.format(" (stalled)"), "", True), (PROC.format(""), "", False),
-    ("", '"volume": 0,\n"volume": 0,\n"rs-dt1-ms": 200000,', True), ("", '"volume": 0,\n"rs-dt1-ms": 4790,', False),
-    ("", '"volume": 0,\n"volume": 1,\n"rs-dt1-ms": 200000,', False),
-])
+@pytest.mark.parametrize(
+    ("proc", "progress", "stalled"),
+    [
+        (PROC.format(" (stalled)"), "", True),
+        (PROC.format(""), "", False),
+        ("", '"volume": 0,\n"volume": 0,\n"rs-dt1-ms": 200000,', True),
+        ("", '"volume": 0,\n"rs-dt1-ms": 4790,', False),
+        ("", '"volume": 0,\n"volume": 1,\n"rs-dt1-ms": 200000,', False),
+    ],
+)
 def test_drbds_own_word_for_a_stalled_resync_is_read(proc, progress, stalled):
-    assert resync_stalled(proc, 0, progress, 0) is stalled
+    assert is_resync_stalled(proc, 0, progress, 0) is stalled
 
 
 def test_a_resync_is_stalled_until_it_has_advanced():
-    source = evolve(HEALTHY, replication=ReplicationState.SYNC_SOURCE, peer_disk=DiskState.INCONSISTENT, out_of_sync=900, stalled_at=900)
-    target = evolve(HEALTHY, role=Role.SECONDARY, replication=ReplicationState.SYNC_TARGET, disk=DiskState.INCONSISTENT, out_of_sync=900)
+    source = evolve(
+        HEALTHY,
+        replication=ReplicationState.SYNC_SOURCE,
+        peer_disk=DiskState.INCONSISTENT,
+        out_of_sync=900,
+        stalled_at=900,
+    )
+    target = evolve(
+        HEALTHY,
+        role=Role.SECONDARY,
+        replication=ReplicationState.SYNC_TARGET,
+        disk=DiskState.INCONSISTENT,
+        out_of_sync=900,
+    )
     found = diagnosed(seen(source, target))
-    assert (found.kind, found.advice.first.kind, found.advice.first.node) == (Cause.STALLED, ByHand.REPAIR_NODE, OTHER)
+    assert (found.kind, found.advice.first.kind, found.advice.first.node) == (
+        Cause.STALLED,
+        ManualTaskKind.REPAIR_NODE,
+        OTHER,
+    )
     assert diagnosed(seen(evolve(source, out_of_sync=800), target)).kind is Cause.RESYNCING
 
 
 def test_two_lost_disks_are_not_blamed_on_the_network():
     bare = evolve(HEALTHY, disk=DiskState.DISKLESS, peer_disk=DiskState.DISKLESS, quorum=False, on_no_quorum="io-error")
     found = diagnosed(seen(evolve(bare, role=Role.PRIMARY), evolve(bare, role=Role.SECONDARY)))
-    assert (found.kind, found.type_next) == (Cause.NO_DISK, "orchestrate up")
+    assert (found.kind, found.advice_text) == (Cause.NO_DISK, "orchestrate up")
 
 
 def test_what_runs_beside_cluster_toml_is_seen():
     look = captured("drbd-8.4.11/look-healthy.nas01.txt")
-    expected = (Expected("r0", 1, "/dev/ubdb", None, "10.98.0.12", 7789),)
+    expected = (ExpectedResource("r0", 1, "/dev/ubdb", None, "10.98.0.12", 7789),)
     for devices, unwatched in (("drbd1", ()), ("drbd*", ()), ("drbd1\n/sys/class/block/drbd10", ("/dev/drbd10",))):
         text = look.replace("==boot", f"==devices\n/sys/class/block/{devices}\n==boot")
-        assert read_look(ONE, text, expected, 0.0).unwatched == unwatched
+        assert parse_node_facts(ONE, text, expected, 0.0).unwatched == unwatched
 
 
-@pytest.mark.parametrize(("disks_kib", "noted"), [((40960, 40960), False), ((61440, 40960), False), ((61440, 61440), True)])
+@pytest.mark.parametrize(
+    ("disks_kib", "noted"), [((40960, 40960), False), ((61440, 40960), False), ((61440, 61440), True)]
+)
 def test_check_offers_room_only_if_both_disks_have_it(disks_kib, noted):
     facts = seen(*(evolve(HEALTHY, size=40920, backing_size=kib) for kib in disks_kib))
-    assert [one.advice.command for one in findings(up(), facts) if "larger" in one.what] == [("drbdadm", "resize", "r0")] * noted
+    assert [one.advice.command for one in collect_findings(up(), facts) if "larger" in one.what] == [
+        ("drbdadm", "resize", "r0")
+    ] * noted
 
 
-@pytest.mark.parametrize("message", [
-    'Found meta data is "unclean", please apply-al first', "Device size would be truncated",
-    "could not insert 'drbd': Key was rejected by service", "Timed out waiting for device dev-drbd0.device", "ambiguous node id",
-    "slow resync", "BANNED", "resize",
-])
+@pytest.mark.parametrize(
+    "message",
+    [
+        'Found meta data is "unclean", please apply-al first',
+        "Device size would be truncated",
+        "could not insert 'drbd': Key was rejected by service",
+        "Timed out waiting for device dev-drbd0.device",
+        "ambiguous node id",
+        "slow resync",
+        "BANNED",
+        "resize",
+    ],
+)
 def test_common_messages_are_explained(message):
-    assert "**what to type**" in find(message, pages())[0].text
+    assert "**what to type**" in search_manual(message, read_manual_pages())[0].text

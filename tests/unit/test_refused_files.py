@@ -1,4 +1,5 @@
-"""What `up` writes is read by its program first. If that refuses, every file is as it was, and the step says the program's words."""
+"""What `up` writes is read by its program first. If that refuses, every file is as it was, and the step says the
+program's words."""
 
 from __future__ import annotations
 
@@ -9,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.probes import look, stack
-from orchestrator.stack.files import files_of
-from orchestrator.stack.sender import Sender
-from orchestrator.stack.steps import SCRIPT, words
-from states.goal import Do, Step
+from orchestrator.stack.files import stack_config_files
+from orchestrator.stack.sender import StepContext
+from orchestrator.stack.steps import SCRIPT, layer_step_argv
+from states.model.goal import Action, Step
 from tests.unit.stack_cluster import CTDB, ONE, PLAIN, facts_of, loaded
 
 SYSTEM = ("cat", "chmod", "cmp", "cp", "df", "env", "grep", "mkdir", "mv", "rm", "sed", "sh", "sync", "tail", "timeout")
@@ -22,15 +23,16 @@ SAMBA, SMB_CONF = "/etc/samba/orchestrate.conf", "/etc/samba/smb.conf"
 HANGS = "exec timeout 30 tail -f /dev/null"
 REFUSALS = [
     # program    reads                            what it refuses               words of the real one (Debian 12)
-    ("corosync", '"$3"',                          "cluster_name: NASCluster", "parse error in config: No valid name found for local host"),
-    ("lvm",      '"$LVM_SYSTEM_DIR/lvm.conf"',    "use_lvmlockd = 1",           'Configuration setting "global/use_lvmlockd" invalid.'),
-    ("testparm", '"$2"',                          "clustering = yes",           "Error loading services."),
+    ("corosync", '"$3"', "cluster_name: NASCluster", "parse error in config: No valid name found for local host"),
+    ("lvm", '"$LVM_SYSTEM_DIR/lvm.conf"', "use_lvmlockd = 1", 'Configuration setting "global/use_lvmlockd" invalid.'),
+    ("testparm", '"$2"', "clustering = yes", "Error loading services."),
 ]
 PATHS = {"corosync": COROSYNC, "lvm": LVM, "testparm": SAMBA}
 
 
 class Node:
-    """Its files are below `root`, and its programs are this machine's own tools and the stand-ins that a test writes."""
+    """Its files are below `root`, and its programs are this machine's own tools and the stand-ins that a test
+    writes."""
 
     def __init__(self, folder: Path) -> None:
         self.root = folder / "node"
@@ -50,11 +52,15 @@ class Node:
         place.write_text(text)
 
     def files(self) -> dict[str, str]:
-        return {str(path).removeprefix(str(self.root)): path.read_text() for path in self.root.rglob("*") if path.is_file()}
+        return {
+            str(path).removeprefix(str(self.root)): path.read_text() for path in self.root.rglob("*") if path.is_file()
+        }
 
     def start(self, layer: str) -> subprocess.CompletedProcess[str]:
         """What the step sends for this layer, and for samba only what it writes: there is no service here."""
-        function, *arguments = words(Step(Do.START_LAYER, ONE, "", layer), Sender(self.config, facts_of(self.config), ""))
+        function, *arguments = layer_step_argv(
+            Step(Action.START_LAYER, ONE, "", layer), StepContext(self.config, facts_of(self.config), "")
+        )
         function = {"start_samba": "include_shares"}.get(function, function)
         script = "\n".join((look.SCRIPT, stack.SCRIPT, SCRIPT))
         assert LIMIT in script
@@ -62,8 +68,14 @@ class Node:
         for place in ("/etc/", "/run/"):
             script = script.replace(place, f"{self.root}{place}")
         arguments = [f"{self.root}{word}" if word.startswith(("/etc/", "/usr/")) else word for word in arguments]
-        return subprocess.run(["sh", "-c", f'{script}\n{function} "$@" 2>&1', "sh", *arguments], capture_output=True, text=True,
-                              timeout=60, check=False, env={"PATH": str(self.tools)})
+        return subprocess.run(
+            ["sh", "-c", f'{script}\n{function} "$@" 2>&1', "sh", *arguments],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+            env={"PATH": str(self.tools)},
+        )
 
 
 @pytest.fixture
@@ -79,7 +91,9 @@ def refuses(node: Node, program: str, reads: str, what: str, said: str) -> None:
 
 @pytest.mark.parametrize("before", ["old\n", ""], ids=["over an old file", "first time"])
 @pytest.mark.parametrize(("program", "reads", "what", "said"), REFUSALS, ids=list(PATHS))
-def test_a_file_that_its_program_refuses_changes_nothing(node: Node, program: str, reads: str, what: str, said: str, before: str) -> None:
+def test_a_file_that_its_program_refuses_changes_nothing(
+    node: Node, program: str, reads: str, what: str, said: str, before: str
+) -> None:
     for other, *how in REFUSALS:
         refuses(node, other, how[0], what if other == program else "nothing of ours", said)
     for path in PATHS.values() if before else ():
@@ -99,15 +113,18 @@ def test_a_program_that_is_missing_or_too_slow_has_refused_nothing(node: Node, h
     node.write(COROSYNC, "old\n")
     found = node.start("files")
     assert (found.returncode, found.stdout) == (0, "")
-    wanted = {file.path: file.text for file in files_of(node.config, ONE)}
+    wanted = {file.path: file.text for file in stack_config_files(node.config, ONE)}
     assert node.files() == {**wanted, f"{COROSYNC}.before": "old\n"}
 
 
 def test_older_programs_that_know_less_are_served(node: Node) -> None:
     """corosync before 3.0.2 has no -c, and LVM before 2.03.12 no devices file."""
     node.tool("corosync", "echo \"corosync: invalid option -- 'c'\"; exit 1")
-    node.tool("lvm", 'grep -q "^[^#]*use_devicesfile" "$LVM_SYSTEM_DIR/lvm.conf" || exit 0\n'
-                     "echo 'Configuration setting \"devices/use_devicesfile\" unknown.'; exit 1")
+    node.tool(
+        "lvm",
+        'grep -q "^[^#]*use_devicesfile" "$LVM_SYSTEM_DIR/lvm.conf" || exit 0\n'
+        "echo 'Configuration setting \"devices/use_devicesfile\" unknown.'; exit 1",
+    )
     assert node.start("files").returncode == 0
     assert "# use_devicesfile = 0" in node.files()[LVM]
     assert "cluster_name: NASCluster" in node.files()[COROSYNC]
@@ -126,14 +143,22 @@ def serving(node: Node) -> dict[str, str]:
     return node.files()
 
 
-@pytest.mark.parametrize(("testparm", "said"), [
-    (f"{LISTS}; grep -q modules.conf.new \"$2\" && {{ echo 'Error loading services.' >&2; exit 1; }}", "Error loading services."),
-    ("echo 'Error loading services.' >&2; exit 1",                                                    "Error loading services."),
-    (HANGS.replace("30", "3"),                                                                        "testparm does not list the shares"),
-    ("exec /no/such/library",                                                                         "testparm does not list the shares"),
-], ids=["with the new list", "without it", "slow", "broken"])
+@pytest.mark.parametrize(
+    ("testparm", "said"),
+    [
+        (
+            f"{LISTS}; grep -q modules.conf.new \"$2\" && {{ echo 'Error loading services.' >&2; exit 1; }}",
+            "Error loading services.",
+        ),
+        ("echo 'Error loading services.' >&2; exit 1", "Error loading services."),
+        (HANGS.replace("30", "3"), "testparm does not list the shares"),
+        ("exec /no/such/library", "testparm does not list the shares"),
+    ],
+    ids=["with the new list", "without it", "slow", "broken"],
+)
 def test_smb_conf_and_its_modules_change_together_or_not_at_all(node: Node, testparm: str, said: str) -> None:
-    """Without the list of modules two nodes might lock different files, so here a testparm that says nothing counts as a refusal."""
+    """Without the list of modules two nodes might lock different files, so here a testparm that says nothing counts as
+    a refusal."""
     was = serving(node)
     node.tool("testparm", testparm)
     found = node.start("samba")

@@ -8,7 +8,8 @@ from pathlib import Path
 HERE = Path(__file__).parents[2]
 ROOMS = {
     # each room imports only what stands above it
-    "states": "the words everybody uses: facts, goals, identifiers, settings",
+    "states": "the pure core",
+    "states.model": "the words everybody uses: facts, goals, identifiers, settings",
     "states.handshake": "what DRBD decides when two sides meet",
     "states.machines": "the tables, and what state something is in",
     "states.rules": "what may refuse a step",
@@ -16,6 +17,7 @@ ROOMS = {
     "states.planning": "what to do next",
     "states.advice": "what people are told before they ask",
     "states.watch": "what a supervisor makes of it",
+    "orchestrator.text": "text made fit to print",
     "orchestrator": "errors, commands, transport, durable files",
     "orchestrator.ssh": "how a node is reached",
     "orchestrator.config": "cluster.toml",
@@ -30,7 +32,7 @@ ROOMS = {
     "orchestrator.render": "what people see",
     "orchestrator.recovery": "split brain: save, discard, restore",
     "orchestrator.supervisor.observe": "what nodes say, as one picture",
-    "orchestrator.supervisor.tell": "log, metrics, alerts, names",
+    "orchestrator.supervisor.listeners": "log, metrics, alerts, names",
     "orchestrator.web": "the page that shows clusters as they move",
     "orchestrator.supervisor": "watches and repairs for as long as it runs",
     "orchestrator.cli": "the commands",
@@ -73,14 +75,21 @@ def imports():
 
 def test_imports_point_one_way():
     order = list(ROOMS)
-    wrong = [f"{one} imports {other}" for one, other in imports()
-             if one not in STARTS and order.index(room_of(one)) < order.index(room_of(other))]
+    wrong = [
+        f"{one} imports {other}"
+        for one, other in imports()
+        if one not in STARTS and order.index(room_of(one)) < order.index(room_of(other))
+    ]
     assert not wrong
 
 
 def test_only_commands_import_the_lab_and_nothing_imports_a_test():
-    wrong = [f"{module} imports {name}" for module, path in modules().items() for name in named(path)
-             if name.startswith("tests.") or (name.startswith("fixtures.") and room_of(module) != "orchestrator.cli")]
+    wrong = [
+        f"{module} imports {name}"
+        for module, path in modules().items()
+        for name in named(path)
+        if name.startswith("tests.") or (name.startswith("fixtures.") and room_of(module) != "orchestrator.cli")
+    ]
     assert not wrong
 
 

@@ -1,5 +1,5 @@
-"""`save` from end to end on two folders of this machine (two_nodes.py). What DRBD's tools and device mapper really do is for
-tests/lab/test_save.py.
+"""`save` from end to end on two folders of this machine (two_nodes.py). What DRBD's tools and device mapper really do
+is for tests/lab/test_save.py.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from orchestrator.errors import RefusedError
 from orchestrator.recovery import archive
 from orchestrator.recovery.archive import Archive, SaveFailedError
 from orchestrator.recovery.extents import Extents
-from orchestrator.run.watch import Silent
-from states.watch.progress import Progress
+from orchestrator.run.progress_listener import SilentProgressListener
+from states.watch.resync_progress import ResyncProgress
 from tests.unit.test_archive import cut
 from tests.unit.two_nodes import PROC, SURVIVOR, VICTIM, Here, two_nodes
 
@@ -39,11 +39,15 @@ def test_all_of_it(here: Here, tmp_path: Path) -> None:
     torn = here.torn
     assert (made.victim.extents, made.survivor.extents, made.saved) == (torn.own, torn.theirs, torn.saved)
     assert (made.victim.inflated, made.survivor.inflated) == (12 * 1024, 0)
-    assert b"".join(Archive.open(tmp_path / "r0").pieces()) == cut(torn.victim, torn.saved)
-    assert made.base_sha256 == hashlib.sha256(cut(torn.victim, Extents.whole(made.size) - torn.saved)).hexdigest()
+    assert b"".join(Archive.open(tmp_path / "r0").read_chunks()) == cut(torn.victim, torn.saved)
+    assert (
+        made.base_sha256 == hashlib.sha256(cut(torn.victim, Extents.whole_device(made.size) - torn.saved)).hexdigest()
+    )
     done = [line.split(" -w 5 ")[-1] for line in here.calls(SURVIVOR) if not line.endswith("-S INPUT")]
     rules = [f"{chain} 1 -p tcp --{end} 7789" for chain in ("INPUT", "OUTPUT") for end in ("dport", "sport")]
-    assert all(line.startswith(f"-I {rule}") for line, rule in zip(done, rules, strict=False)), "the port is closed first"
+    assert all(line.startswith(f"-I {rule}") for line, rule in zip(done, rules, strict=False)), (
+        "the port is closed first"
+    )
     assert done[4:7] == ["connect r0", "disconnect r0", "-- --force dump-md r0"]
     assert [line[:2] for line in done[7:11]] == ["-D"] * 4, "and opened again last"
     assert done.count("connect r0") == 1
@@ -63,26 +67,32 @@ esac"""
 
 
 def test_with_the_words_of_8_3(here: Here, tmp_path: Path) -> None:
-    """Its drbdadm cannot apply the activity log; its kernel does when it attaches. A Primary's bitmap is written down when it is demoted,
-    and not before: nobody knows what the survivor has changed, so all of the victim is saved, and the survivor is left in peace."""
+    """Its drbdadm cannot apply the activity log; its kernel does when it attaches. A Primary's bitmap is written down
+    when it is demoted, and not before: nobody knows what the survivor has changed, so all of the victim is saved, and
+    the survivor is left in peace."""
     for node in (VICTIM, SURVIVOR):
         (here.folder / node / "bin" / "drbdadm").write_text(f"#!/bin/sh\n{OLD_ADM}\n")
         proc = here.folder / node / "proc-drbd"
         lines = proc.read_text() if proc.exists() else PROC.partition("\n\n")[0] + "\n 1: cs:Unconfigured\n"
         proc.write_text(lines.replace("version: 8.4.11 (api:1/proto:86-101)", "version: 8.3.16 (api:88/proto:86-97)"))
     made = here.save(tmp_path / "r0")
-    whole = Extents.whole(made.size)
+    whole = Extents.whole_device(made.size)
     assert (made.victim.extents, made.survivor.extents, made.saved) == (here.torn.own, whole, whole)
-    assert b"".join(Archive.open(tmp_path / "r0").pieces()) == here.torn.victim
+    assert b"".join(Archive.open(tmp_path / "r0").read_chunks()) == here.torn.victim
     assert [line for line in here.calls(VICTIM) if line != "--version"] == [
-        "attach r0", "secondary r0", "disconnect r0", "down r0", "dump-md r0"]
+        "attach r0",
+        "secondary r0",
+        "disconnect r0",
+        "down r0",
+        "dump-md r0",
+    ]
     assert [line for line in here.calls(SURVIVOR) if line != "--version"] == ["-- --force dump-md r0"]
 
 
 @pytest.mark.parametrize("old", [False, True], ids=["deferred removal", "a device mapper that knows none"])
 def test_broken_off_and_gone_on_with(here: Here, tmp_path: Path, old: bool) -> None:
-    class Breaks(Silent):
-        def progress(self, resource: str, progress: Progress) -> None:
+    class Breaks(SilentProgressListener):
+        def on_progress(self, resource: str, progress: ResyncProgress) -> None:
             if "verifying" in resource:
                 raise InterruptedError
 
@@ -102,8 +112,9 @@ def test_broken_off_and_gone_on_with(here: Here, tmp_path: Path, old: bool) -> N
 
 def test_a_victim_that_wrote_since_the_save_was_broken_off_is_read_again(here: Here, tmp_path: Path) -> None:
     """It wrote to blocks that were marked already, so the archive looks like one of the same data."""
-    class Breaks(Silent):
-        def progress(self, resource: str, progress: Progress) -> None:
+
+    class Breaks(SilentProgressListener):
+        def on_progress(self, resource: str, progress: ResyncProgress) -> None:
             if "verifying" in resource:
                 raise InterruptedError
 
@@ -118,7 +129,7 @@ def test_a_victim_that_wrote_since_the_save_was_broken_off_is_read_again(here: H
     with pytest.raises(SaveFailedError, match=r"Nothing was discarded\.\n  next: type the same command again"):
         here.save(tmp_path / "r0")
     here.save(tmp_path / "r0")
-    assert b"since" in b"".join(Archive.open(tmp_path / "r0").pieces())
+    assert b"since" in b"".join(Archive.open(tmp_path / "r0").read_chunks())
     written(b"again")
     with pytest.raises(SaveFailedError, match="next: name another place for the archive"):
         here.save(tmp_path / "r0")
@@ -126,12 +137,14 @@ def test_a_victim_that_wrote_since_the_save_was_broken_off_is_read_again(here: H
 
 def test_the_whole_device_and_the_survivors_rest(here: Here, tmp_path: Path) -> None:
     made = here.save(tmp_path / "r0", evolve(here.request, whole=True))
-    assert (made.data_sha256, made.base_sha256) == tuple(hashlib.sha256(part).hexdigest() for part in (here.torn.victim, b""))
+    assert (made.data_sha256, made.base_sha256) == tuple(
+        hashlib.sha256(part).hexdigest() for part in (here.torn.victim, b"")
+    )
     target = tmp_path / "image"
     target.write_bytes(bytes(made.size))
-    from orchestrator.recovery.restore import restore
+    from orchestrator.recovery.restore_image import restore_victim_image
 
-    assert restore(Archive.open(tmp_path / "r0"), target, lambda *_: None)
+    assert restore_victim_image(Archive.open(tmp_path / "r0"), target, lambda *_: None)
     assert target.read_bytes() == here.torn.victim
 
 
@@ -144,7 +157,9 @@ def test_the_whole_device_and_the_survivors_rest(here: Here, tmp_path: Path) -> 
         (VICTIM, "proc-drbd", "", PROC.format(oos=4), "is StandAlone here"),
     ],
 )
-def test_a_node_that_is_not_what_was_looked_at(here: Here, tmp_path: Path, node: str, file: str, old: str, new: str, words: str) -> None:
+def test_a_node_that_is_not_what_was_looked_at(
+    here: Here, tmp_path: Path, node: str, file: str, old: str, new: str, words: str
+) -> None:
     path = here.folder / node / file
     path.write_text(path.read_text().replace(old, new) if old else new)
     with pytest.raises(RefusedError, match=words) as refused:
@@ -167,17 +182,17 @@ def test_a_survivor_whose_link_was_never_healed_only_disconnects(here: Here, tmp
 
 def test_a_bitmap_that_was_not_written_down_is_noticed(here: Here, tmp_path: Path) -> None:
     path = here.folder / SURVIVOR / "proc-drbd"
-    path.write_text(PROC.format(oos=here.torn.theirs.kib + 4))
+    path.write_text(PROC.format(oos=here.torn.theirs.size_kib + 4))
     with pytest.raises(SaveFailedError, match="the bitmap was not written down"):
         here.save(tmp_path / "r0")
 
 
 def test_a_disk_that_reads_differently_the_second_time_is_noticed(here: Here, tmp_path: Path) -> None:
-    class Flips(Silent):
-        def note(self, text: str) -> None:
+    class Flips(SilentProgressListener):
+        def show_message(self, text: str) -> None:
             self.armed = True
 
-        def progress(self, resource: str, progress: Progress) -> None:
+        def on_progress(self, resource: str, progress: ResyncProgress) -> None:
             if "saving" in resource and progress.left == 0:
                 disk = here.folder / VICTIM / "disk"
                 first = here.torn.saved.runs[0][0] * 4096
@@ -190,7 +205,8 @@ def test_a_disk_that_reads_differently_the_second_time_is_noticed(here: Here, tm
     assert not (tmp_path / "r0").exists()
 
 
-# -- the survivor's file system ------------------------------------------------------------------------------------------
+# -- the survivor's file system ----------------------------------------------------------------------------------------
+
 
 def test_it_stands_still_while_the_bitmap_is_written_and_no_longer(here: Here, tmp_path: Path) -> None:
     here.save(tmp_path / "r0", evolve(here.request, mount="/srv/x"))
@@ -222,7 +238,8 @@ def test_a_freeze_that_comes_after_everybody_gave_up_thaws_itself(here: Here, tm
     assert here.save(tmp_path / "r0", evolve(here.request, mount="/srv/x")).survivor.extents == here.torn.theirs
 
 
-# -- whose it is ---------------------------------------------------------------------------------------------------------
+# -- whose it is -------------------------------------------------------------------------------------------------------
+
 
 def test_another_resources_lists_are_left_alone(here: Here, tmp_path: Path) -> None:
     others = {"extents-r0.x:0123", "extents-r1:0123", "dump-r0.x.gz", "hash-r0.x.sum"}

@@ -1,5 +1,6 @@
-"""A far-side shell that is ended at any moment leaves nobody behind. What waits in a pipe for someone who is gone waits for ever, and
-keeps what it has inherited: a lock ("another save of r0 is running", until the node boots) or a view of a disk.
+"""A far-side shell that is ended at any moment leaves nobody behind. What waits in a pipe for someone who is gone waits
+for ever, and keeps what it has inherited: a lock ("another save of r0 is running", until the node boots) or a view of a
+disk.
 """
 
 from __future__ import annotations
@@ -39,14 +40,19 @@ def test_a_save_that_is_ended_at_any_moment_gives_its_lock_back(tmp_path: Path) 
     text = resources.files("orchestrator.recovery").joinpath("save.sh").read_text()
     view = tmp_path / "view"
     view.write_bytes(bytes(3 << 20))
-    script = text.replace(" iflag=direct", "").replace("RUN=/run/orchestrate", f"RUN={tmp_path}") + f"""
+    script = (
+        text.replace(" iflag=direct", "").replace("RUN=/run/orchestrate", f"RUN={tmp_path}")
+        + f"""
 kept=r0
 stands() {{ alone r0 || return; view={view}; exec 7<$view; trap 'exec 7<&-' EXIT; trap 'exit 143' TERM INT; }}
 hash_view stands r0 1 disk identifiers sum 0
 """
+    )
     rng = random.Random(5)
     for turn in range(ROUNDS):
-        shell = subprocess.Popen(["sh", "-c", script], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+        shell = subprocess.Popen(
+            ["sh", "-c", script], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
+        )
         time.sleep(rng.uniform(0.002, 0.02))  # the moment itself is what is tried out
         with suppress(ProcessLookupError):
             os.killpg(shell.pid, signal.SIGTERM)

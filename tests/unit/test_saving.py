@@ -14,28 +14,28 @@ from attrs import define, field
 from click.testing import CliRunner
 
 from orchestrator.cli.splitbrain import splitbrain
-from orchestrator.commands import Command
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.config.sections import VolumeSection
 from orchestrator.errors import RefusedError
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery import saved_files
 from orchestrator.recovery.archive import Archive, SaveFailedError
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.manifest import DamagedArchiveError
-from orchestrator.recovery.restore import restore
-from orchestrator.recovery.run import Saving
-from orchestrator.recovery.saved_files import SavedFiles, take_one
+from orchestrator.recovery.restore_image import restore_victim_image
+from orchestrator.recovery.saved_files import SavedFiles, extract_one_file
+from orchestrator.recovery.victim_saver import VictimSaver
 from orchestrator.recovery.volume_archives import VolumeArchives
-from orchestrator.run.watch import Silent
-from orchestrator.supervisor.tell import local
-from orchestrator.supervisor.tell.local import LocalBytes
-from orchestrator.transport import NotSent, Outcome, Why
-from states.consent import Consent
-from states.facts import ClusterFacts, NodeFacts, Side, joined
-from states.goal import Do, Step
-from states.identifiers import Identifiers
-from states.vocabulary import Node
+from orchestrator.remote_command import Command
+from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.supervisor.listeners import local
+from orchestrator.supervisor.listeners.local import LocalBytes
+from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
+from states.model.discard_consent import Consent
+from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
+from states.model.generation_identifiers import Identifiers
+from states.model.goal import Action, Step
+from states.model.state_enums import Node
 from tests.unit.two_nodes import GI, SURVIVOR, VICTIM, Here, Machines, dumped, two_nodes
 
 
@@ -50,12 +50,12 @@ def here(tmp_path: Path) -> Here:
 
 
 @define
-class Hears(Silent):
+class Hears(SilentProgressListener):
     """Keeps what it is told."""
 
     heard: list[str] = field(factory=list)
 
-    def note(self, text: str) -> None:
+    def show_message(self, text: str) -> None:
         self.heard.append(text)
 
 
@@ -63,20 +63,27 @@ def place_of(
     here: Here, into: Path, watch: Hears, *, nodes: type[Machines] = Machines, image: bool = True, volumes: int = 1
 ) -> Path:
     """Where the archive is that allows the discard. Volume 1 has the disk `disk-1`."""
-    ids = {node: Identifiers.bare(GI[node]) for node in (SURVIVOR, VICTIM)}
-    sides = {node: joined(tuple(Side(node, identifiers=seen, volume=number) for number in range(volumes)))
-             for node, seen in ids.items()}
+    ids = {node: Identifiers.parse_without_flags(GI[node]) for node in (SURVIVOR, VICTIM)}
+    sides = {
+        node: merge_volume_sides(tuple(Side(node, identifiers=seen, volume=number) for number in range(volumes)))
+        for node, seen in ids.items()
+    }
     shown = tuple((name, seen) for side in sides.values() for name, seen in side.shown if seen is not None)
     agreed = Consent("r0", VICTIM, shown, "anna")
     facts = ClusterFacts(tuple(NodeFacts(node, Node.REACHABLE, sides=(("r0", side),)) for node, side in sides.items()))
     disks = {node: str(here.folder / node / "disk") for node in sides}
     more = {"1": VolumeSection(2, disks={node: f"{disk}-1" for node, disk in disks.items()})} if volumes > 1 else {}
-    config = Config(ClusterSection("here"), {name: NodeSection(f"127.0.0.{n}") for n, name in enumerate(disks, 1)},
-                    {"r0": ResourceSection(disks=disks, minor=1, port=7789, volume=more)})
+    config = Config(
+        ClusterSection("here"),
+        {name: NodeSection(f"127.0.0.{n}") for n, name in enumerate(disks, 1)},
+        {"r0": ResourceSection(disks=disks, minor=1, port=7789, volume=more)},
+    )
 
     async def run() -> str:
-        remote = Remote(config, nodes(here.folder), anyio.current_time)
-        return await Saving(config, remote, into, (agreed,), watch, image=image)(Step(Do.SAVE, VICTIM, "r0"), facts)
+        remote = NodeScriptRunner(config, nodes(here.folder), anyio.current_time)
+        return await VictimSaver(config, remote, into, (agreed,), watch, image=image)(
+            Step(Action.SAVE, VICTIM, "r0"), facts
+        )
 
     place = Path(anyio.run(run).partition(":")[2])
     assert [path.name for path in into.iterdir()] == [place.name], "nothing is left beside it"
@@ -93,7 +100,7 @@ def comes_out_of_nothing(archive: Archive, here: Here, target: Path) -> bool:
     """The victim's disk, without a copy of the survivor's."""
     target.touch()
     os.truncate(target, archive.manifest.size)
-    restore(archive, target, lambda *_: None)
+    restore_victim_image(archive, target, lambda *_: None)
     return target.read_bytes() == here.torn.victim
 
 
@@ -101,37 +108,44 @@ def test_changed_files_are_saved_by_name_beside_the_changed_blocks(here: Here, t
     archive, said = saved(here, tmp_path / "archives")
     assert archive.manifest.saved == here.torn.saved
     assert "files of nas02 saved by name" in said
-    assert take_one(SavedFiles.read(archive.folder), "precious", tmp_path / "out").read_text() == "mine"
+    assert extract_one_file(SavedFiles.from_folder(archive.folder), "precious", tmp_path / "out").read_text() == "mine"
     assert saved(here, tmp_path / "archives")[0] == archive, "as it is after a run that was killed"
 
 
 @pytest.mark.parametrize("flags", ["last,shared,eof", "last,unwritten,eof", "last,eof"])
-def test_a_new_file_is_saved_although_its_blocks_are_the_same_on_both_sides(here: Here, tmp_path: Path, flags: str) -> None:
+def test_a_new_file_is_saved_although_its_blocks_are_the_same_on_both_sides(
+    here: Here, tmp_path: Path, flags: str
+) -> None:
     """`cp` on XFS writes no block. And what is written may be what a deleted file has left there, on both sides."""
-    block = next(first for first, _ in (here.torn.own if flags == "last,eof" else here.torn.saved.outside(1000)).runs if first)
+    block = next(
+        first for first, _ in (here.torn.own if flags == "last,eof" else here.torn.saved.complement(1000)).runs if first
+    )
     with (here.folder / SURVIVOR / "disk").open("r+b") as disk:
         disk.seek(block * 4096)
-        disk.write(here.torn.victim[block * 4096:(block + 1) * 4096])
-    said = (r"File size of ./precious is 4 (8 blocks of 512 bytes)\n ext: ...\n"
-            rf"   0:        0..       7: {block * 8:10}..{block * 8 + 7:10}:      8:             {flags}\n./precious: 1 extent found\n")
+        disk.write(here.torn.victim[block * 4096 : (block + 1) * 4096])
+    said = (
+        r"File size of ./precious is 4 (8 blocks of 512 bytes)\n ext: ...\n"
+        rf"   0:        0..       7: {block * 8:10}..{block * 8 + 7:10}:      8:             {flags}\n./precious: 1 extent found\n"
+    )
     (here.folder / VICTIM / "bin" / "filefrag").write_text(f"#!/bin/sh\nprintf '{said}'\n")
     archive, _ = saved(here, tmp_path / "archives")
-    assert take_one(SavedFiles.read(archive.folder), "precious", tmp_path / "out").read_text() == "mine"
+    assert extract_one_file(SavedFiles.from_folder(archive.folder), "precious", tmp_path / "out").read_text() == "mine"
 
 
 class EndsAtTheBlocks(Machines):
     """The connection goes when the files are saved, and the blocks are read."""
 
     @asynccontextmanager
-    async def pull(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
+    async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
         if command.argv[-1].splitlines()[-1].startswith("read_view"):
             raise ConnectionResetError
-        async with Machines.pull(self, command, most) as pulled:
+        async with Machines.stream_bytes(self, command, most) as pulled:
             yield pulled
 
 
 def test_a_victim_that_served_again_after_an_interrupted_run_loses_no_file(here: Here, tmp_path: Path) -> None:
     """DRBD gives it no new identifiers for what it writes then. What did not change is not fetched again."""
+
     def broken_off() -> int:
         with pytest.raises(ConnectionResetError):
             saved(here, tmp_path / "archives", nodes=EndsAtTheBlocks)
@@ -144,7 +158,10 @@ def test_a_victim_that_served_again_after_an_interrupted_run_loses_no_file(here:
         disk.seek(here.torn.own.runs[0][0] * 4096)
         disk.write(b"written since")
     archive, _ = saved(here, tmp_path / "archives")
-    assert take_one(SavedFiles.read(archive.folder), "later", tmp_path / "out").read_text() == "written since"
+    assert (
+        extract_one_file(SavedFiles.from_folder(archive.folder), "later", tmp_path / "out").read_text()
+        == "written since"
+    )
 
 
 def test_files_that_were_missing_are_looked_for_again(here: Here, tmp_path: Path) -> None:
@@ -157,17 +174,21 @@ def test_files_that_were_missing_are_looked_for_again(here: Here, tmp_path: Path
     found.write_text(json.dumps(document))
     archive, said = saved(here, tmp_path / "archives")
     assert "could be looked into only" not in said
-    assert not archive.manifest.whole
+    assert not archive.manifest.covers_whole_disk
 
 
 def test_files_that_find_no_room_are_refused_before_they_come_over(here: Here, tmp_path: Path) -> None:
     os.truncate(here.folder / VICTIM / "tree" / "precious", 8 << 40)
-    with pytest.raises(RefusedError, match=r"may be needed for the changed files, and the blocks.*--archive.*--no-save") as refused:
+    with pytest.raises(
+        RefusedError, match=r"may be needed for the changed files, and the blocks.*--archive.*--no-save"
+    ) as refused:
         saved(here, tmp_path / "archives")
     assert refused.value.refused.rule == "save-before-discard"
 
 
-def test_a_disk_that_fills_up_while_they_come_over_is_no_bug(here: Here, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_disk_that_fills_up_while_they_come_over_is_no_bug(
+    here: Here, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(saved_files, "TAR", "/dev/full")
     with pytest.raises(SaveFailedError, match=r"disk is full\. Nothing was discarded"):
         saved(here, tmp_path / "archives")
@@ -187,7 +208,7 @@ def test_more_names_than_one_answer_may_have(here: Here, tmp_path: Path, monkeyp
     for number in range(2000):
         (here.folder / VICTIM / "tree" / f"{number}").touch()
     archive, _ = saved(here, tmp_path / "archives")
-    assert not archive.manifest.whole
+    assert not archive.manifest.covers_whole_disk
     assert archive.manifest.files is not None
     assert archive.manifest.files["count"] > 2000
 
@@ -197,7 +218,7 @@ class Deaf(Machines):
 
     async def run(self, command: Command) -> Outcome:
         if command.argv[-1].rpartition("\n")[2].startswith("list_mounted"):
-            return NotSent(Why.NO_SESSION, "the file report's own connection failed")
+            return CommandNotSent(TransportFailure.NO_SESSION, "the file report's own connection failed")
         return await Machines.run(self, command)
 
 
@@ -230,18 +251,19 @@ def test_a_disk_that_nobody_can_look_into_is_saved_whole(here: Here, tmp_path: P
 
 # -- several volumes --------------------------------------------------------------------------------------------------
 
+
 @pytest.fixture
 def two_volumes(here: Here) -> Here:
     """The victim has changed other blocks of volume 1 than of volume 0."""
     size = len(here.torn.victim)
-    for node, blocks in ((VICTIM, Extents.of([(7, 2)])), (SURVIVOR, Extents.of([(8, 1), (900, 3)]))):
+    for node, blocks in ((VICTIM, Extents.from_runs([(7, 2)])), (SURVIVOR, Extents.from_runs([(8, 1), (900, 3)]))):
         disk = bytearray(size)
         for first, count in blocks.runs:
-            disk[first * 4096:(first + count) * 4096] = (node.encode() * 4096)[:count * 4096]
+            disk[first * 4096 : (first + count) * 4096] = (node.encode() * 4096)[: count * 4096]
         (here.folder / node / "disk-1").write_bytes(disk)
         (here.folder / node / "dump-1").write_text(dumped(node, blocks, size))
     proc = here.folder / SURVIVOR / "proc-drbd"
-    second = proc.read_text().partition(" 1: ")[2].replace(f"oos:{here.torn.theirs.kib}", "oos:16")
+    second = proc.read_text().partition(" 1: ")[2].replace(f"oos:{here.torn.theirs.size_kib}", "oos:16")
     proc.write_text(f"{proc.read_text()} 2: {second}")
     return here
 
@@ -249,15 +271,15 @@ def two_volumes(here: Here) -> Here:
 def brought_back(archive: Archive, base: bytes, target: Path) -> bytes:
     """The victim's disk from the survivor's."""
     target.write_bytes(base)
-    restore(archive, target, lambda *_: None)
+    restore_victim_image(archive, target, lambda *_: None)
     return target.read_bytes()
 
 
 def test_every_volume_has_an_archive_of_its_own(two_volumes: Here, tmp_path: Path) -> None:
-    several = VolumeArchives.read(place_of(two_volumes, tmp_path / "archives", Hears(), volumes=2))
+    several = VolumeArchives.from_folder(place_of(two_volumes, tmp_path / "archives", Hears(), volumes=2))
     assert several is not None
     assert (several.resource, several.victim, several.saved, several.unchanged) == ("r0", VICTIM, (0, 1), ())
-    for archive, disk in zip(several.archives, ("disk", "disk-1"), strict=True):
+    for archive, disk in zip(several.opened_archives, ("disk", "disk-1"), strict=True):
         theirs, ours = ((two_volumes.folder / node / disk).read_bytes() for node in (SURVIVOR, VICTIM))
         assert brought_back(archive, theirs, tmp_path / disk) == ours
     with pytest.raises(DamagedArchiveError, match="every volume has an archive of its own"):
@@ -285,7 +307,7 @@ def test_the_commands_take_the_archive_of_the_resource(two_volumes: Here, tmp_pa
 def test_a_volume_that_the_victim_did_not_change_costs_no_reading(two_volumes: Here, tmp_path: Path) -> None:
     (two_volumes.folder / VICTIM / "dump-1").write_text(dumped(VICTIM, Extents(), len(two_volumes.torn.victim)))
     (two_volumes.folder / VICTIM / "disk-1").unlink()
-    several = VolumeArchives.read(place_of(two_volumes, tmp_path / "archives", Hears(), volumes=2))
+    several = VolumeArchives.from_folder(place_of(two_volumes, tmp_path / "archives", Hears(), volumes=2))
     assert several is not None
     assert (several.saved, several.unchanged) == ((0,), (1,))
 
@@ -294,11 +316,11 @@ class EndsAtVolume1(Machines):
     """The connection goes when the second volume's blocks are read."""
 
     @asynccontextmanager
-    async def pull(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
+    async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
         last = command.argv[-1].splitlines()
         if last[-2:-1] == ["about r0/1 ''"] and last[-1].startswith("read_view"):
             raise ConnectionResetError
-        async with Machines.pull(self, command, most) as pulled:
+        async with Machines.stream_bytes(self, command, most) as pulled:
             yield pulled
 
 
@@ -309,12 +331,12 @@ def test_killed_between_two_volumes_it_goes_on(two_volumes: Here, tmp_path: Path
         place_of(two_volumes, into, Hears(), nodes=EndsAtVolume1, volumes=2)
     (partial,) = into.iterdir()
     assert partial.name.endswith(".partial")
-    assert VolumeArchives.read(partial) is None
+    assert VolumeArchives.from_folder(partial) is None
     (first,) = (partial / "0" / "blocks").iterdir()
     written = first.stat().st_mtime_ns
-    several = VolumeArchives.read(place_of(two_volumes, into, Hears(), volumes=2))
+    several = VolumeArchives.from_folder(place_of(two_volumes, into, Hears(), volumes=2))
     assert several is not None
     assert several.saved == (0, 1)
     again = several.folder / "0" / "blocks" / first.name
     assert again.stat().st_mtime_ns == written, "what was there is compared, and not saved again"
-    assert VolumeArchives.read(place_of(two_volumes, into, Hears(), volumes=2)) == several
+    assert VolumeArchives.from_folder(place_of(two_volumes, into, Hears(), volumes=2)) == several

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.config.load import understand
+from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.schema import cluster_schema
 from orchestrator.errors import ConfigError
 from tests.unit.test_config import GOOD
@@ -21,19 +21,26 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module")
 def checker() -> Any:
-    """What an editor has. `make` installs it; an environment that is older than pyproject.toml does without these tests."""
+    """What an editor has. `make` installs it; an environment that is older than pyproject.toml does without these
+    tests."""
     return pytest.importorskip("jsonschema").Draft7Validator(json.loads(cluster_schema()))
 
 
 def written() -> set[str]:
     """Every text in the tests, the fixtures and the documentation that may be a cluster.toml."""
     files = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "fixtures").rglob("*.py")]
-    found = {node.value for file in files if "[cluster]" in (text := file.read_text())
-             for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+    found = {
+        node.value
+        for file in files
+        if "[cluster]" in (text := file.read_text())
+        for node in ast.walk(ast.parse(text))
+        if isinstance(node, ast.Constant) and isinstance(node.value, str)
+    }
     for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md")):
         found |= set(re.findall(r"^```toml\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL))
     return {text for text in found if "[cluster]" in text} | {
-        file.read_text() for folder in ("tests", "fixtures") for file in (ROOT / folder).rglob("cluster.toml")}
+        file.read_text() for folder in ("tests", "fixtures") for file in (ROOT / folder).rglob("cluster.toml")
+    }
 
 
 def test_every_good_file_is_accepted(tmp_path: Path, checker: Any) -> None:
@@ -41,7 +48,7 @@ def test_every_good_file_is_accepted(tmp_path: Path, checker: Any) -> None:
     for text in written():
         path.write_text(text)
         try:
-            found = understand(path)
+            found = parse_config_leniently(path)
         except ConfigError:
             continue
         if not found.mistakes and not found.notes:  # a note names a better way to write it
@@ -50,13 +57,16 @@ def test_every_good_file_is_accepted(tmp_path: Path, checker: Any) -> None:
     assert good >= 10
 
 
-@pytest.mark.parametrize(("old", "new", "path", "said"), [
-    ('disk = "/dev/sdb"', 'dsik = "/dev/sdb"', "$.resource.r0", "'dsik' was unexpected"),
-    ("[cluster]", "[clusters]\n[cluster]", "$", "'clusters' was unexpected"),
-    ('address = "10.0.0.2"', "port = 22", "$.node.b", "'address' is a required property"),
-    ('disk = "/dev/sdb"', 'primaries = "two"', "$.resource.r0.primaries", "'two' is not of type 'integer'"),
-    ('disk = "/dev/sdb"', 'protocol = "D"', "$.resource.r0.protocol", "'D' is not one of ['A', 'B', 'C']"),
-])
+@pytest.mark.parametrize(
+    ("old", "new", "path", "said"),
+    [
+        ('disk = "/dev/sdb"', 'dsik = "/dev/sdb"', "$.resource.r0", "'dsik' was unexpected"),
+        ("[cluster]", "[clusters]\n[cluster]", "$", "'clusters' was unexpected"),
+        ('address = "10.0.0.2"', "port = 22", "$.node.b", "'address' is a required property"),
+        ('disk = "/dev/sdb"', 'primaries = "two"', "$.resource.r0.primaries", "'two' is not of type 'integer'"),
+        ('disk = "/dev/sdb"', 'protocol = "D"', "$.resource.r0.protocol", "'D' is not one of ['A', 'B', 'C']"),
+    ],
+)
 def test_a_wrong_key_is_named(checker: Any, old: str, new: str, path: str, said: str) -> None:
     (error,) = checker.iter_errors(tomllib.loads(GOOD.replace(old, new)))
     assert error.json_path == path

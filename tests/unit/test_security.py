@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.check import read_by_all
-from orchestrator.cli.run import opened
-from orchestrator.heard import harmless, heard
-from orchestrator.logs import write_crash
-from orchestrator.node.remote import read_answer
-from orchestrator.recovery.saved_files import SavedFiles, take_all
-from orchestrator.ssh.lines import Splitter
-from orchestrator.transport import Exited, NotSent, Unknown, Why
+from orchestrator.cli.check import world_readable_findings
+from orchestrator.cli.up_down import open_journal_and_screen
+from orchestrator.logs import write_traceback_file
+from orchestrator.node.script_runner import parse_node_reply
+from orchestrator.recovery.saved_files import SavedFiles, extract_all_files
+from orchestrator.ssh.line_splitter import LineSplitter
+from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
+from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
 from tests.unit.stack_cluster import PLAIN, loaded
 from tests.unit.test_damaged_answers import STORED
 from tests.unit.test_define import define
@@ -61,10 +61,13 @@ def test_what_is_kept_here_is_for_its_user_alone(tmp_path: Path) -> None:
     config = loaded(tmp_path)
     before = os.umask(0o022)
     try:
-        with opened({"log": tmp_path / "log"}, config, quiet=True) as (journal, _):
+        with open_journal_and_screen({"log": tmp_path / "log"}, config, quiet=True) as (journal, _):
             (tmp_path / "archives").mkdir()
             (tmp_path / "archives/r0.report.txt").write_text("which files")
-        modes = [path.stat().st_mode & 0o077 for path in (journal.path, tmp_path / "log", *(tmp_path / "archives").rglob("*"))]
+        modes = [
+            path.stat().st_mode & 0o077
+            for path in (journal.path, tmp_path / "log", *(tmp_path / "archives").rglob("*"))
+        ]
         assert modes == [0, 0, 0]
         assert os.umask(0o022) == 0o022, "other files are as they were"
     finally:
@@ -74,13 +77,13 @@ def test_what_is_kept_here_is_for_its_user_alone(tmp_path: Path) -> None:
 def test_check_names_files_with_passwords_that_all_may_read(tmp_path: Path) -> None:
     config = loaded(tmp_path)
     config.path.chmod(0o640)
-    assert list(read_by_all(config)) == []
+    assert list(world_readable_findings(config)) == []
     config.path.chmod(0o644)
-    assert [one.remedy for one in read_by_all(config)] == [f"chmod o= {config.path}"]
+    assert [one.remedy for one in world_readable_findings(config)] == [f"chmod o= {config.path}"]
     plain = loaded(tmp_path, PLAIN)
-    assert list(read_by_all(plain)) == [], "it has no password"
+    assert list(world_readable_findings(plain)) == [], "it has no password"
     (tmp_path / "key").touch(0o644)
-    assert [one.where for one in read_by_all(evolve(plain, ssh=evolve(plain.ssh, key="key")))] == ["key"]
+    assert [one.where for one in world_readable_findings(evolve(plain, ssh=evolve(plain.ssh, key="key")))] == ["key"]
 
 
 def test_a_definition_with_a_password_is_roots_alone(tmp_path: Path) -> None:
@@ -91,7 +94,7 @@ def test_a_definition_with_a_password_is_roots_alone(tmp_path: Path) -> None:
 
 def test_a_crash_report_is_private(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    one, other = (write_crash(ValueError("--password=hush")) for _ in "ab")
+    one, other = (write_traceback_file(ValueError("--password=hush")) for _ in "ab")
     assert one != other
     assert one.stat().st_mode & 0o777 == 0o600
     assert "hush" not in one.read_text()
@@ -102,24 +105,32 @@ EVIL = "a\x1b]0;title\x07\x1b[2J\x9b31m\x08\rb\u202e"
 
 def test_a_node_commands_no_terminal() -> None:
     """Neither with what its tools print, nor with what its sshd says. Lines of a text stay lines."""
-    splitter = Splitter()
-    answer = read_answer("a", Exited(1, b"", f"sudo: {EVIL}".encode()), (), 0.0)
-    for text in (heard(EVIL.encode()), str(Exited(1, b"", EVIL.encode())), str(NotSent(Why.LOST, EVIL)), str(Unknown(Why.LOST, EVIL)),
-                 answer.facts.why, *splitter.feed(f"{EVIL}\n".encode())):
+    splitter = LineSplitter()
+    answer = parse_node_reply("a", CommandExited(1, b"", f"sudo: {EVIL}".encode()), (), 0.0)
+    for text in (
+        decode_and_sanitize(EVIL.encode()),
+        str(CommandExited(1, b"", EVIL.encode())),
+        str(CommandNotSent(TransportFailure.LOST, EVIL)),
+        str(OutcomeUnknown(TransportFailure.LOST, EVIL)),
+        answer.facts.why,
+        *splitter.feed(f"{EVIL}\n".encode()),
+    ):
         assert "a\ufffd" in text
         assert text.isprintable(), text
-    assert harmless("one\r\ntwo\tä\n") == "one\ntwo\tä\n"
+    assert sanitize_text("one\r\ntwo\tä\n") == "one\ntwo\tä\n"
 
 
 def test_saved_files_come_out_where_nobody_else_is(tmp_path: Path) -> None:
-    take_all(SavedFiles.read(STORED / "archives/r0-linux-nas02-cfe0d2b3b1"), tmp_path / "out")
+    extract_all_files(SavedFiles.from_folder(STORED / "archives/r0-linux-nas02-cfe0d2b3b1"), tmp_path / "out")
     assert (tmp_path / "out").stat().st_mode & 0o777 == 0o700
 
 
 def test_no_script_writes_where_everybody_may() -> None:
     """A name in /tmp can be taken by somebody else. Python's tempfile makes names that nobody knows before."""
     found = (ROOT / "orchestrator").rglob("*")
-    sources = [path for path in found if path.suffix in (".py", ".sh") and path.name != "demo.py"]  # it is about the lab's nodes
+    sources = [
+        path for path in found if path.suffix in (".py", ".sh") and path.name != "demo.py"
+    ]  # it is about the lab's nodes
     assert len(sources) > 100
     assert [path.name for path in sources if re.search(r"(?<![\w/])/(?:var/)?tmp/|mktemp\(", path.read_text())] == []
 

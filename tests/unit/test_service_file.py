@@ -15,7 +15,9 @@ UNIT = Path(__file__).parents[2] / "docs" / "orchestrate.service"
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed")
 def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
     unit = tmp_path / UNIT.name
-    unit.write_text(UNIT.read_text().replace("ExecStart=/usr/local/bin/orchestrate", "ExecStart=/bin/true"))  # it need not be installed
+    unit.write_text(
+        UNIT.read_text().replace("ExecStart=/usr/local/bin/orchestrate", "ExecStart=/bin/true")
+    )  # it need not be installed
     done = subprocess.run(["systemd-analyze", "verify", str(unit)], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout + done.stderr) == (0, "")
 

@@ -9,20 +9,23 @@ import subprocess
 import pytest
 from attrs import define
 
-from orchestrator.probes.sections import Sections
-from orchestrator.probes.service import ExpectedService, service_fact
-from states.vocabulary import Layer
+from orchestrator.probes.sections import OutputSections
+from orchestrator.probes.service import ExpectedService, service_layer_fact
+from states.model.state_enums import Layer
 from tests.unit.test_service_script import SCRIPT, run
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not all(map(shutil.which, ("losetup", "chattr", "setpriv"))),
-                                reason="it needs root, loop devices, chattr and setpriv")
-SHUT_DOWN = ("python3 -c \"import fcntl, os, struct; fcntl.ioctl(os.open('$M', 0), 0x8004587d, struct.pack('I', 2))\"")
+pytestmark = pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("losetup", "chattr", "setpriv"))),
+    reason="it needs root, loop devices, chattr and setpriv",
+)
+SHUT_DOWN = "python3 -c \"import fcntl, os, struct; fcntl.ioctl(os.open('$M', 0), 0x8004587d, struct.pack('I', 2))\""
 """FS_IOC_SHUTDOWN without writing the journal, as after an error of the device."""
 
 
 @define
 class Node:
-    """A loop device that stands for DRBD's. Each script has mounts, processes and a /run of its own, which end with it."""
+    """A loop device that stands for DRBD's. Each script has mounts, processes and a /run of its own, which end with
+    it."""
 
     minor: int
     folder: str
@@ -32,16 +35,19 @@ class Node:
         return f"{self.folder}/at"
 
     def call(self, words, where=None, mounted=True):
-        before = ("mount -t tmpfs run /run; mount --make-rshared /; is_primary() { :; }; is_suspended() { return 1; }\n"
-                  f"SEALS={self.folder}/sealed D=/dev/drbd{self.minor} M={where or self.where} T={self.folder}\n"
-                  f"see() {{ look_service x {self.minor} $D $M - -; }}; attach() {{ mount_service {self.minor} $M noatime $D; }}\n"
-                  "logger() { :; }; is_stranger() { :; }\n")
+        before = (
+            "mount -t tmpfs run /run; mount --make-rshared /; is_primary() { :; }; is_suspended() { return 1; }\n"
+            f"SEALS={self.folder}/sealed D=/dev/drbd{self.minor} M={where or self.where} T={self.folder}\n"
+            f"see() {{ look_service x {self.minor} $D $M - -; }}; attach() {{ mount_service {self.minor} $M noatime "
+            "$D; }\n"
+            "logger() { :; }; is_stranger() { :; }\n"
+        )
         script = f"{SCRIPT}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
         return run("unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", script)
 
     def layer(self, kind, words, **how):
         one = ExpectedService("x", self.minor, "", self.where, "", "", ())
-        return service_fact(f"{kind} x", Sections.cut(self.call(f"{words}\nsee; say end 1", **how)), one)
+        return service_layer_fact(f"{kind} x", OutputSections.parse(self.call(f"{words}\nsee; say end 1", **how)), one)
 
 
 @pytest.fixture
@@ -64,13 +70,15 @@ def node(tmp_path):
 
 
 def test_a_look_writes_nothing_to_the_file_system(node):
-    said = node.call("state() { sync -f $M; stat -c '%u %x %y %z' $M; cksum <$T/disk; }\n"
-                     "a=$(state); see; [ \"$a\" = \"$(state)\" ] && echo same")
+    said = node.call(
+        "state() { sync -f $M; stat -c '%u %x %y %z' $M; cksum <$T/disk; }\n"
+        'a=$(state); see; [ "$a" = "$(state)" ] && echo same'
+    )
     assert {"used", "same"} <= set(said.split())
 
 
 def test_a_file_system_that_has_shut_down_is_failed_whatever_its_options_say(node):
-    said = node.call(f'{SHUT_DOWN}; mounted_at $M; mount_health $M $D')
+    said = node.call(f"{SHUT_DOWN}; mounted_at $M; mount_health $M $D")
     assert said == "refuses Input/output error\n"
     assert node.layer("mount", SHUT_DOWN).state is Layer.FAILED
 
@@ -112,18 +120,22 @@ def test_a_mount_point_that_cannot_be_sealed_is_a_note(node):
 
 
 READY = "await 10 test -e $T/ready"
-MAPS = ("import ctypes, os, time; file = os.open('$M/f', 0); ctypes.CDLL(None).mmap(None, 1, 1, 1, file, 0); os.close(file); "
-        "open('$T/ready', 'w'); time.sleep(60)")
+MAPS = (
+    "import ctypes, os, time; file = os.open('$M/f', 0); ctypes.CDLL(None).mmap(None, 1, 1, 1, file, 0); "
+    "os.close(file); open('$T/ready', 'w'); time.sleep(60)"
+)
 USERS = {
     "a shell": (f"(cd $M; touch $T/ready; exec sleep 60) & {READY}", "uses"),
     "one that ignores SIGTERM": (f"(trap '' TERM; cd $M; touch $T/ready; exec sleep 60) & {READY}", "uses"),
     "a mapped file": (f'echo x >$M/f; python3 -c "{MAPS}" & {READY}', "/at/f"),
     "a bind mount": ("mkdir $T/bound $M/in; mount --bind $M/in $T/bound", "/bound is mounted from it"),
-    "a shell in a bind mount": (f"mkdir $T/bound; mount --bind $M $T/bound; (cd $T/bound; touch $T/ready; exec sleep 60) & {READY}",
-                                "uses"),
-    "a mount below it": ("mkdir \"$M/a b\"; mount -t tmpfs below \"$M/a b\"", "/at/a b is mounted from it or below it"),
+    "a shell in a bind mount": (
+        f"mkdir $T/bound; mount --bind $M $T/bound; (cd $T/bound; touch $T/ready; exec sleep 60) & {READY}",
+        "uses",
+    ),
+    "a mount below it": ('mkdir "$M/a b"; mount -t tmpfs below "$M/a b"', "/at/a b is mounted from it or below it"),
     "a loop device": ("truncate -s 1M $M/image; losetup -f $M/image", "is a file in it"),
-    "a container": (f"unshare -m sh -c \"touch $T/ready; exec sleep 60\" & {READY}", "a copy of the mount"),
+    "a container": (f'unshare -m sh -c "touch $T/ready; exec sleep 60" & {READY}', "a copy of the mount"),
 }
 
 
@@ -137,11 +149,16 @@ def test_a_user_refuses_a_typed_stop_and_is_ended_by_a_forced_one(node, user):
 
 
 def test_a_forced_stop_frees_the_device_of_a_frozen_file_system(node):
-    assert node.call("fsfreeze -f $M; free_device $D && python3 -c \"import os; os.open('$D', os.O_EXCL)\" && echo free") == "free\n"
+    assert (
+        node.call("fsfreeze -f $M; free_device $D && python3 -c \"import os; os.open('$D', os.O_EXCL)\" && echo free")
+        == "free\n"
+    )
 
 
 def test_a_copy_that_goes_with_the_mount_is_nobody(node):
     """Each unit with PrivateTmp has one."""
-    said = node.call(f"unshare -m --propagation slave sh -c \"touch $T/ready; exec sleep 60\" & {READY}\n"
-                     "nobody_in $M && free_device $D && kill -0 $! && echo spared")
+    said = node.call(
+        f'unshare -m --propagation slave sh -c "touch $T/ready; exec sleep 60" & {READY}\n'
+        "nobody_in $M && free_device $D && kill -0 $! && echo spared"
+    )
     assert said == "spared\n"

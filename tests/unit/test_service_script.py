@@ -1,4 +1,5 @@
-"""What a node runs for a service, on this machine's kernel: an address that moves between two hosts, and who uses a folder."""
+"""What a node runs for a service, on this machine's kernel: an address that moves between two hosts, and who uses a
+folder."""
 
 from __future__ import annotations
 
@@ -17,9 +18,21 @@ from orchestrator.probes import stack as stack_probe
 from orchestrator.stack import service
 from orchestrator.stack import steps as stack
 
-SCRIPT = "\n".join((look.SCRIPT, stack_probe.SCRIPT, service_probe.SCRIPT, drbd.SCRIPT, stack.SCRIPT, service.SCRIPT, "which_generation"))
+SCRIPT = "\n".join(
+    (
+        look.SCRIPT,
+        stack_probe.SCRIPT,
+        service_probe.SCRIPT,
+        drbd.SCRIPT,
+        stack.SCRIPT,
+        service.SCRIPT,
+        "which_generation",
+    )
+)
 ADDRESS = "10.99.0.50"
-needs_network = pytest.mark.skipif(os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping"))), reason="it needs root, ip and ping")
+needs_network = pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping"))), reason="it needs root, ip and ping"
+)
 
 
 def run(*argv, code=0):
@@ -84,7 +97,9 @@ def test_clients_are_told_where_the_address_is_now(hosts):
 
 @needs_network
 def test_an_address_of_no_network_is_refused(hosts):
-    assert "no interface of this node is in the network of 192.0.2.50/24" in hosts[1].call("add_address 192.0.2.50/24 -", code=1)
+    assert "no interface of this node is in the network of 192.0.2.50/24" in hosts[1].call(
+        "add_address 192.0.2.50/24 -", code=1
+    )
     assert hosts[1].call("look_address 192.0.2.50 -") == ""
 
 
@@ -115,17 +130,24 @@ def test_an_ipv6_address_that_the_other_node_still_had_is_added_anew(hosts):
 def test_another_address_of_the_same_network_stays(hosts):
     one = hosts[1]
     one.call("for all in all eth0; do echo 0 >/proc/sys/net/ipv4/conf/$all/promote_secondaries; done")
-    said = one.call("add_address 192.0.2.50/24 eth0; ip addr add 192.0.2.51/24 dev eth0; remove_address 192.0.2.50 -; ip -o addr show")
+    said = one.call(
+        "add_address 192.0.2.50/24 eth0; ip addr add 192.0.2.51/24 dev eth0; remove_address 192.0.2.50 -; ip -o addr "
+        "show"
+    )
     assert ("192.0.2.50" in said, "192.0.2.51" in said) == (False, True)
 
 
 @needs_network
 def test_a_kernel_that_would_announce_another_address_is_seen(hosts):
-    said = hosts[1].call(f"echo 2 >/proc/sys/net/ipv4/conf/all/arp_announce; have() {{ false; }}; look_address {ADDRESS} -")
+    said = hosts[1].call(
+        f"echo 2 >/proc/sys/net/ipv4/conf/all/arp_announce; have() {{ false; }}; look_address {ADDRESS} -"
+    )
     assert "unannounced" in said
 
 
-@pytest.mark.parametrize(("version", "option"), [("arping from iputils 20221126", "-s"), ("arping: invalid option -- 'V'", "-S")])
+@pytest.mark.parametrize(
+    ("version", "option"), [("arping from iputils 20221126", "-s"), ("arping: invalid option -- 'V'", "-S")]
+)
 def test_each_arping_is_told_to_send_from_the_address(tmp_path, version, option):
     arping = f'arping() {{ if [ "$1" = -V ]; then echo "{version}"; else echo "$*" >{tmp_path}/sent; fi; }}'
     run("sh", "-c", f"{SCRIPT}\n{arping}; tell_neighbours {ADDRESS} eth0; wait")
@@ -139,7 +161,11 @@ def test_a_unit_that_starts_at_boot_by_its_real_name_or_by_a_socket_is_found(tmp
         (tmp_path / name).touch()
         (wants / name).symlink_to(tmp_path / name)
     (tmp_path / "mysql.service").symlink_to("mariadb.service")
-    said = run("sh", "-c", SCRIPT.replace("/etc/systemd/system", str(tmp_path)) + "\nother_starters mysql.service; echo $more_units")
+    said = run(
+        "sh",
+        "-c",
+        SCRIPT.replace("/etc/systemd/system", str(tmp_path)) + "\nother_starters mysql.service; echo $more_units",
+    )
     assert said.split() == [f"{wants}/mariadb.service", f"{wants}/mariadb.socket"]
 
 
@@ -190,12 +216,15 @@ def test_a_file_system_is_made_once_mounted_and_let_go_by_whoever_uses_it(tmp_pa
 
 
 def test_nobody_is_switched_off_where_it_cannot_be_asked_whether_he_serves(tmp_path):
-    """Without `ping` a node that serves clients was taken for a silent one, and what they had written since was lost."""
+    """Without `ping` a node that serves clients was taken for a silent one, and what they had written since was
+    lost."""
     script = SCRIPT.replace("/usr/local/sbin/orchestrate-fence", "echo fenced")
     alone = f"PATH={tmp_path}"
     assert "ping is not installed" in run("sh", "-c", f"{script}\n{alone}; fence_lost nas01 r0 192.0.2.50", code=76)
     assert run("sh", "-c", f"{script}\n{alone}; fence_lost nas01 r0") == "fenced --node nas01\n"
-    assert run("sh", "-c", f"{script}\nping() {{ return 1; }}; fence_lost nas01 r0 192.0.2.50") == "fenced --node nas01\n"
+    assert (
+        run("sh", "-c", f"{script}\nping() {{ return 1; }}; fence_lost nas01 r0 192.0.2.50") == "fenced --node nas01\n"
+    )
 
 
 V1 = "12:perf_event:/\n9:blkio:{0}\n1:name=systemd:{0}\n"
@@ -203,12 +232,21 @@ V2 = "0::{0}\n"
 
 
 @pytest.mark.parametrize("version", [V1, V2], ids=["v1, as on RHEL 8", "v2"])
-@pytest.mark.parametrize(("group", "somebody"), [
-    ("/user.slice/user-0.slice/session-3.scope", True), ("/system.slice/sshd.service", True), ("/system.slice/smb.service", False),
-    ("/system.slice/cron.service", True), ("/system.slice/backup.service", True), ("/system.slice/docker-4f.scope", True),
-    ("/init.scope", False),
-])
-def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_service_running(tmp_path, version, group, somebody):
+@pytest.mark.parametrize(
+    ("group", "somebody"),
+    [
+        ("/user.slice/user-0.slice/session-3.scope", True),
+        ("/system.slice/sshd.service", True),
+        ("/system.slice/smb.service", False),
+        ("/system.slice/cron.service", True),
+        ("/system.slice/backup.service", True),
+        ("/system.slice/docker-4f.scope", True),
+        ("/init.scope", False),
+    ],
+)
+def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_service_running(
+    tmp_path, version, group, somebody
+):
     process = tmp_path / "4711"
     process.mkdir()
     (process / "cwd").symlink_to("/srv/files")
@@ -216,7 +254,12 @@ def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_servic
     (process / "cgroup").write_text(version.format(group))
     (tmp_path / "mounts").write_text("/dev/drbd1 /srv/files ext4 rw 0 0\n")
     script = SCRIPT.replace("/proc/", f"{tmp_path}/")
-    said = run("sh", "-c", f"{script}\nsystemctl() {{ echo systemctl $*; }}; stop_units /srv/files smb.service", code=int(somebody))
+    said = run(
+        "sh",
+        "-c",
+        f"{script}\nsystemctl() {{ echo systemctl $*; }}; stop_units /srv/files smb.service",
+        code=int(somebody),
+    )
     assert ("process 4711 (bash) uses /srv/files" in said, "systemctl stop" in said) == (somebody, not somebody)
 
 

@@ -32,7 +32,12 @@ def test_the_other_node_serves_before_one_is_stopped_and_a_move_brings_it_back(t
         assert typed("up", "-q")[0] == 0
         code, out, said = typed("move", "files", "--json")
         assert code == 0, said
-        assert {**json.loads(out), "pause_seconds": 0} == {"service": "files", "node": "linux-nas01", "steps_sent": 8, "pause_seconds": 0}
+        assert {**json.loads(out), "pause_seconds": 0} == {
+            "service": "files",
+            "node": "linux-nas01",
+            "steps_sent": 8,
+            "pause_seconds": 0,
+        }
         assert typed("move", "files", "--to", "linux-nas01")[1] == "Nothing to do: files runs on linux-nas01 already.\n"
         code, _, said = typed("move", "file")
         assert (code, "It has: files" in said) == (2, True)

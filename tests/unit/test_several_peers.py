@@ -1,4 +1,5 @@
-"""A pair of DRBD 9 that has a third peer, or odd identifiers: what its events and metadata are read as. The texts are written by hand."""
+"""A pair of DRBD 9 that has a third peer, or odd identifiers: what its events and metadata are read as. The texts are
+written by hand."""
 
 from __future__ import annotations
 
@@ -6,66 +7,103 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import WANTED
-from orchestrator.probes.events2 import apply, parse_line
-from orchestrator.probes.look import Expected, read_look
+from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
+from orchestrator.probes.look import ExpectedResource, parse_node_facts
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.facts import ClusterFacts, NodeFacts
-from states.goal import Ledger
-from states.machines.pair import Pair
-from states.vocabulary import ConnectionState, Role
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import RunLedger
+from states.model.state_enums import ConnectionState, Role
 
 NAMES = ("fs1", "fs2")
 PEER = "exists connection name:r0 peer-node-id:{} conn-name:{} connection:{} role:{}"
-PEER_DEVICE = "exists peer-device name:r0 peer-node-id:{} conn-name:{} volume:0 replication:{} peer-disk:{} out-of-sync:{}"
-SPLIT = ("AAAAAAAAAAAAAAA1:1111111111111110:0000000000000000:0000000000000000:1:1:1:1:0:0:0:0:0:0:0:1",
-         "BBBBBBBBBBBBBBB0:1111111111111110:0000000000000000:0000000000000000:1:1:0:0:0:0:0:0:0:0:0:1")
+PEER_DEVICE = (
+    "exists peer-device name:r0 peer-node-id:{} conn-name:{} volume:0 replication:{} peer-disk:{} out-of-sync:{}"
+)
+SPLIT = (
+    "AAAAAAAAAAAAAAA1:1111111111111110:0000000000000000:0000000000000000:1:1:1:1:0:0:0:0:0:0:0:1",
+    "BBBBBBBBBBBBBBB0:1111111111111110:0000000000000000:0000000000000000:1:1:0:0:0:0:0:0:0:0:0:1",
+)
 
 
 def look(name: str, events: str, gi: str, peer: str = "") -> NodeFacts:
-    text = (f"\n==node\nuptime 5000.00\nboot_id boot-{name}\nhostname {name}\n\n==proc-drbd\nversion: 9.2.14 (api:2/proto:118-123)\n"
-            f"\n==resource r0\n\n==events r0\n{events}\n\n==disk r0\ngi {gi}\ndisk /dev/vdb\nsectors 20971520\n\n==end 5000.50\n")
-    return read_look(name, text, (Expected("r0", 1, "/dev/vdb", None, "192.0.2.1", 7788, node=peer),), 10.0)
+    text = (
+        "\n"
+        "==node\n"
+        "uptime 5000.00\n"
+        f"boot_id boot-{name}\n"
+        f"hostname {name}\n"
+        "\n"
+        "==proc-drbd\n"
+        "version: 9.2.14 (api:2/proto:118-123)\n"
+        "\n"
+        "==resource r0\n"
+        "\n"
+        "==events r0\n"
+        f"{events}\n"
+        "\n"
+        "==disk r0\n"
+        f"gi {gi}\n"
+        "disk /dev/vdb\n"
+        "sectors 20971520\n"
+        "\n"
+        "==end 5000.50\n"
+    )
+    return parse_node_facts(
+        name, text, (ExpectedResource("r0", 1, "/dev/vdb", None, "192.0.2.1", 7788, node=peer),), 10.0
+    )
 
 
 def with_third(name: str, role: str, third_disk: str, link: str = "StandAlone") -> str:
     """The third peer is listed first, and last: where it stands says nothing."""
     other = next(each for each in NAMES if each != name)
-    return "\n".join((
-        f"exists resource name:r0 role:{role} suspended:no",
-        PEER.format(2, "fs3", "Connected", "Secondary"), PEER.format(NAMES.index(other), other, link, "Unknown"),
-        "exists device name:r0 volume:0 minor:1 disk:UpToDate client:no quorum:yes size:10485404",
-        PEER_DEVICE.format(NAMES.index(other), other, "Off", "DUnknown", 4096), PEER_DEVICE.format(2, "fs3", "Established", third_disk, 0),
-        "exists -",
-    ))
+    return "\n".join(
+        (
+            f"exists resource name:r0 role:{role} suspended:no",
+            PEER.format(2, "fs3", "Connected", "Secondary"),
+            PEER.format(NAMES.index(other), other, link, "Unknown"),
+            "exists device name:r0 volume:0 minor:1 disk:UpToDate client:no quorum:yes size:10485404",
+            PEER_DEVICE.format(NAMES.index(other), other, "Off", "DUnknown", 4096),
+            PEER_DEVICE.format(2, "fs3", "Established", third_disk, 0),
+            "exists -",
+        )
+    )
 
 
 def found(*nodes: NodeFacts) -> Diagnosis:
     facts = ClusterFacts(nodes)
-    return diagnose(Pair.of(facts, evolve(WANTED, nodes=NAMES), Ledger()), facts)
+    return diagnose(Pair.from_facts(facts, evolve(WANTED, nodes=NAMES), RunLedger()), facts)
 
 
 @pytest.mark.parametrize("third_disk", ["Diskless", "UpToDate"])
 @pytest.mark.parametrize("named", [True, False])
 def test_only_the_link_between_the_two_counts(third_disk: str, named: bool) -> None:
-    nodes = [look(name, with_third(name, role, third_disk), gi, peer if named else "")
-             for name, role, gi, peer in zip(NAMES, ("Primary", "Secondary"), SPLIT, NAMES[::-1], strict=True)]
+    nodes = [
+        look(name, with_third(name, role, third_disk), gi, peer if named else "")
+        for name, role, gi, peer in zip(NAMES, ("Primary", "Secondary"), SPLIT, NAMES[::-1], strict=True)
+    ]
     said = found(*nodes)
     assert said.kind is Cause.SPLIT_BRAIN, said
-    for side in ClusterFacts(tuple(nodes)).sides("r0", NAMES):
+    for side in ClusterFacts(tuple(nodes)).resource_sides("r0", NAMES):
         assert (side.connection, side.out_of_sync) == (ConnectionState.STAND_ALONE, 4096)
 
 
 def test_what_happens_to_a_third_peer_is_not_about_the_pair() -> None:
-    """Only the identifiers have to be read again: a Primary that loses a peer takes a new one, which is in what it says to each."""
+    """Only the identifiers have to be read again: a Primary that loses a peer takes a new one, which is in what it says
+    to each."""
     side = look("fs1", with_third("fs1", "Primary", "UpToDate", "Connected"), SPLIT[0], "fs2").side("r0")
-    lost = parse_line("change connection name:r0 peer-node-id:2 conn-name:fs3 connection:Connecting role:Unknown")
-    ours = parse_line("change connection name:r0 peer-node-id:1 conn-name:fs2 connection:Connecting role:Unknown")
+    lost = parse_events2_line(
+        "change connection name:r0 peer-node-id:2 conn-name:fs3 connection:Connecting role:Unknown"
+    )
+    ours = parse_events2_line(
+        "change connection name:r0 peer-node-id:1 conn-name:fs2 connection:Connecting role:Unknown"
+    )
     assert lost is not None
     assert ours is not None
-    after = apply(lost, side)
+    after = apply_drbd_event(lost, side)
     assert after.identifiers is None
     assert evolve(after, links=side.links, identifiers=side.identifiers) == side
-    assert apply(ours, side).connection is ConnectionState.CONNECTING
+    assert apply_drbd_event(ours, side).connection is ConnectionState.CONNECTING
 
 
 def test_identifiers_are_those_towards_the_peer() -> None:
@@ -78,28 +116,45 @@ def test_identifiers_are_those_towards_the_peer() -> None:
 
 def alone(role: str, disk: str, peer: str) -> str:
     number = NAMES.index(peer)
-    return "\n".join((f"exists resource name:r0 role:{role} suspended:no", PEER.format(number, peer, "Connecting", "Unknown"),
-                      f"exists device name:r0 volume:0 minor:1 disk:{disk} size:10485404",
-                      PEER_DEVICE.format(number, peer, "Off", "DUnknown", 16384)))
+    return "\n".join(
+        (
+            f"exists resource name:r0 role:{role} suspended:no",
+            PEER.format(number, peer, "Connecting", "Unknown"),
+            f"exists device name:r0 volume:0 minor:1 disk:{disk} size:10485404",
+            PEER_DEVICE.format(number, peer, "Off", "DUnknown", 16384),
+        )
+    )
 
 
-@pytest.mark.parametrize(("outdated", "own"), [
-    ("AAAAAAAAAAAAAAA0:2222222222222220:3333333333333330:0000000000000000", False),  # it was the source of a resync, and missed its end
-    ("CCCCCCCCCCCCCCC0:AAAAAAAAAAAAAAA0:2222222222222220:0000000000000000", True),   # it went on from what the Primary has
-    ("CCCCCCCCCCCCCCC0:DDDDDDDDDDDDDDD0:AAAAAAAAAAAAAAA0:0000000000000000", True),   # ... long ago
-])
+@pytest.mark.parametrize(
+    ("outdated", "own"),
+    [
+        (
+            "AAAAAAAAAAAAAAA0:2222222222222220:3333333333333330:0000000000000000",
+            False,
+        ),  # it was the source of a resync, and missed its end
+        (
+            "CCCCCCCCCCCCCCC0:AAAAAAAAAAAAAAA0:2222222222222220:0000000000000000",
+            True,
+        ),  # it went on from what the Primary has
+        ("CCCCCCCCCCCCCCC0:DDDDDDDDDDDDDDD0:AAAAAAAAAAAAAAA0:0000000000000000", True),  # ... long ago
+    ],
+)
 @pytest.mark.parametrize("role", ["Primary", "Secondary"])
 def test_an_outdated_side_is_never_the_newer_one(outdated: str, own: bool, role: str) -> None:
     mark = "1" if role == "Primary" else "0"
-    good = look("fs1", alone(role, "UpToDate", "fs2"),
-                f"AAAAAAAAAAAAAAA{mark}:0000000000000000:2222222222222220:0000000000000000:1:1:{mark}:{mark}:0:0:0:0:0:0:0:1")
+    good = look(
+        "fs1",
+        alone(role, "UpToDate", "fs2"),
+        f"AAAAAAAAAAAAAAA{mark}:0000000000000000:2222222222222220:0000000000000000:1:1:{mark}:{mark}:0:0:0:0:0:0:0:1",
+    )
     old = look("fs2", alone("Secondary", "Outdated", "fs1"), f"{outdated}:1:0:0:0:0:0:0:0:0:0:0:1")
     said = found(good, old)
     assert said.kind is Cause.WRONG_WAY, said
     assert said.summary.startswith("fs1 is UpToDate and has the good data; fs2 is Outdated")
-    assert "on fs2: sh -c 'drbdadm disconnect r0; drbdadm connect --discard-my-data r0" in said.type_next
-    assert "on fs1" not in said.type_next
-    assert ("keep them first" in said.type_next) is own
+    assert "on fs2: sh -c 'drbdadm disconnect r0; drbdadm connect --discard-my-data r0" in said.advice_text
+    assert "on fs1" not in said.advice_text
+    assert ("keep them first" in said.advice_text) is own
 
 
 def test_a_running_primary_has_not_crashed() -> None:

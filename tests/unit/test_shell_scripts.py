@@ -19,19 +19,46 @@ EXCUSED = {
     2154: "set by another part of the same script",
     2317: "called by another part of the same script",
 }
-UNQUOTED = frozenset({
-    "STATE", "all", "code", "device", "folders", "generation", "level", "line", "link", "more", "mounts", "names", "node", "old",
-    "paths", "pids", "rule", "shared", "stat", "state", "stopped", "there", "tool", "units", "victim", "wait", "3",
-})
+UNQUOTED = frozenset(
+    {
+        "STATE",
+        "all",
+        "code",
+        "device",
+        "folders",
+        "generation",
+        "level",
+        "line",
+        "link",
+        "more",
+        "mounts",
+        "names",
+        "node",
+        "old",
+        "paths",
+        "pids",
+        "rule",
+        "shared",
+        "stat",
+        "state",
+        "stopped",
+        "there",
+        "tool",
+        "units",
+        "victim",
+        "wait",
+        "3",
+    }
+)
 """Variables that stand without quotes: constants, numbers, names that were checked, and lists that are to be split."""
 HERE_ALONE = {
     ("orchestrator/probes/look_stack.sh", 3013): "dash and bash both know `-nt`",
     ("orchestrator/supervisor/observe/follow.sh", 3045): "only where bash runs it",
     ("orchestrator/probes/look_disk.sh", 2017): "whole sectors are wanted: divided first on purpose",
     ("orchestrator/probes/look_definition.sh", 2069): "only what goes to stderr is wanted",
-    ("orchestrator/recovery/files.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/recovery/save.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/recovery/save.sh", 2046): "a list with colons, to be split at them",
+    ("orchestrator/recovery/file_changes.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/recovery/save_blocks.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/recovery/save_blocks.sh", 2046): "a list with colons, to be split at them",
     ("orchestrator/stack/act.sh", 2016): "a word for printf",
     ("orchestrator/stack/act.sh", 2046): "a list of files, to be split",
     ("orchestrator/stack/act.sh", 2094): "it is appended to, and only its last byte is read",
@@ -40,12 +67,18 @@ HERE_ALONE = {
 }
 
 
-@pytest.mark.skipif(shutil.which("shellcheck") is None and not os.environ.get("CI"), reason="shellcheck is not here (Debian: shellcheck)")
+@pytest.mark.skipif(
+    shutil.which("shellcheck") is None and not os.environ.get("CI"),
+    reason="shellcheck is not here (Debian: shellcheck)",
+)
 def test_shellcheck_finds_nothing() -> None:
     scripts = sorted(path for folder in ("orchestrator", "fixtures", "tests") for path in (HERE / folder).rglob("*.sh"))
     of_bash = [path for path in scripts if path.read_text().startswith("#!/bin/bash")]
     notes = []
-    for shell, paths in (("bash", of_bash), ("sh", [path for path in scripts if path not in of_bash])):  # a part has no first line
+    for shell, paths in (
+        ("bash", of_bash),
+        ("sh", [path for path in scripts if path not in of_bash]),
+    ):  # a part has no first line
         argv = ["shellcheck", f"--shell={shell}", "--format=json", *(str(path.relative_to(HERE)) for path in paths)]
         notes += json.loads(subprocess.run(argv, cwd=HERE, capture_output=True, text=True, timeout=120).stdout)
     wrong = []
@@ -53,7 +86,7 @@ def test_shellcheck_finds_nothing() -> None:
         if one["code"] in EXCUSED or (one["file"], one["code"]) in HERE_ALONE:
             continue
         line = (HERE / one["file"]).read_text().splitlines()[one["line"] - 1].expandtabs(8)
-        name = line[one["column"] - 1:one["endColumn"] - 1].strip("${}").partition("%")[0]
+        name = line[one["column"] - 1 : one["endColumn"] - 1].strip("${}").partition("%")[0]
         if one["code"] != 2086 or name not in UNQUOTED:
             wrong.append(f"{one['file']}:{one['line']}: SC{one['code']} {one['message']}")
     assert wrong == []

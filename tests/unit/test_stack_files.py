@@ -1,4 +1,5 @@
-"""What the layers above DRBD read, rendered; what of it is secret; and what of a node's files may be written over unasked."""
+"""What the layers above DRBD read, rendered; what of it is secret; and what of a node's files may be written over
+unasked."""
 
 from __future__ import annotations
 
@@ -10,27 +11,40 @@ import pytest
 
 from orchestrator.config import Config
 from orchestrator.probes import look, stack
-from orchestrator.probes.stack import of_the_package
-from orchestrator.stack.files import NodeFile, as_agents_read, files_of, lvm_conf, programs, samba_conf
-from orchestrator.stack.sender import Sender
-from orchestrator.stack.steps import SCRIPT, expected_stack, words
-from orchestrator.written import FENCE_PATH
-from states.goal import Do, Step
+from orchestrator.probes.stack import is_package_default_file
+from orchestrator.stack.files import (
+    NodeFile,
+    quote_fence_agent_option,
+    render_lvm_conf,
+    render_samba_conf,
+    required_programs,
+    stack_config_files,
+)
+from orchestrator.stack.sender import StepContext
+from orchestrator.stack.steps import SCRIPT, expected_stack, layer_step_argv
+from orchestrator.text.file_templates import FENCE_PATH
+from states.model.goal import Action, Step
 from tests.unit.stack_cluster import CTDB, FENCED, ONE, OTHER, PLAIN, facts_of, loaded
 
 WRITTEN = "# written by orchestrate from cluster.toml"
 
 
 def files(config: Config, node: str = ONE) -> dict[str, NodeFile]:
-    return {file.path: file for file in files_of(config, node)}
+    return {file.path: file for file in stack_config_files(config, node)}
 
 
 def test_membership_is_on_the_replication_addresses_and_encrypted(tmp_path: Path) -> None:
     config = loaded(tmp_path, FENCED.replace("[share.public]", "[corosync]\ntoken = 5000\nport = 5500\n[share.public]"))
     text = files(config)["/etc/corosync/corosync.conf"].text
     assert text.startswith(WRITTEN)
-    for line in ("cluster_name: NASCluster", "token: 5000", "mcastport: 5500", "crypto_cipher: aes256", "two_node: 1",
-                 "provider: corosync_votequorum"):
+    for line in (
+        "cluster_name: NASCluster",
+        "token: 5000",
+        "mcastport: 5500",
+        "crypto_cipher: aes256",
+        "two_node: 1",
+        "provider: corosync_votequorum",
+    ):
         assert f"\t{line}\n" in text, line
     nodes = re.findall(r"name: (\S+)\n\t\tnodeid: (\d)\n\t\tring0_addr: (\S+)", text)
     assert nodes == [(ONE, "1", "10.98.0.11"), (OTHER, "2", "10.98.0.12")]
@@ -40,13 +54,16 @@ def test_membership_is_on_the_replication_addresses_and_encrypted(tmp_path: Path
 
 def test_the_shared_files_are_the_same_on_every_node(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
-    assert files_of(config, ONE) == files_of(config, OTHER)
+    assert stack_config_files(config, ONE) == stack_config_files(config, OTHER)
 
 
-@pytest.mark.parametrize(("text", "says", "paths"), [
-    (PLAIN, "enable_fencing=0", 0),
-    (FENCED, f"enable_fencing=1\nfence_all {FENCE_PATH}", 6),
-])
+@pytest.mark.parametrize(
+    ("text", "says", "paths"),
+    [
+        (PLAIN, "enable_fencing=0", 0),
+        (FENCED, f"enable_fencing=1\nfence_all {FENCE_PATH}", 6),
+    ],
+)
 def test_the_lock_manager_is_told_how_to_fence(tmp_path: Path, text: str, says: str, paths: int) -> None:
     found = files(loaded(tmp_path, text))
     assert found["/etc/dlm/dlm.conf"].text == f"{WRITTEN}; `orchestrate plan` shows any difference\n{says}\n"
@@ -54,23 +71,23 @@ def test_the_lock_manager_is_told_how_to_fence(tmp_path: Path, text: str, says: 
 
 
 def test_lvm_sees_no_disk_below_drbd_and_every_other(tmp_path: Path) -> None:
-    text = FENCED + '[resource.r1]\ndisks = {"%s" = "/dev/sdb", "%s" = "/dev/sdc"}\nminor = 2\nport = 7790\n' % (ONE, OTHER)  # noqa: UP031
+    text = FENCED + f'[resource.r1]\ndisks = {{"{ONE}" = "/dev/sdb", "{OTHER}" = "/dev/sdc"}}\nminor = 2\nport = 7790\n'
     config = loaded(tmp_path, text)
-    assert 'global_filter = [ "r|^/dev/ubdb$|", "r|^/dev/sdb$|" ]' in lvm_conf(config, ONE)
-    assert '"r|^/dev/sdc$|"' in lvm_conf(config, OTHER)
-    assert '"a|' not in lvm_conf(config, ONE), "one accepted name of a disk is enough to accept it"
-    assert "use_lvmlockd = 1" in lvm_conf(config, ONE)
-    assert "\tuse_devicesfile = 0\n" in lvm_conf(config, ONE), "with a devices file LVM ignores every filter"
+    assert 'global_filter = [ "r|^/dev/ubdb$|", "r|^/dev/sdb$|" ]' in render_lvm_conf(config, ONE)
+    assert '"r|^/dev/sdc$|"' in render_lvm_conf(config, OTHER)
+    assert '"a|' not in render_lvm_conf(config, ONE), "one accepted name of a disk is enough to accept it"
+    assert "use_lvmlockd = 1" in render_lvm_conf(config, ONE)
+    assert "\tuse_devicesfile = 0\n" in render_lvm_conf(config, ONE), "with a devices file LVM ignores every filter"
     named = loaded(tmp_path, FENCED.replace('"/dev/ubdb"', '"/dev/vg0/nas+data.1"'))
-    assert '"r|^/dev/vg0/nas[+]data[.]1$|"' in lvm_conf(named, ONE), "in a pattern + and . mean something else"
+    assert '"r|^/dev/vg0/nas[+]data[.]1$|"' in render_lvm_conf(named, ONE), "in a pattern + and . mean something else"
 
 
 def test_shares_are_rendered_with_their_options(tmp_path: Path) -> None:
     text = CTDB.replace('filesystem = "opt"\n', 'filesystem = "opt"\npath = "team/x"\noptions = {"guest ok" = "yes"}\n')
-    found = samba_conf(loaded(tmp_path, text))
+    found = render_samba_conf(loaded(tmp_path, text))
     assert "[global]\n\tclustering = yes\n" in found
     assert "[public]\n\tpath = /opt/team/x\n\tread only = no\n\tguest ok = yes" in found
-    plain = samba_conf(loaded(tmp_path, FENCED))
+    plain = render_samba_conf(loaded(tmp_path, FENCED))
     assert "clustering" not in plain
     assert "\tpath = /opt\n" in plain
 
@@ -78,23 +95,31 @@ def test_shares_are_rendered_with_their_options(tmp_path: Path) -> None:
 def test_there_is_no_samba_file_where_nothing_is_served(tmp_path: Path) -> None:
     assert "/etc/samba/orchestrate.conf" in files(loaded(tmp_path, CTDB))
     assert "/etc/samba/orchestrate.conf" not in files(loaded(tmp_path, CTDB.replace('"ctdb"', '"none"')))
-    assert "/etc/samba/orchestrate.conf" not in files(loaded(tmp_path, FENCED.replace('[share.public]\nfilesystem = "opt"', "")))
+    assert "/etc/samba/orchestrate.conf" not in files(
+        loaded(tmp_path, FENCED.replace('[share.public]\nfilesystem = "opt"', ""))
+    )
 
 
 def test_who_is_shot_how_is_one_table(tmp_path: Path) -> None:
     text = FENCED.replace("[share.public]", "[corosync]\nfence_delay = 7\n[share.public]").replace(
-        f'[node.{OTHER}.fence]\nagent = "fence_ipmilan"', f'[node.{OTHER}.fence]\nagent = "fence_ipmilan"\naction = "reboot"\ntimeout = 60')
+        f'[node.{OTHER}.fence]\nagent = "fence_ipmilan"',
+        f'[node.{OTHER}.fence]\nagent = "fence_ipmilan"\naction = "reboot"\ntimeout = 60',
+    )
     found = files(loaded(tmp_path, text))
     table = found["/etc/orchestrate/fence/nodes"].text
     assert table == f"1 {ONE} agent fence_ipmilan off 20 7\n2 {OTHER} agent fence_ipmilan reboot 60 0\n"
-    assert found[f"/etc/orchestrate/fence/{ONE}"].text == "ip=10.99.0.1\nipport=6231\nusername=admin\npassword=hush-hush\n"
+    assert (
+        found[f"/etc/orchestrate/fence/{ONE}"].text == "ip=10.99.0.1\nipport=6231\nusername=admin\npassword=hush-hush\n"
+    )
     assert found[FENCE_PATH].mode == "0755"
 
 
-@pytest.mark.parametrize("password", ["plain", '"quoted"', "blank at its end ", " before", '"', '""', "a=b#c", '"one" and "two"', "tab\t"])
+@pytest.mark.parametrize(
+    "password", ["plain", '"quoted"', "blank at its end ", " before", '"', '""', "a=b#c", '"one" and "two"', "tab\t"]
+)
 def test_an_agent_gets_its_options_as_they_were_written(password: str) -> None:
     """fencing.py takes the line's ends off, then one pair of quotes around the value."""
-    line = f"password={as_agents_read(password)}\n".strip()
+    line = f"password={quote_fence_agent_option(password)}\n".strip()
     assert re.sub('^"(.*)"$', "\\1", line.partition("=")[2]) == password
 
 
@@ -106,18 +131,26 @@ def test_a_human_is_in_the_table_too(tmp_path: Path) -> None:
 def test_secrets_are_for_root_and_in_nothing_that_is_printed(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
     assert "hush-hush" not in repr(config)
-    secret = [file for file in files_of(config, ONE) if "hush-hush" in file.text]
+    secret = [file for file in stack_config_files(config, ONE) if "hush-hush" in file.text]
     assert {file.path for file in secret} == {f"/etc/orchestrate/fence/{name}" for name in (ONE, OTHER)}
     assert all(file.secret and file.mode == "0600" for file in secret)
-    assert "hush-hush" not in repr(files_of(config, ONE))
+    assert "hush-hush" not in repr(stack_config_files(config, ONE))
     assert "hush-hush" not in repr(expected_stack(config, ONE))
 
 
 def test_the_programs_that_have_to_be_there(tmp_path: Path) -> None:
     lowest = {"corosync", "dlm_controld", "lvmlockd", "vgs", "mkfs.gfs2"}
-    assert set(programs(loaded(tmp_path, PLAIN), ONE)) == {*lowest, "smbd"}
-    assert set(programs(loaded(tmp_path, CTDB), ONE)) == {*lowest, "smbd", "ctdbd", "samba/vfs/fileid.so", "fence_ipmilan"}
-    assert set(programs(loaded(tmp_path, PLAIN.replace('[share.public]\nfilesystem = "opt"', "")), ONE)) == lowest
+    assert set(required_programs(loaded(tmp_path, PLAIN), ONE)) == {*lowest, "smbd"}
+    assert set(required_programs(loaded(tmp_path, CTDB), ONE)) == {
+        *lowest,
+        "smbd",
+        "ctdbd",
+        "samba/vfs/fileid.so",
+        "fence_ipmilan",
+    }
+    assert (
+        set(required_programs(loaded(tmp_path, PLAIN.replace('[share.public]\nfilesystem = "opt"', "")), ONE)) == lowest
+    )
 
 
 SMB_CONF = """\
@@ -142,7 +175,7 @@ def test_every_share_that_several_nodes_serve_gets_fileid_and_keeps_its_own_modu
     from fixtures.sim.stack.stage import Scene, play
 
     config = loaded(tmp_path, CTDB)
-    start = words(Step(Do.START_LAYER, ONE, "", "samba"), Sender(config, facts_of(config), ""))
+    start = layer_step_argv(Step(Action.START_LAYER, ONE, "", "samba"), StepContext(config, facts_of(config), ""))
     assert start == ["start_samba", "/etc/samba/smb.conf", "/opt"]
     script = "\n".join((look.SCRIPT, stack.SCRIPT, SCRIPT, "include_shares /etc/samba/smb.conf /opt"))
     found: list[str] = []
@@ -150,12 +183,14 @@ def test_every_share_that_several_nodes_serve_gets_fileid_and_keeps_its_own_modu
     async def act(scene: Scene) -> None:
         machine = scene.world.machines[0]
         machine.files.makedirs("/etc/samba")
-        machine.files.write("/etc/samba/orchestrate.conf", samba_conf(config))
+        machine.files.write("/etc/samba/orchestrate.conf", render_samba_conf(config))
         machine.files.write("/etc/samba/smb.conf", SMB_CONF)
         for _ in range(2):  # the second time changes nothing
             said = await machine.run(("sh", "-c", script), pace=sleep)
             assert said.code == 0, said
-            found.append(machine.files.read("/etc/samba/smb.conf") + machine.files.read("/etc/samba/orchestrate.modules.conf"))
+            found.append(
+                machine.files.read("/etc/samba/smb.conf") + machine.files.read("/etc/samba/orchestrate.modules.conf")
+            )
 
     assert not play(0, act).unknown()
     assert found[0] == found[1]
@@ -181,25 +216,32 @@ nodelist {
 """
 
 
-@pytest.mark.parametrize(("path", "text", "theirs"), [
-    ("/etc/corosync/corosync.conf", DEBIANS, True),
-    ("/etc/corosync/corosync.conf", DEBIANS.replace("127.0.0.1", "10.0.0.1"), False),
-    ("/etc/corosync/corosync.conf", DEBIANS.replace("debian", "mine"), False),
-    ("/etc/corosync/corosync.conf", "", False),
-    ("/etc/lvm/lvmlocal.conf", "# This is a local configuration file\nlocal {\n\t# system_id = \"\"\n}\n", True),
-    ("/etc/lvm/lvmlocal.conf", "local {\n\tsystem_id = \"x\"\n}\n", False),
-    ("/etc/dlm/dlm.conf", "\n# nothing\n", True),
-    ("/etc/ctdb/ctdb.conf", "[logging]\n\tlocation = syslog\n\tlog level = NOTICE\n[cluster]\n\t# cluster lock = x\n", True),
-    ("/etc/ctdb/ctdb.conf", "[logging]\n\tlocation = syslog\n[cluster]\n\tcluster lock = /srv/x\n", False),
-    ("/etc/dlm/dlm.conf", "enable_fencing=1\n", False),
-])
+@pytest.mark.parametrize(
+    ("path", "text", "theirs"),
+    [
+        ("/etc/corosync/corosync.conf", DEBIANS, True),
+        ("/etc/corosync/corosync.conf", DEBIANS.replace("127.0.0.1", "10.0.0.1"), False),
+        ("/etc/corosync/corosync.conf", DEBIANS.replace("debian", "mine"), False),
+        ("/etc/corosync/corosync.conf", "", False),
+        ("/etc/lvm/lvmlocal.conf", '# This is a local configuration file\nlocal {\n\t# system_id = ""\n}\n', True),
+        ("/etc/lvm/lvmlocal.conf", 'local {\n\tsystem_id = "x"\n}\n', False),
+        ("/etc/dlm/dlm.conf", "\n# nothing\n", True),
+        (
+            "/etc/ctdb/ctdb.conf",
+            "[logging]\n\tlocation = syslog\n\tlog level = NOTICE\n[cluster]\n\t# cluster lock = x\n",
+            True,
+        ),
+        ("/etc/ctdb/ctdb.conf", "[logging]\n\tlocation = syslog\n[cluster]\n\tcluster lock = /srv/x\n", False),
+        ("/etc/dlm/dlm.conf", "enable_fencing=1\n", False),
+    ],
+)
 def test_what_a_package_put_there_for_want_of_better(path: str, text: str, theirs: bool) -> None:
-    assert of_the_package(path, text) == theirs
+    assert is_package_default_file(path, text) == theirs
 
 
 def test_no_file_of_ours_is_taken_for_a_packages(tmp_path: Path) -> None:
-    for file in files_of(loaded(tmp_path, CTDB), ONE):
-        assert not of_the_package(file.path, file.text), file.path
+    for file in stack_config_files(loaded(tmp_path, CTDB), ONE):
+        assert not is_package_default_file(file.path, file.text), file.path
 
 
 @pytest.mark.parametrize("script", ["act.sh", "fence.sh"])
@@ -212,10 +254,10 @@ def test_the_scripts_are_good_for_any_sh(script: str) -> None:
 
 def test_every_file_is_written_with_its_mode(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
-    found = words(Step(Do.START_LAYER, ONE, "", "files"), Sender(config, facts_of(config), ""))
+    found = layer_step_argv(Step(Action.START_LAYER, ONE, "", "files"), StepContext(config, facts_of(config), ""))
     assert found[0] == "write_files"
-    written = [tuple(found[at:at + 3]) for at in range(1, len(found), 3)]
-    assert written == [(file.path, file.mode, file.text) for file in files_of(config, ONE)]
+    written = [tuple(found[at : at + 3]) for at in range(1, len(found), 3)]
+    assert written == [(file.path, file.mode, file.text) for file in stack_config_files(config, ONE)]
 
 
 @pytest.mark.parametrize("last", ["UUID=2222 /home ext4 defaults\n", "UUID=2222 /home ext4 defaults", ""])
@@ -224,7 +266,9 @@ def test_a_line_of_fstab_stays_the_user_s(tmp_path: Path, last: str) -> None:
     fstab = tmp_path / "fstab"
     fstab.write_text(f"# mine\n{last}")
     fstab.chmod(0o600)  # a password of CIFS
-    script = "\n".join((SCRIPT, "blkid() { echo abcd-ef; }", "in_fstab vg lv /srv/data acl", "in_fstab vg lv /srv/data acl"))
+    script = "\n".join(
+        (SCRIPT, "blkid() { echo abcd-ef; }", "in_fstab vg lv /srv/data acl", "in_fstab vg lv /srv/data acl")
+    )
     subprocess.run(["sh", "-c", script.replace("/etc/fstab", str(fstab))], check=True)
     ours = "UUID=abcd-ef /srv/data gfs2 noauto,_netdev,acl 0 0"
     assert fstab.read_text().splitlines() == ["# mine", *last.splitlines(), ours]

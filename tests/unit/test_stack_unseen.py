@@ -1,4 +1,5 @@
-"""What cannot be seen is not missing, and what else decides which disks LVM uses: the look's script over captured nodes."""
+"""What cannot be seen is not missing, and what else decides which disks LVM uses: the look's script over captured
+nodes."""
 
 from __future__ import annotations
 
@@ -7,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config
-from states.vocabulary import Layer
+from states.model.state_enums import Layer
 from tests.unit.stack_cluster import CTDB, OTHER, loaded
 from tests.unit.test_stack_probe import GROUP, expected, facts, seen
 
@@ -31,7 +32,9 @@ def test_a_volume_that_a_slow_lvs_does_not_show_is_not_missing(tmp_path: Path, c
 
 
 @pytest.mark.parametrize("tool", ["dd", "cmp"])
-def test_a_device_that_does_not_answer_in_time_holds_nobody_knows_what(tmp_path: Path, config: Config, tool: str) -> None:
+def test_a_device_that_does_not_answer_in_time_holds_nobody_knows_what(
+    tmp_path: Path, config: Config, tool: str
+) -> None:
     world, _ = seen(tmp_path, config, "drbd-only")
     world.tool(tool, "exit 124")
     assert facts(world, expected(config))["vg opt"][0] is L.UNKNOWN
@@ -51,14 +54,20 @@ IDTYPE=sys_wwid IDNAME=naa.6 DEVNAME={name} PVID=1mq67JCmXU8laxxMw9iQg2y3khBtOJo
 """
 
 
-@pytest.mark.parametrize(("used", "listed", "state"), [
-    ("1", "/dev/sda3",  L.FAILED),
-    ("1", "/dev/ubdb",  L.DOWN),   # nobody else's word is in it
-    ("1", "/dev/drbd1", L.DOWN),
-    ("0", "/dev/sda3",  L.DOWN),   # it is there, and not used
-])
-def test_a_devices_file_is_turned_off_and_not_without_a_word(tmp_path: Path, config: Config, used: str, listed: str, state: Layer) -> None:
-    """With it LVM is blind to the filter that hides the disks below DRBD, which is all that an earlier release wrote."""
+@pytest.mark.parametrize(
+    ("used", "listed", "state"),
+    [
+        ("1", "/dev/sda3", L.FAILED),
+        ("1", "/dev/ubdb", L.DOWN),  # nobody else's word is in it
+        ("1", "/dev/drbd1", L.DOWN),
+        ("0", "/dev/sda3", L.DOWN),  # it is there, and not used
+    ],
+)
+def test_a_devices_file_is_turned_off_and_not_without_a_word(
+    tmp_path: Path, config: Config, used: str, listed: str, state: Layer
+) -> None:
+    """With it LVM is blind to the filter that hides the disks below DRBD, which is all that an earlier release
+    wrote."""
     world, _ = seen(tmp_path, config, "nothing", OTHER)
     wanted = next(file for file in expected(config, OTHER).files if file.path == "/etc/lvm/lvmlocal.conf")
     world.tool("lvmconfig", f"echo use_devicesfile={used}")
@@ -79,7 +88,9 @@ def test_the_filter_of_an_earlier_release_is_renewed_unasked(tmp_path: Path, con
     world.write(path, wanted.earlier[0])
     assert facts(world, expected(config, OTHER))["files"] == (L.DOWN, f"missing or older: {path}")
     world.write(path, wanted.text.replace("\tuse_devicesfile", "\t# use_devicesfile"))
-    assert facts(world, expected(config, OTHER))["files"][0] is L.UP, "as it is written for an LVM that knows of no such file"
+    assert facts(world, expected(config, OTHER))["files"][0] is L.UP, (
+        "as it is written for an LVM that knows of no such file"
+    )
 
 
 def test_smbd_runs_under_either_name_of_its_unit(tmp_path: Path, config: Config) -> None:

@@ -13,26 +13,39 @@ from orchestrator.probes.stack import READERS, SERVICES
 from orchestrator.probes.volumes import VOLUME_READERS
 from orchestrator.stack import steps
 from orchestrator.stack.rhcs import steps as rhcs
-from orchestrator.stack.sender import Sender
-from states.goal import Direction, Do, Step
+from orchestrator.stack.sender import StepContext
 from states.machines import layer
-from states.stacks import DRBD, MODERN, NFS, PROFILES, RHCS, SERVERS, LayerSpec, Stack, Volume, build, spec, without
-from states.table import towards
-from states.vocabulary import By, Layer
+from states.model.goal import Action, Direction, Step
+from states.model.profiles import (
+    DRBD,
+    MODERN,
+    NFS,
+    PROFILES,
+    RHCS,
+    SAMBA_LAYERS,
+    FileSystemSpec,
+    LayerSpec,
+    LayerStack,
+    layer_spec_by_name,
+    place_layers,
+    specs_without_layer,
+)
+from states.model.state_enums import Layer, TransitionTrigger
+from states.model.state_table import next_row_towards_goal
 from tests.unit.stack_cluster import CTDB, OLD_STACK, ONE, OTHER, SIZED, facts_of, loaded
 
 NODES = ("a", "b", "c")
-VOLUMES = (Volume("x", "r0", ("a", "b")), Volume("y", "r1", ("b", "c")))
-COMPLETE = (*MODERN, *SERVERS["ctdb"], NFS)
+VOLUMES = (FileSystemSpec("x", "r0", ("a", "b")), FileSystemSpec("y", "r1", ("b", "c")))
+COMPLETE = (*MODERN, *SAMBA_LAYERS["ctdb"], NFS)
 FUNCTIONS = set(re.findall(r"^(\w+)\(\)", steps.SCRIPT + drbd.SCRIPT, re.MULTILINE))
-EVERY = [*MODERN, *SERVERS["ctdb"], NFS]
+EVERY = [*MODERN, *SAMBA_LAYERS["ctdb"], NFS]
 """Every layer above DRBD, whatever serves the shares."""
-OLD = [*RHCS, *SERVERS["plain"]]
+OLD = [*RHCS, *SAMBA_LAYERS["plain"]]
 """Those of Fedora 14 and RHEL 6."""
 OLD_FUNCTIONS = FUNCTIONS | set(re.findall(r"^(\w+)\(\)", rhcs.SCRIPT, re.MULTILINE))
 
 
-@pytest.mark.parametrize("profile", [*PROFILES.values(), *((*MODERN, *layers) for layers in SERVERS.values())])
+@pytest.mark.parametrize("profile", [*PROFILES.values(), *((*MODERN, *layers) for layers in SAMBA_LAYERS.values())])
 def test_what_is_needed_is_there_and_comes_first(profile: tuple[LayerSpec, ...]) -> None:
     names = [one.name for one in profile]
     assert len(set(names)) == len(names)
@@ -43,49 +56,60 @@ def test_what_is_needed_is_there_and_comes_first(profile: tuple[LayerSpec, ...])
 
 
 def test_the_layers_of_a_volume_are_there_once_for_each_and_need_their_own() -> None:
-    stack = Stack(build(COMPLETE, VOLUMES, NODES), NODES)
+    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
     mounts = {placed.name: placed for placed in stack.layers if placed.spec.name == "mount"}
     assert set(mounts) == {"mount x", "mount y"}
     assert mounts["mount y"].needs == ("active y", "gfs2 y")
     assert (mounts["mount y"].nodes, mounts["mount y"].resource) == (("b", "c"), "r1")
-    assert stack.placed("vg x").needs == ("lvmlockd",)
-    assert stack.placed("ctdb").needs == ("mount x", "mount y")
-    assert stack.placed("ctdb").nodes == NODES
-    assert stack.placed("ctdb").resource == ""
+    assert stack.layer_by_name("vg x").needs == ("lvmlockd",)
+    assert stack.layer_by_name("ctdb").needs == ("mount x", "mount y")
+    assert stack.layer_by_name("ctdb").nodes == NODES
+    assert stack.layer_by_name("ctdb").resource == ""
 
 
 def test_what_serves_a_volume_is_only_where_one_is() -> None:
-    stack = Stack(build(COMPLETE, VOLUMES[:1], NODES), NODES)
+    stack = LayerStack(place_layers(COMPLETE, VOLUMES[:1], NODES), NODES)
     for name in ("ctdb", "samba", "nfs"):
-        assert stack.placed(name).nodes == ("a", "b"), name
-    assert stack.placed("dlm").nodes == NODES
+        assert stack.layer_by_name(name).nodes == ("a", "b"), name
+    assert stack.layer_by_name("dlm").nodes == NODES
 
 
-@pytest.mark.parametrize("name", [placed.name for placed in build(COMPLETE, VOLUMES, NODES)])
+@pytest.mark.parametrize("name", [placed.name for placed in place_layers(COMPLETE, VOLUMES, NODES)])
 def test_above_and_below_are_each_others_opposite(name: str) -> None:
-    stack = Stack(build(COMPLETE, VOLUMES, NODES), NODES)
+    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
     order = [placed.name for placed in stack.layers]
-    below, above = ([one.name for one in found] for found in (stack.below(name), stack.above(name)))
-    assert set(below) | {name} <= set(order[:order.index(name) + 1])
-    assert set(above) <= set(order[order.index(name) + 1:])
+    below, above = ([one.name for one in found] for found in (stack.layers_below(name), stack.layers_above(name)))
+    assert set(below) | {name} <= set(order[: order.index(name) + 1])
+    assert set(above) <= set(order[order.index(name) + 1 :])
     assert below == sorted(below, key=order.index)
     assert above == sorted(above, key=order.index)
     for other in order:
-        assert (other in below) == (name in [one.name for one in stack.above(other)])
+        assert (other in below) == (name in [one.name for one in stack.layers_above(other)])
 
 
 def test_the_ends_of_the_stack() -> None:
-    stack = Stack(build(COMPLETE, VOLUMES, NODES), NODES)
-    assert stack.below("packages") == ()
-    assert stack.above("samba") == ()
-    assert {one.name for one in stack.below("mount x")} == {
-        "packages", "files", "authkey", "corosync", "dlm", "lvmlockd", "vg x", "lockspace x", "lv x", "active x", "gfs2 x"}
-    assert {one.name for one in stack.above("gfs2 y")} == {"mount y", "ctdb", "samba", "nfs"}
+    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
+    assert stack.layers_below("packages") == ()
+    assert stack.layers_above("samba") == ()
+    assert {one.name for one in stack.layers_below("mount x")} == {
+        "packages",
+        "files",
+        "authkey",
+        "corosync",
+        "dlm",
+        "lvmlockd",
+        "vg x",
+        "lockspace x",
+        "lv x",
+        "active x",
+        "gfs2 x",
+    }
+    assert {one.name for one in stack.layers_above("gfs2 y")} == {"mount y", "ctdb", "samba", "nfs"}
 
 
 @pytest.mark.parametrize("name", [one.name for one in COMPLETE])
 def test_without_a_layer_those_above_need_what_it_needed(name: str) -> None:
-    left = without(COMPLETE, name)
+    left = specs_without_layer(COMPLETE, name)
     names = [one.name for one in left]
     assert names == [one.name for one in COMPLETE if one.name != name]
     gone = next(one for one in COMPLETE if one.name == name)
@@ -100,15 +124,15 @@ def test_without_a_layer_those_above_need_what_it_needed(name: str) -> None:
 
 
 def test_without_ctdb_the_profile_is_the_plain_one() -> None:
-    assert without((*MODERN, *SERVERS["ctdb"]), "ctdb") == (*MODERN, *SERVERS["plain"])
+    assert specs_without_layer((*MODERN, *SAMBA_LAYERS["ctdb"]), "ctdb") == (*MODERN, *SAMBA_LAYERS["plain"])
 
 
 def test_a_layer_is_found_by_its_name_and_by_the_name_it_has_for_a_volume() -> None:
-    assert spec("mount opt") is spec("mount")
-    assert spec("mount").name == "mount"
-    assert spec("module") in DRBD
+    assert layer_spec_by_name("mount opt") is layer_spec_by_name("mount")
+    assert layer_spec_by_name("mount").name == "mount"
+    assert layer_spec_by_name("module") in DRBD
     with pytest.raises(KeyError):
-        spec("heartbeat")
+        layer_spec_by_name("heartbeat")
 
 
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)
@@ -123,10 +147,10 @@ def test_no_reader_of_rhcs_is_for_nobody() -> None:
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)
 def test_every_layer_of_rhcs_has_its_functions_on_the_node(one: LayerSpec, tmp_path: Path) -> None:
     config = loaded(tmp_path, OLD_STACK)
-    sender = Sender(config, facts_of(config), "")
-    for do, wanted in ((Do.START_LAYER, bool(one.start)), (Do.STOP_LAYER, bool(one.stop))):
+    sender = StepContext(config, facts_of(config), "")
+    for do, wanted in ((Action.START_LAYER, bool(one.start)), (Action.STOP_LAYER, bool(one.stop))):
         if wanted:
-            words = steps.words(Step(do, ONE, "", f"{one.name} opt" if one.volume else one.name), sender)
+            words = steps.layer_step_argv(Step(do, ONE, "", f"{one.name} opt" if one.volume else one.name), sender)
             assert words[0] in OLD_FUNCTIONS
             assert all(isinstance(word, str) for word in words)
 
@@ -143,13 +167,15 @@ def test_no_reader_is_for_nobody() -> None:
 
 
 @pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
-def test_every_layer_that_can_be_started_or_stopped_has_its_function_on_the_node(one: LayerSpec, tmp_path: Path) -> None:
+def test_every_layer_that_can_be_started_or_stopped_has_its_function_on_the_node(
+    one: LayerSpec, tmp_path: Path
+) -> None:
     config = loaded(tmp_path, CTDB)
-    sender = Sender(config, facts_of(config), "")
+    sender = StepContext(config, facts_of(config), "")
     name = f"{one.name} opt" if one.volume else one.name
-    for do, wanted in ((Do.START_LAYER, bool(one.start)), (Do.STOP_LAYER, bool(one.stop))):
+    for do, wanted in ((Action.START_LAYER, bool(one.start)), (Action.STOP_LAYER, bool(one.stop))):
         if wanted:
-            words = steps.words(Step(do, ONE, "", name), sender)
+            words = steps.layer_step_argv(Step(do, ONE, "", name), sender)
             assert words[0] in FUNCTIONS
             assert all(isinstance(word, str) for word in words)
 
@@ -158,16 +184,26 @@ def test_every_layer_that_can_be_started_or_stopped_has_its_function_on_the_node
 @pytest.mark.parametrize("state", Layer)
 def test_no_state_leads_to_a_step_that_the_layer_does_not_have(one: LayerSpec, state: Layer) -> None:
     """What cannot be started is never started, from whatever state; packages are never Down."""
-    row = towards(layer.TABLE, state, Layer.UP, Direction.UP, one)
-    if row is not None and row.by is By.US and (one.name not in ("packages", "hosts") or state is not Layer.DOWN):
+    row = next_row_towards_goal(layer.TABLE, state, Layer.UP, Direction.UP, one)
+    if (
+        row is not None
+        and row.by is TransitionTrigger.US
+        and (one.name not in ("packages", "hosts") or state is not Layer.DOWN)
+    ):
         assert one.start
 
 
 @pytest.mark.parametrize("one", [*EVERY, *OLD], ids=lambda one: one.name)
 def test_what_two_profiles_share_is_the_same_to_those_who_ask_by_name(one: LayerSpec) -> None:
     """`spec` finds a layer by its name alone."""
-    known = spec(one.name)
-    assert (known.start, known.stop, known.once, known.joint, known.deadline) == (one.start, one.stop, one.once, one.joint, one.deadline)
+    known = layer_spec_by_name(one.name)
+    assert (known.start, known.stop, known.once, known.joint, known.deadline) == (
+        one.start,
+        one.stop,
+        one.once,
+        one.joint,
+        one.deadline,
+    )
 
 
 @pytest.mark.parametrize("one", [*EVERY, *OLD], ids=lambda one: one.name)
@@ -179,28 +215,28 @@ def test_what_carries_data_says_so(one: LayerSpec) -> None:
 
 def test_a_configuration_makes_the_stack_it_says(tmp_path: Path) -> None:
     def names(text: str) -> set[str]:
-        stack = loaded(tmp_path, text).stack()
+        stack = loaded(tmp_path, text).build_layer_stack()
         return set() if stack is None else {placed.spec.name for placed in stack.layers}
 
     small = {one.name for one in MODERN if not one.grows}
-    assert names(CTDB) == {*small, *(one.name for one in SERVERS["ctdb"])}
-    assert names(CTDB.replace('"ctdb"', '"plain"')) == {*small, *(one.name for one in SERVERS["plain"])}
+    assert names(CTDB) == {*small, *(one.name for one in SAMBA_LAYERS["ctdb"])}
+    assert names(CTDB.replace('"ctdb"', '"plain"')) == {*small, *(one.name for one in SAMBA_LAYERS["plain"])}
     assert names(CTDB.replace('"ctdb"', '"none"')) == small
     assert names(CTDB.replace('[share.public]\nfilesystem = "opt"', "")) == small
     assert names(OLD_STACK) == {one.name for one in OLD}
-    assert names(SIZED) == {one.name for one in (*MODERN, *SERVERS["plain"])}
-    assert names(CTDB[:CTDB.index("[filesystem.opt]")]) == set()
+    assert names(SIZED) == {one.name for one in (*MODERN, *SAMBA_LAYERS["plain"])}
+    assert names(CTDB[: CTDB.index("[filesystem.opt]")]) == set()
 
 
 def test_nfs_is_there_where_it_is_asked_for(tmp_path: Path) -> None:
-    stack = loaded(tmp_path, CTDB + f'\n[nfs]\nnode = "{OTHER}"\n').stack()
+    stack = loaded(tmp_path, CTDB + f'\n[nfs]\nnode = "{OTHER}"\n').build_layer_stack()
     assert stack is not None
-    assert (stack.placed("nfs").nodes, stack.placed("nfs").needs) == ((OTHER,), ("mount opt",))
-    assert stack.placed("samba").nodes == (ONE, OTHER)
+    assert (stack.layer_by_name("nfs").nodes, stack.layer_by_name("nfs").needs) == ((OTHER,), ("mount opt",))
+    assert stack.layer_by_name("samba").nodes == (ONE, OTHER)
 
 
 def test_samba_serves_on_the_nodes_that_are_named(tmp_path: Path) -> None:
-    stack = loaded(tmp_path, CTDB.replace('"ctdb"', f'"plain"\nserve_on = ["{OTHER}"]')).stack()
+    stack = loaded(tmp_path, CTDB.replace('"ctdb"', f'"plain"\nserve_on = ["{OTHER}"]')).build_layer_stack()
     assert stack is not None
-    assert stack.placed("samba").nodes == (OTHER,)
-    assert stack.placed("mount opt").nodes == (ONE, OTHER)
+    assert stack.layer_by_name("samba").nodes == (OTHER,)
+    assert stack.layer_by_name("mount opt").nodes == (ONE, OTHER)

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.status import as_document
+from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
-from orchestrator.render import draw_status
-from states.facts import ClusterFacts, FencingFact, LayerFact
-from states.vocabulary import ConnectionState, Layer
+from orchestrator.render import print_status_and_next_step
+from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
+from states.model.state_enums import ConnectionState, Layer
 from tests.unit.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
 
 
@@ -22,20 +22,25 @@ def frozen(config: Config, said: str = "") -> ClusterFacts:
     seen = away(facts_of(config))
     node = seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "its lockspace is stopped", 570.0))
     node = node.with_side("r0", evolve(node.side("r0"), connection=ConnectionState.CONNECTING))
-    return seen.replace(evolve(node, ended=600.0, fencing=(FencingFact(OTHER, 566.0, said),)))
+    return seen.with_node(evolve(node, ended=600.0, fencing=(PendingFenceFact(OTHER, 566.0, said),)))
 
 
 def drawn(config: Config, facts: ClusterFacts) -> str:
     out = io.StringIO()
-    draw_status(config, facts, out)
+    print_status_and_next_step(config, facts, out)
     return out.getvalue()
 
 
 def test_what_hangs_and_who_waits_for_whom_is_said_with_the_time(tmp_path: Path) -> None:
     config = loaded(tmp_path)
     text = drawn(config, frozen(config, "fence_ipmilan off failed: Unable to connect"))
-    assert re.search(rf"{ONE}: mount opt is Hung since \d\d:\d\d:\d\d UTC \(30 s\): its lockspace is stopped", text), text
-    assert re.search(rf"{ONE} waits until {OTHER} is off, since \S+ UTC \(34 s\): fence_ipmilan off failed: Unable to connect\n", text)
+    assert re.search(rf"{ONE}: mount opt is Hung since \d\d:\d\d:\d\d UTC \(30 s\): its lockspace is stopped", text), (
+        text
+    )
+    assert re.search(
+        rf"{ONE} waits until {OTHER} is off, since \S+ UTC \(34 s\): fence_ipmilan off failed: Unable to connect\n",
+        text,
+    )
     assert f"orchestrate fence-ack {OTHER}" in text
 
 
@@ -59,13 +64,13 @@ def test_a_layer_that_is_down_because_of_a_lower_one_is_explained_only_on_demand
     assert f"{ONE}: dlm is Down: dlm does not run" in drawn(config, facts)
     assert "no locks" not in drawn(config, facts)
     out = io.StringIO()
-    draw_status(config, facts, out, why=True)
+    print_status_and_next_step(config, facts, out, why=True)
     assert f"{ONE}: lvmlockd is Down: no locks" in out.getvalue()
 
 
 def test_scripts_are_told_the_same(tmp_path: Path) -> None:
     config = loaded(tmp_path)
-    document = as_document(config, frozen(config, "no answer"), {})
+    document = status_to_json(config, frozen(config, "no answer"), {})
     nodes = document["nodes"]
     assert isinstance(nodes, dict)
     assert nodes[ONE]["not_up"]["mount opt"] == "its lockspace is stopped"
@@ -85,7 +90,7 @@ class Terminal(io.StringIO):
 def test_on_eighty_columns_both_nodes_have_their_whole_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     config, out = loaded(tmp_path), Terminal()
-    draw_status(config, facts_of(config), out)
+    print_status_and_next_step(config, facts_of(config), out)
     row = next(line for line in out.getvalue().splitlines() if "DualPrimary" in line)
     assert ONE in row
     assert all(word in out.getvalue() for word in (OTHER, "Connected", "UpToDate"))

@@ -1,4 +1,5 @@
-"""The judge: what it alarms about, what it has repaired, and what it leaves to a human. Pure, on facts as the goldens have them."""
+"""The judge: what it alarms about, what it has repaired, and what it leaves to a human. Pure, on facts as the goldens
+have them."""
 
 from __future__ import annotations
 
@@ -9,15 +10,15 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES, situations
-from orchestrator.supervisor.supervisor import unreached
-from states.alarm import Severity
-from states.consent import NOTHING_CHANGED
-from states.facts import ClusterFacts, NodeFacts
-from states.goal import Direction, Ledger
-from states.vocabulary import Layer, Node, Role
-from states.watch.flap import PAUSES, History
-from states.watch.picture import Picture
-from states.watch.supervise import Policies, Verdict, judge
+from orchestrator.supervisor.supervisor import unreachable_nodes_to_skip
+from states.model.alarm import Severity
+from states.model.discard_consent import NOTHING_CHANGED
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Direction, RunLedger
+from states.model.state_enums import Layer, Node, Role
+from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.repair_limits import RETRY_PAUSES_SECONDS, RepairHistory
+from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair
 from tests.unit.stack_cluster import FENCED, facts_of, loaded, with_layer
 
 ONE, OTHER = NAMES
@@ -26,21 +27,36 @@ NOW = 1_000_000.0
 
 
 def judged(
-    name: str, *, policies: Policies | None = None, history: History | None = None, now: float = NOW, busy: str = "",
+    name: str,
+    *,
+    policies: RepairPolicies | None = None,
+    history: RepairHistory | None = None,
+    now: float = NOW,
+    busy: str = "",
     facts: ClusterFacts | None = None,
-) -> Verdict:
+) -> SupervisorDecision:
     """What the judge makes of a golden situation, whatever was wanted there."""
     case = CASES[name]
-    goal = evolve(case.goal, direction=Direction.UP, only=frozenset(), apply_config=False, degraded=False, unasked=False, consents=())
-    return judge(policies or Policies(), goal, facts or case.facts, Ledger(), history or History(), now, busy)
+    goal = evolve(
+        case.goal,
+        direction=Direction.UP,
+        only=frozenset(),
+        apply_config=False,
+        degraded=False,
+        unasked=False,
+        consents=(),
+    )
+    return decide_alarms_and_repair(
+        policies or RepairPolicies(), goal, facts or case.facts, RunLedger(), history or RepairHistory(), now, busy
+    )
 
 
-def names(verdict: Verdict) -> set[str]:
+def names(verdict: SupervisorDecision) -> set[str]:
     return {alarm.key for alarm in verdict.alarms}
 
 
 def test_a_healthy_cluster_is_left_in_peace() -> None:
-    assert judged("stack-there") == Verdict(history=History())
+    assert judged("stack-there") == SupervisorDecision(history=RepairHistory())
 
 
 def test_a_layer_that_is_down_is_started() -> None:
@@ -54,14 +70,14 @@ def test_a_layer_that_is_down_is_started() -> None:
 @pytest.mark.parametrize(("policy", "alarmed"), [("observe", True), ("off", False)])
 @pytest.mark.parametrize("by", [{"layers": "samba"}, {"default": ""}])
 def test_what_is_only_watched_is_not_repaired(policy: str, alarmed: bool, by: dict[str, str]) -> None:
-    policies = Policies(layers={"samba": policy}) if "layers" in by else Policies(policy)
+    policies = RepairPolicies(layers={"samba": policy}) if "layers" in by else RepairPolicies(policy)
     verdict = judged("unasked-samba-down", policies=policies)
     assert verdict.repair is None
     assert (names(verdict) == {f"layer-down:samba on {OTHER}"}) == alarmed
 
 
 def test_a_kind_of_layer_or_one_layer_may_be_named() -> None:
-    policies = Policies("repair", {"r1": "off"}, {"mount": "observe", "mount opt": "off"})
+    policies = RepairPolicies("repair", {"r1": "off"}, {"mount": "observe", "mount opt": "off"})
     assert [policies.of_layer(name) for name in ("mount opt", "mount srv", "samba")] == ["off", "observe", "repair"]
     assert [policies.of_resource(name) for name in ("r0", "r1")] == ["repair", "off"]
 
@@ -73,7 +89,7 @@ def test_a_node_in_maintenance_is_neither_repaired_nor_alarmed_about() -> None:
 
 
 def _after_an_event(facts: ClusterFacts, node: str) -> ClusterFacts:
-    return facts.replace(evolve(facts.node(node), fresh=False))
+    return facts.with_node(evolve(facts.node(node), fresh=False))
 
 
 def test_what_was_seen_before_an_event_is_no_end_of_an_alarm() -> None:
@@ -85,11 +101,12 @@ def test_what_was_seen_before_an_event_is_no_end_of_an_alarm() -> None:
 
 
 def test_what_a_side_says_of_itself_is_enough_to_begin() -> None:
-    """Its peer still takes it for a Primary: that is old news, and not waited for. What only the peer has heard begins nothing."""
+    """Its peer still takes it for a Primary: that is old news, and not waited for. What only the peer has heard begins
+    nothing."""
     facts = CASES["stack-there"].facts
     own, peer = (facts.node(name) for name in NAMES)
-    said = facts.replace(own.with_side("r0", evolve(own.side("r0"), role=Role.SECONDARY)))
-    heard = facts.replace(peer.with_side("r0", evolve(peer.side("r0"), peer_role=Role.SECONDARY)))
+    said = facts.with_node(own.with_side("r0", evolve(own.side("r0"), role=Role.SECONDARY)))
+    heard = facts.with_node(peer.with_side("r0", evolve(peer.side("r0"), peer_role=Role.SECONDARY)))
     repair = judged("stack-there", facts=said).repair
     assert repair is not None
     assert "r0" in repair.machines
@@ -98,8 +115,10 @@ def test_what_a_side_says_of_itself_is_enough_to_begin() -> None:
 
 def test_what_stands_on_what_is_unknown_is_unclear_and_what_is_up_is_not() -> None:
     facts = CASES["unasked-samba-down"].facts
-    layers = tuple(evolve(one, state=Layer.UNKNOWN) if one.name == "corosync" else one for one in facts.node(OTHER).layers)
-    found = judged("unasked-samba-down", facts=facts.replace(evolve(facts.node(OTHER), layers=layers))).unclear
+    layers = tuple(
+        evolve(one, state=Layer.UNKNOWN) if one.name == "corosync" else one for one in facts.node(OTHER).layers
+    )
+    found = judged("unasked-samba-down", facts=facts.with_node(evolve(facts.node(OTHER), layers=layers))).unclear
     assert found == {f"corosync on {OTHER}", f"samba on {OTHER}"}
 
 
@@ -111,14 +130,14 @@ def test_a_node_that_cannot_be_seen_leaves_its_machines_unclear_unless_it_is_kno
 def test_nothing_is_unclear_of_what_nobody_wants_to_hear_of() -> None:
     facts = CASES["stack-there"].facts
     old = _after_an_event(facts, ONE)
-    kept = old.replace(evolve(old.node(ONE), maintenance="new memory"))
+    kept = old.with_node(evolve(old.node(ONE), maintenance="new memory"))
     assert judged("stack-there", facts=kept).unclear == frozenset()
-    assert judged("stack-there", facts=old, policies=Policies("off")).unclear == frozenset()
+    assert judged("stack-there", facts=old, policies=RepairPolicies("off")).unclear == frozenset()
 
 
 def test_beside_a_node_in_maintenance_the_other_is_repaired() -> None:
     facts = CASES["unasked-samba-down"].facts
-    facts = facts.replace(evolve(facts.node(ONE), maintenance="new memory"))
+    facts = facts.with_node(evolve(facts.node(ONE), maintenance="new memory"))
     verdict = judged("unasked-samba-down", facts=facts)
     assert verdict.repair is not None
     assert verdict.repair.machines == (f"samba on {OTHER}",)
@@ -126,22 +145,27 @@ def test_beside_a_node_in_maintenance_the_other_is_repaired() -> None:
 
 def test_somebodys_data_in_danger_is_said_even_of_a_node_in_maintenance() -> None:
     facts = CASES["split-brain-both-wrote"].facts
-    facts = facts.replace(evolve(facts.node(ONE), maintenance="new memory"))
+    facts = facts.with_node(evolve(facts.node(ONE), maintenance="new memory"))
     verdict = judged("split-brain-both-wrote", facts=facts)
     assert ("split-brain:r0" in names(verdict), verdict.repair) == (True, None)
 
 
-@pytest.mark.parametrize(("name", "key", "severity", "remedy"), [
-    ("unasked-disk-replaced", "degraded:r0", Severity.WARNING, "orchestrate up"),
-    ("split-brain-both-wrote", "split-brain:r0", Severity.CRITICAL, "recover-splitbrain r0 --plan"),
-    ("suspect-identifiers", "suspect:r0", Severity.CRITICAL, "drbdadm secondary r0"),
-    ("suspect-out-of-sync", "suspect:r0", Severity.CRITICAL, "decide which side"),
-    ("frozen", "frozen:r0", Severity.CRITICAL, "drbdadm resume-io r0"),
-    ("unrelated", "unrelated:r0", Severity.CRITICAL, "orchestrate explain"),
-    ("stack-withdrawn", f"layer-failed:mount opt on {OTHER}", Severity.WARNING, "remove the cause"),
-    ("stack-hung-mount", f"layer-down:corosync on {ONE}", Severity.WARNING, f"orchestrate fence {ONE}"),
-])
-def test_what_a_human_has_to_decide_is_alarmed_and_left_alone(name: str, key: str, severity: Severity, remedy: str) -> None:
+@pytest.mark.parametrize(
+    ("name", "key", "severity", "remedy"),
+    [
+        ("unasked-disk-replaced", "degraded:r0", Severity.WARNING, "orchestrate up"),
+        ("split-brain-both-wrote", "split-brain:r0", Severity.CRITICAL, "recover-splitbrain r0 --plan"),
+        ("suspect-identifiers", "suspect:r0", Severity.CRITICAL, "drbdadm secondary r0"),
+        ("suspect-out-of-sync", "suspect:r0", Severity.CRITICAL, "decide which side"),
+        ("frozen", "frozen:r0", Severity.CRITICAL, "drbdadm resume-io r0"),
+        ("unrelated", "unrelated:r0", Severity.CRITICAL, "orchestrate explain"),
+        ("stack-withdrawn", f"layer-failed:mount opt on {OTHER}", Severity.WARNING, "remove the cause"),
+        ("stack-hung-mount", f"layer-down:corosync on {ONE}", Severity.WARNING, f"orchestrate fence {ONE}"),
+    ],
+)
+def test_what_a_human_has_to_decide_is_alarmed_and_left_alone(
+    name: str, key: str, severity: Severity, remedy: str
+) -> None:
     verdict = judged(name)
     found = next(alarm for alarm in verdict.alarms if alarm.key == key)
     assert (found.severity, remedy in found.remedy) == (severity, True), found
@@ -191,15 +215,15 @@ def test_a_refused_resource_does_not_hold_back_the_others() -> None:
     assert not any(key in verdict.repair.why for key in ("create", "force"))
 
 
-# -- enough is enough ------------------------------------------------------------------------------------------------------
+# -- enough is enough --------------------------------------------------------------------------------------------------
 
 KEY, MACHINE = f"start-layer:samba:{OTHER}", f"samba on {OTHER}"
 
 
-def tried(times: int, **more: Any) -> History:
-    history = History(**more)
+def tried(times: int, **more: Any) -> RepairHistory:
+    history = RepairHistory(**more)
     for count in range(times):
-        history = history.sent(((KEY, MACHINE),), NOW - 100 + count)
+        history = history.with_steps_sent(((KEY, MACHINE),), NOW - 100 + count)
     return history
 
 
@@ -220,22 +244,23 @@ def test_it_is_tried_again_once_it_was_well_or_a_human_was_there() -> None:
     assert not well.given_up
     assert judged("unasked-samba-down", history=well).repair is None, "the window still counts"
     assert judged("unasked-samba-down", history=well, now=NOW + 10_000).repair is not None
-    assert judged("unasked-samba-down", history=tried(3).human()).repair is not None
+    assert judged("unasked-samba-down", history=tried(3).reset_after_manual_work()).repair is not None
 
 
 def test_a_repair_that_came_to_nothing_is_not_begun_again_at_once() -> None:
-    history = History().ended(NOW, "exit 1: no such file")
+    history = RepairHistory().with_repair_outcome(NOW, "exit 1: no such file")
     verdict = judged("unasked-samba-down", history=history, now=NOW + 1)
-    assert (verdict.repair, verdict.again) == (None, NOW + PAUSES[0])
+    assert (verdict.repair, verdict.again) == (None, NOW + RETRY_PAUSES_SECONDS[0])
     assert "repair-failed:supervisor" in names(verdict)
-    assert judged("unasked-samba-down", history=history, now=NOW + PAUSES[0]).repair is not None
+    assert judged("unasked-samba-down", history=history, now=NOW + RETRY_PAUSES_SECONDS[0]).repair is not None
     for _ in range(9):
-        history = history.ended(NOW, "again")
-    assert history.next_try == NOW + PAUSES[-1]
-    assert judged("unasked-samba-down", history=history.ended(NOW)).repair is not None
+        history = history.with_repair_outcome(NOW, "again")
+    assert history.next_try_time == NOW + RETRY_PAUSES_SECONDS[-1]
+    assert judged("unasked-samba-down", history=history.with_repair_outcome(NOW)).repair is not None
 
 
-# -- every situation -------------------------------------------------------------------------------------------------------
+# -- every situation ---------------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("name", sorted(CASES))
 def test_the_judge_has_an_answer_to_everything(name: str) -> None:
@@ -249,30 +274,43 @@ def test_the_judge_has_an_answer_to_everything(name: str) -> None:
 
 def test_a_cluster_of_forty_file_systems_that_nobody_can_read_is_judged(tmp_path: Path) -> None:
     """Each is left out in a round of its own."""
-    shares = "".join(f'\n[resource.r{number}]\ndisk = "/dev/sd{number}"\nminor = {100 + number}\nport = {7800 + number}\n'
-                     f'[filesystem.f{number}]\nresource = "r{number}"\nmount = "/m{number}"\n' for number in range(1, 41))
+    shares = "".join(
+        f'\n[resource.r{number}]\ndisk = "/dev/sd{number}"\nminor = {100 + number}\nport = {7800 + number}\n'
+        f'[filesystem.f{number}]\nresource = "r{number}"\nmount = "/m{number}"\n'
+        for number in range(1, 41)
+    )
     config = loaded(tmp_path, FENCED + shares)
     facts = facts_of(config)
     for node in facts.nodes:
         sides = tuple((name, node.side("r0")) for name in config.resource)
-        facts = facts.replace(evolve(node, sides=sides))
+        facts = facts.with_node(evolve(node, sides=sides))
     for number in range(1, 41):
         facts = with_layer(facts, f"vg f{number}", Layer.UNKNOWN)
-    verdict = judge(Policies(), config.goal(Direction.UP), facts, Ledger(), History(), 0.0)
+    verdict = decide_alarms_and_repair(
+        RepairPolicies(), config.build_goal(Direction.UP), facts, RunLedger(), RepairHistory(), 0.0
+    )
     assert verdict.repair is None
 
 
 def test_a_silent_node_holds_up_no_repair() -> None:
-    """Unless the repair may switch it off, or something shows that it runs: then it is asked once more, if it was not just now."""
+    """Unless the repair may switch it off, or something shows that it runs: then it is asked once more, if it was not
+    just now."""
     repair = judged("unasked-samba-down").repair
     assert repair is not None
     shoots = evolve(repair, goal=evolve(repair.goal, fences=True))
     seen, silent = NodeFacts(ONE, Node.REACHABLE), NodeFacts(OTHER, Node.UNREACHABLE)
     for who, known_off, followed, left in (
-        (repair, (), {ONE}, [OTHER]), (repair, (), {ONE, OTHER}, []),
-        (shoots, (), {ONE}, []), (shoots, (OTHER,), {ONE}, [OTHER]),
+        (repair, (), {ONE}, [OTHER]),
+        (repair, (), {ONE, OTHER}, []),
+        (shoots, (), {ONE}, []),
+        (shoots, (OTHER,), {ONE}, [OTHER]),
     ):
         facts = ClusterFacts((evolve(seen, off=known_off), silent))
-        picture = Picture("nas", NOW, repair.goal, facts, followed=frozenset(followed))
-        assert [node.name for node in unreached(picture, who, silent.seen_at + 10)] == left, (known_off, followed)
-        assert [node.name for node in unreached(picture, who, silent.seen_at + 1)] == [OTHER][len(followed) - 1:], (known_off, followed)
+        picture = ClusterSnapshot("nas", NOW, repair.goal, facts, followed=frozenset(followed))
+        assert [node.name for node in unreachable_nodes_to_skip(picture, who, silent.seen_at + 10)] == left, (
+            known_off,
+            followed,
+        )
+        assert [node.name for node in unreachable_nodes_to_skip(picture, who, silent.seen_at + 1)] == [OTHER][
+            len(followed) - 1 :
+        ], (known_off, followed)

@@ -60,7 +60,16 @@ def test_the_picture_in_the_readme_is_small_and_shows_commands_that_there_are() 
     assert len(svg) < 80_000
     root = ET.fromstring(svg)  # noqa: S314 - it is ours
     assert {one.tag.removeprefix(SVG) for one in root.iter()} <= {
-        "svg", "title", "style", "rect", "circle", "text", "clipPath", "path", "g"}, "nothing that a forge would refuse"
+        "svg",
+        "title",
+        "style",
+        "rect",
+        "circle",
+        "text",
+        "clipPath",
+        "path",
+        "g",
+    }, "nothing that a forge would refuse"
     assert not re.search(r"(href|src|url\((?!#)|@import)", svg)
     words = [one.text for one in root.iter(f"{SVG}text")]
     for typed in TYPED:

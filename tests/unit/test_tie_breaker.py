@@ -8,31 +8,47 @@ from pathlib import Path
 import pytest
 
 from fixtures.situations import situations
-from orchestrator.cli.status import as_document
+from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config, load
-from orchestrator.drbd.files import resource_file
-from orchestrator.node.remote import Remote
-from orchestrator.probes.events2 import apply, parse_line
-from orchestrator.probes.forgotten import forgotten
-from orchestrator.probes.look import read_look
-from orchestrator.render import draw_status
+from orchestrator.drbd.files import render_resource_file
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
+from orchestrator.probes.forgotten import kib_lost_from_bitmap
+from orchestrator.probes.look import parse_node_facts
+from orchestrator.render import print_status_and_next_step
 from states.diagnosis import diagnose
-from states.evolve import evolve
-from states.facts import ClusterFacts, Generation, NodeFacts
-from states.goal import Decision, Direction, Do, Kind, Ledger, Reached, Refused, Step, Steps, Waiting
-from states.logged import LinkLog
-from states.machines.pair import Pair
-from states.machines.resource import classify
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.model.connection_log import ConnectionLog
+from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import (
+    Action,
+    Decision,
+    Direction,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunLedger,
+    Step,
+    Waiting,
+)
+from states.model.state_enums import ConnectionState, Node, Resource
 from states.planning.decide import decide
-from states.planning.plan import plan
-from states.rules.invariants import judge
-from states.vocabulary import ConnectionState, Node, Resource
+from states.planning.plan import build_plan
+from states.rules.invariants import find_step_violation
 
 RECORDED = Path(__file__).parents[2] / "fixtures/captures/tie-breaker"
 ONE, OTHER, THIRD = NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
-TOML = "[cluster]\nname = 'nas'\n" + "".join(
-    f"[node.{name}]\naddress = '10.98.0.{11 + at}'\n{'storage = false' if at == 2 else ''}\n" for at, name in enumerate(NAMES)
-) + "[resource.r0]\ndisk = '/dev/ubdb'\nminor = 1\nprimaries = 1\n[resource.r0.resync]\nc_plan_ahead = 0\n"
+TOML = (
+    "[cluster]\nname = 'nas'\n"
+    + "".join(
+        f"[node.{name}]\naddress = '10.98.0.{11 + at}'\n{'storage = false' if at == 2 else ''}\n"
+        for at, name in enumerate(NAMES)
+    )
+    + "[resource.r0]\ndisk = '/dev/ubdb'\nminor = 1\nprimaries = 1\n[resource.r0.resync]\nc_plan_ahead = 0\n"
+)
 
 
 @pytest.fixture(scope="module")
@@ -48,64 +64,104 @@ def look(config: Config, state: str, name: str) -> NodeFacts:
     if not (folder / f"{name}.events2.txt").exists():
         return NodeFacts(name, Node.UNREACHABLE, why="timed out")
     gi = "" if name == THIRD else f"gi {(folder / f'{name}.gi.txt').read_text().splitlines()[0]}\nsectors 262144\n"
-    file = resource_file(config, "r0", Generation.V9)
-    text = (f"\n==node\nuptime 50.00\nboot_id boot-{name}\nhostname {name}\n\n==proc-drbd\nversion: 9.2.18 (api:2/proto:118-124)\n"
-            f"\n==boot\n\n==firewall\n\n==resource r0\n\n==file r0\n{file}\n\n==events r0\n{(folder / f'{name}.events2.txt').read_text()}\n"
-            f"==show r0\n{(folder / f'{name}.show.txt').read_text()}\n==disk r0\n{gi}disk /dev/ubdb\n\n==end 50.50\n")
-    return read_look(name, text, Remote(config, None, lambda: 0.0).expected(name), 10.0)  # type: ignore[arg-type]  # it reaches nobody
+    file = render_resource_file(config, "r0", DrbdGeneration.V9)
+    text = (
+        "\n"
+        "==node\n"
+        "uptime 50.00\n"
+        f"boot_id boot-{name}\n"
+        f"hostname {name}\n"
+        "\n"
+        "==proc-drbd\n"
+        "version: 9.2.18 (api:2/proto:118-124)\n"
+        "\n"
+        "==boot\n"
+        "\n"
+        "==firewall\n"
+        "\n"
+        "==resource r0\n"
+        "\n"
+        "==file r0\n"
+        f"{file}\n"
+        "\n"
+        "==events r0\n"
+        f"{(folder / f'{name}.events2.txt').read_text()}\n"
+        "==show r0\n"
+        f"{(folder / f'{name}.show.txt').read_text()}\n"
+        "==disk r0\n"
+        f"{gi}disk /dev/ubdb\n"
+        "\n"
+        "==end 50.50\n"
+    )
+    return parse_node_facts(name, text, NodeScriptRunner(config, None, lambda: 0.0).expected_resources(name), 10.0)  # type: ignore[arg-type]  # it reaches nobody
 
 
 def seen(config: Config, state: str) -> ClusterFacts:
     facts = ClusterFacts(tuple(look(config, state, name) for name in NAMES))
     for node in facts.nodes:  # recorded with the settings of somebody else's file
         for name, side in node.sides:
-            facts = facts.replace(node.with_side(name, evolve(side, running=config.wanted("r0").net, due=())))
+            facts = facts.with_node(
+                node.with_side(name, evolve(side, running=config.wanted_resource_state("r0").net, due=()))
+            )
     return facts
 
 
 def says(config: Config, facts: ClusterFacts, way: Direction = Direction.UP) -> Decision:
-    return decide(config.goal(way), facts, Ledger())
+    return decide(config.build_goal(way), facts, RunLedger())
 
 
-def steps(decision: Decision) -> list[tuple[Do, str]]:
-    assert isinstance(decision, Steps), decision
+def steps(decision: Decision) -> list[tuple[Action, str]]:
+    assert isinstance(decision, ReadySteps), decision
     return [(step.do, step.node) for step in decision.steps]
 
 
-@pytest.mark.parametrize(("state", "found"), [
-    ("02-healthy", Resource.PRIMARY), ("05-tie-breaker-off", Resource.PRIMARY),
-    ("07-primary-nas01-cut-nas02-promoted", Resource.DIVERGED), ("08-cable-back-both-were-primary", Resource.DIVERGED),
-])
+@pytest.mark.parametrize(
+    ("state", "found"),
+    [
+        ("02-healthy", Resource.PRIMARY),
+        ("05-tie-breaker-off", Resource.PRIMARY),
+        ("07-primary-nas01-cut-nas02-promoted", Resource.DIVERGED),
+        ("08-cable-back-both-were-primary", Resource.DIVERGED),
+    ],
+)
 def test_the_pair_is_judged_without_its_tie_breaker(config: Config, state: str, found: Resource) -> None:
-    assert classify(Pair.of(seen(config, state), config.wanted("r0"), Ledger())) is found
+    assert classify_pair(Pair.from_facts(seen(config, state), config.wanted_resource_state("r0"), RunLedger())) is found
 
 
 def test_a_healthy_one_needs_nothing(config: Config) -> None:
     facts = seen(config, "02-healthy")
     side = facts.node(ONE).side("r0")
-    assert (side.on_no_quorum, side.quorum, side.tie and side.tie.connection) == ("io-error", True, ConnectionState.CONNECTED)
-    assert isinstance(says(config, facts), Reached), says(config, facts)
+    assert (side.on_no_quorum, side.quorum, side.tie and side.tie.connection) == (
+        "io-error",
+        True,
+        ConnectionState.CONNECTED,
+    )
+    assert isinstance(says(config, facts), GoalReached), says(config, facts)
 
 
 def test_the_pair_serves_without_it_and_says_so(config: Config) -> None:
     said = says(config, seen(config, "05-tie-breaker-off"))
     assert isinstance(said, Refused)
-    assert said.kind is Kind.UNREACHABLE
+    assert said.kind is RefusalKind.UNREACHABLE
     assert "works without it until another node is lost" in said.remedy
 
 
 def test_the_survivor_of_a_lost_primary_takes_over(config: Config) -> None:
     """DRBD's quorum stands in for fencing: who is cut off, or off, cannot write."""
     facts = seen(config, "03-primary-nas01-off-nas02-promoted")
-    side = evolve(facts.node(OTHER).side("r0"), role=facts.node(THIRD).side("r0").role)  # before somebody typed `drbdadm primary`
-    facts = facts.replace(facts.node(OTHER).with_side("r0", side))
-    assert steps(says(config, facts)) == [(Do.PROMOTE_ALONE, OTHER)]
+    side = evolve(
+        facts.node(OTHER).side("r0"), role=facts.node(THIRD).side("r0").role
+    )  # before somebody typed `drbdadm primary`
+    facts = facts.with_node(facts.node(OTHER).with_side("r0", side))
+    assert steps(says(config, facts)) == [(Action.PROMOTE_ALONE, OTHER)]
     for less in (evolve(side, quorum=False), evolve(side, on_no_quorum=""), evolve(side, tie=None)):
-        without = facts.replace(facts.node(OTHER).with_side("r0", less))
+        without = facts.with_node(facts.node(OTHER).with_side("r0", less))
         said = says(config, without)
-        assert not isinstance(said, Steps) or Do.PROMOTE_ALONE not in {step.do for step in said.steps}
-        step = Step(Do.PROMOTE_ALONE, OTHER, "r0")
-        refused = judge(without, step, config.wanted("r0"), config.goal(Direction.UP))
+        assert not isinstance(said, ReadySteps) or Action.PROMOTE_ALONE not in {step.do for step in said.steps}
+        step = Step(Action.PROMOTE_ALONE, OTHER, "r0")
+        refused = find_step_violation(
+            without, step, config.wanted_resource_state("r0"), config.build_goal(Direction.UP)
+        )
         assert refused is not None
         assert refused.rule == "alone-needs-fenced-peer"
 
@@ -115,53 +171,67 @@ def test_the_primary_that_was_cut_off_steps_down(config: Config, state: str) -> 
     """It has 4 KiB that the other one lacks: a write that ended with an error."""
     facts = seen(config, state)
     assert facts.node(ONE).side("r0").out_of_sync == 4
-    assert (Do.DEMOTE, ONE) in steps(says(config, facts))
+    assert (Action.DEMOTE, ONE) in steps(says(config, facts))
     waits = evolve(facts.node(ONE).side("r0"), on_no_quorum="suspend-io")  # such a write may have been confirmed since
-    said = says(config, facts.replace(facts.node(ONE).with_side("r0", waits)))
-    assert not isinstance(said, Steps) or (Do.DEMOTE, ONE) not in steps(said)
+    said = says(config, facts.with_node(facts.node(ONE).with_side("r0", waits)))
+    assert not isinstance(said, ReadySteps) or (Action.DEMOTE, ONE) not in steps(said)
 
 
 def test_up_leads_back_after_a_cut(config: Config) -> None:
-    found = plan(config.goal(Direction.UP), seen(config, "08-cable-back-both-were-primary"))
+    found = build_plan(config.build_goal(Direction.UP), seen(config, "08-cable-back-both-were-primary"))
     assert found.refused is None, found.refused
     done = [(item.step.do, item.step.node) for item in found.items if item.step is not None]
-    assert (Do.CONNECT, OTHER) in done
-    assert (Do.TIE, ONE) in done  # it had given up the tie-breaker, too
-    assert (Do.TIE, THIRD) in done
-    assert (Do.DEMOTE, OTHER) not in done
+    assert (Action.CONNECT, OTHER) in done
+    assert (Action.TIE, ONE) in done  # it had given up the tie-breaker, too
+    assert (Action.TIE, THIRD) in done
+    assert (Action.DEMOTE, OTHER) not in done
 
 
 def test_from_nothing_it_is_joined_before_a_side_is_promoted(config: Config) -> None:
     facts = seen(config, "02-healthy")
     for node in facts.nodes:
         side = node.side("r0")
-        side = evolve(side, configured=False, links=(), on_no_quorum="") if node.name == THIRD else evolve(side, tie=None, on_no_quorum="")
-        facts = facts.replace(node.with_side("r0", side))
+        side = (
+            evolve(side, configured=False, links=(), on_no_quorum="")
+            if node.name == THIRD
+            else evolve(side, tie=None, on_no_quorum="")
+        )
+        facts = facts.with_node(node.with_side("r0", side))
     one = facts.node(ONE).side("r0")
-    facts = facts.replace(facts.node(ONE).with_side("r0", evolve(one, role=facts.node(OTHER).side("r0").role)))
-    done = [item.step.do for item in plan(config.goal(Direction.UP), facts).items if item.step is not None]
-    assert done == [Do.TIE, Do.TIE, Do.TIE, Do.PROMOTE]
+    facts = facts.with_node(facts.node(ONE).with_side("r0", evolve(one, role=facts.node(OTHER).side("r0").role)))
+    done = [item.step.do for item in build_plan(config.build_goal(Direction.UP), facts).items if item.step is not None]
+    assert done == [Action.TIE, Action.TIE, Action.TIE, Action.PROMOTE]
 
 
 def test_a_primary_that_serves_alone_is_not_asked_for_a_quorum(config: Config) -> None:
     """It came up before there was a tie-breaker, and would have none."""
     facts = seen(config, "02-healthy")
     alone = evolve(facts.node(ONE).side("r0"), tie=None, on_no_quorum="", connection=ConnectionState.CONNECTING)
-    facts = facts.replace(facts.node(ONE).with_side("r0", alone)).replace(NodeFacts(OTHER, Node.UNREACHABLE, why="timed out"))
+    facts = facts.with_node(facts.node(ONE).with_side("r0", alone)).with_node(
+        NodeFacts(OTHER, Node.UNREACHABLE, why="timed out")
+    )
     said = says(config, facts)
-    assert not isinstance(said, Steps) or (Do.TIE, ONE) not in steps(said)
+    assert not isinstance(said, ReadySteps) or (Action.TIE, ONE) not in steps(said)
 
 
 def test_it_goes_down_last(config: Config) -> None:
-    done = [(item.step.do, item.step.node) for item in plan(config.goal(Direction.DOWN), seen(config, "02-healthy")).items if item.step]
-    assert done[-1] == (Do.UNTIE, THIRD)
-    assert {Do.DEMOTE, Do.TAKE_DOWN} == {do for do, _ in done[:-1]}
+    done = [
+        (item.step.do, item.step.node)
+        for item in build_plan(config.build_goal(Direction.DOWN), seen(config, "02-healthy")).items
+        if item.step
+    ]
+    assert done[-1] == (Action.UNTIE, THIRD)
+    assert {Action.DEMOTE, Action.TAKE_DOWN} == {do for do, _ in done[:-1]}
 
 
 def test_a_pair_of_eight_has_no_quorum(config: Config) -> None:
     facts = seen(config, "02-healthy")
     for node in facts.nodes:
-        facts = facts.replace(evolve(node, generation=Generation.V84, version="8.4.11").with_side("r0", evolve(node.side("r0"), tie=None)))
+        facts = facts.with_node(
+            evolve(node, generation=DrbdGeneration.V84, version="8.4.11").with_side(
+                "r0", evolve(node.side("r0"), tie=None)
+            )
+        )
     said = says(config, facts)
     assert isinstance(said, Refused)
     assert said.rule == "quorum-unsupported"
@@ -169,13 +239,20 @@ def test_a_pair_of_eight_has_no_quorum(config: Config) -> None:
 
 def test_an_event_about_the_tie_breaker_is_not_about_the_pair(config: Config) -> None:
     side = seen(config, "02-healthy").node(ONE).side("r0")
-    lost = parse_line(f"change connection name:r0 peer-node-id:2 conn-name:{THIRD} connection:NetworkFailure role:Unknown")
-    quorum = parse_line("change device name:r0 volume:0 minor:1 backing_dev:/dev/ubdb disk:UpToDate client:no quorum:no")
+    lost = parse_events2_line(
+        f"change connection name:r0 peer-node-id:2 conn-name:{THIRD} connection:NetworkFailure role:Unknown"
+    )
+    quorum = parse_events2_line(
+        "change device name:r0 volume:0 minor:1 backing_dev:/dev/ubdb disk:UpToDate client:no quorum:no"
+    )
     assert lost is not None
     assert quorum is not None
-    after = apply(lost, side)
-    assert (after.connection, after.tie and after.tie.connection) == (ConnectionState.CONNECTED, ConnectionState.NETWORK_FAILURE)
-    assert not apply(quorum, side).quorum
+    after = apply_drbd_event(lost, side)
+    assert (after.connection, after.tie and after.tie.connection) == (
+        ConnectionState.CONNECTED,
+        ConnectionState.NETWORK_FAILURE,
+    )
+    assert not apply_drbd_event(quorum, side).quorum
 
 
 def test_it_is_waited_for_until_it_is_connected(config: Config) -> None:
@@ -183,7 +260,9 @@ def test_it_is_waited_for_until_it_is_connected(config: Config) -> None:
     for name in (ONE, OTHER):
         side = facts.node(name).side("r0")
         assert side.tie is not None
-        facts = facts.replace(facts.node(name).with_side("r0", evolve(side, tie=evolve(side.tie, connection=ConnectionState.CONNECTING))))
+        facts = facts.with_node(
+            facts.node(name).with_side("r0", evolve(side, tie=evolve(side.tie, connection=ConnectionState.CONNECTING)))
+        )
     said = says(config, facts)
     assert isinstance(said, Waiting)
     assert said.deadline == 60
@@ -192,21 +271,21 @@ def test_it_is_waited_for_until_it_is_connected(config: Config) -> None:
 def test_status_tells_who_has_quorum(config: Config) -> None:
     facts = seen(config, "07-primary-nas01-cut-nas02-promoted")
     out = io.StringIO()
-    draw_status(config, facts, out)
+    print_status_and_next_step(config, facts, out)
     assert "linux-nas01 has no quorum" in out.getvalue()
     assert "tie-breaker" in out.getvalue()
-    found = as_document(config, facts, {})
+    found = status_to_json(config, facts, {})
     # read from JSON
     assert [found["resources"]["r0"]["sides"][name]["quorum"] for name in (ONE, OTHER)] == [False, True]  # type: ignore[index]
     assert found["served"]["nodes"] == [OTHER]  # type: ignore[index]  # read from JSON
 
 
 def test_its_file_names_three_nodes(config: Config) -> None:
-    text = resource_file(config, "r0", Generation.V9)
+    text = render_resource_file(config, "r0", DrbdGeneration.V9)
     assert "disk none;" in text
     assert f"hosts {' '.join(NAMES)};" in text
     assert "quorum majority;" in text
-    assert "none" not in resource_file(config, "r0", Generation.V84)
+    assert "none" not in render_resource_file(config, "r0", DrbdGeneration.V84)
 
 
 RECONNECTED = """\
@@ -218,18 +297,25 @@ COPIED = RECONNECTED.replace("no-sync by rule=reconnected", "source-use-bitmap b
 VERIFIED = "[  216.930000] drbd r0/0 drbd1 linux-nas02: Online verify done (total 1 sec; paused 0 sec; 204756 K/sec)\n"
 
 
-@pytest.mark.parametrize(("log", "kib"), [
-    ("", 0), (RECONNECTED, 4), (RECONNECTED.replace("bits:1", "bits:0"), 0), (COPIED, 0),
-    (RECONNECTED + VERIFIED, 0), (VERIFIED + RECONNECTED, 4),
-])
+@pytest.mark.parametrize(
+    ("log", "kib"),
+    [
+        ("", 0),
+        (RECONNECTED, 4),
+        (RECONNECTED.replace("bits:1", "bits:0"), 0),
+        (COPIED, 0),
+        (RECONNECTED + VERIFIED, 0),
+        (VERIFIED + RECONNECTED, 4),
+    ],
+)
 def test_what_drbd_forgot_is_found_in_its_log(config: Config, log: str, kib: int) -> None:
     """Recorded: the cable is back, a failed write is on one disk alone, and DRBD says UpToDate, out-of-sync 0."""
-    assert forgotten(log) == kib
+    assert kib_lost_from_bitmap(log) == kib
     facts = seen(config, "02-healthy")
-    facts = facts.replace(facts.node(ONE).with_side("r0", evolve(facts.node(ONE).side("r0"), forgotten=kib)))
-    pair = Pair.of(facts, config.wanted("r0"), Ledger())
-    assert classify(pair) is (Resource.SUSPECT if kib else Resource.PRIMARY)
-    assert ("orchestrate verify r0" in diagnose(pair, facts).type_next) is bool(kib)
+    facts = facts.with_node(facts.node(ONE).with_side("r0", evolve(facts.node(ONE).side("r0"), forgotten=kib)))
+    pair = Pair.from_facts(facts, config.wanted_resource_state("r0"), RunLedger())
+    assert classify_pair(pair) is (Resource.SUSPECT if kib else Resource.PRIMARY)
+    assert ("orchestrate verify r0" in diagnose(pair, facts).advice_text) is bool(kib)
 
 
 SECONDARY_IS_BACK = """
@@ -240,20 +326,36 @@ drbd r0/0 drbd1 linux-nas02: uuid_compare()=no-sync by rule=lost-quorum
 """Recorded on 9.2.18 after a power cut. Both disks were the same."""
 
 
-@pytest.mark.parametrize(("old", "new", "kib"), [
-    ("", "", 0), ("bits:0", "bits:1", 8192), ("bits:2048", "bits:2049", 8196), ("flags:20", "flags:22", 8192),
-    ("flags:20", "flags:120", 8192), ("flags:1120", "flags:1020", 8192), ("EE033", "EE032", 8192),
-])
+@pytest.mark.parametrize(
+    ("old", "new", "kib"),
+    [
+        ("", "", 0),
+        ("bits:0", "bits:1", 8192),
+        ("bits:2048", "bits:2049", 8196),
+        ("flags:20", "flags:22", 8192),
+        ("flags:20", "flags:120", 8192),
+        ("flags:1120", "flags:1020", 8192),
+        ("EE033", "EE032", 8192),
+    ],
+)
 def test_the_activity_log_of_a_secondary_beside_an_idle_primary_is_no_difference(old, new, kib):
-    assert forgotten(SECONDARY_IS_BACK.replace(old, new)) == kib
+    assert kib_lost_from_bitmap(SECONDARY_IS_BACK.replace(old, new)) == kib
 
 
-@pytest.mark.parametrize(("node", "changes"), [
-    (0, {"out_of_sync": 4096}), (0, {"link": None}), (1, {"out_of_sync": 8196}), (1, {"link": LinkLog(parted_at=3.0)}),
-])
+@pytest.mark.parametrize(
+    ("node", "changes"),
+    [
+        (0, {"out_of_sync": 4096}),
+        (0, {"link": None}),
+        (1, {"out_of_sync": 8196}),
+        (1, {"link": ConnectionLog(parted_at=3.0)}),
+    ],
+)
 def test_only_an_activity_log_beside_an_idle_primary_may_be_forgotten(node, changes):
     (case,) = (one for one in situations() if one.name == "v9-activity-log-beside-an-idle-primary")
-    assert plan(case.goal, case.facts).refused is None
+    assert build_plan(case.goal, case.facts).refused is None
     seen = case.facts.nodes[node]
-    refused = plan(case.goal, case.facts.replace(seen.with_side("r0", evolve(seen.side("r0"), **changes)))).refused
+    refused = build_plan(
+        case.goal, case.facts.with_node(seen.with_side("r0", evolve(seen.side("r0"), **changes)))
+    ).refused
     assert "would forget the marks" in refused.evidence

@@ -1,4 +1,5 @@
-"""What verifies have found is kept in the journal, and alarmed until another verify finds that both sides are the same."""
+"""What verifies have found is kept in the journal, and alarmed until another verify finds that both sides are the
+same."""
 
 from __future__ import annotations
 
@@ -7,31 +8,39 @@ from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.cli.status import in_words
+from orchestrator.cli.status import format_last_verify
 from orchestrator.config import ClusterSection, Config, NodeSection
 from orchestrator.run.journal import Journal
-from orchestrator.run.verified import Verifications
-from orchestrator.supervisor.tell.compared import VerifyAlarms
-from orchestrator.supervisor.tell.exposition import page
-from orchestrator.supervisor.tell.metrics import Families, Shown, fill
-from orchestrator.supervisor.tell.times import Times
-from states.facts import ClusterFacts
-from states.goal import Direction, Goal
-from states.watch.picture import Picture
+from orchestrator.run.verify_results import VerifyResultReader
+from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
+from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedPicture, add_picture_samples
+from orchestrator.supervisor.listeners.prometheus_format import render_families
+from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
+from states.model.facts import ClusterFacts
+from states.model.goal import Direction, Goal
+from states.watch.cluster_snapshot import ClusterSnapshot
 
 
 def verified(blocks: int, *, finished: bool = True, resource: str = "r0") -> dict[str, Any]:
     """A record as `orchestrate verify` writes it."""
-    return {"kind": "verified", "run": "1-2", "resource": resource, "node": "linux-nas02", "finished": finished, "blocks": blocks,
-            "runs": [[8, blocks]], "marked": 4 * blocks}
+    return {
+        "kind": "verified",
+        "run": "1-2",
+        "resource": resource,
+        "node": "linux-nas02",
+        "finished": finished,
+        "blocks": blocks,
+        "runs": [[8, blocks]],
+        "marked": 4 * blocks,
+    }
 
 
 def test_differing_blocks_are_alarmed_until_a_verify_finds_none(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
-    compared = VerifyAlarms(Verifications(path), ("r0",))
+    compared = VerifyAlarms(VerifyResultReader(path), ("r0",))
 
     def alarms() -> list[str]:
-        compared.verifications.read()
+        compared.verifications.read_new_records()
         return [alarm.key for alarm in compared.alarms]
 
     assert alarms() == [], "there is no journal yet"
@@ -44,7 +53,7 @@ def test_differing_blocks_are_alarmed_until_a_verify_finds_none(tmp_path: Path) 
         assert alarms() == ["blocks-differ:r0"]
         journal.write(verified(0))
         assert alarms() == []
-    assert in_words(compared.last[0]).endswith("both sides are the same")
+    assert format_last_verify(compared.last_verify_results[0]).endswith("both sides are the same")
 
 
 def test_a_line_that_is_being_written_is_read_when_it_is_whole(tmp_path: Path) -> None:
@@ -53,17 +62,17 @@ def test_a_line_that_is_being_written_is_read_when_it_is_whole(tmp_path: Path) -
         journal.write(verified(3))
     written = path.read_bytes()
     path.write_bytes(written[:20])
-    found = Verifications(path)
-    found.read()
+    found = VerifyResultReader(path)
+    found.read_new_records()
     assert found.last == {}
     path.write_bytes(written)
-    found.read()
+    found.read_new_records()
     assert found.last["r0"].blocks == 3
-    assert "3 blocks differ" in in_words(found.last["r0"])
+    assert "3 blocks differ" in format_last_verify(found.last["r0"])
     path.write_bytes(b"")
-    found.read()
+    found.read_new_records()
     path.write_bytes(written)
-    found.read()
+    found.read_new_records()
     assert found.last["r0"].blocks == 3
 
 
@@ -71,13 +80,17 @@ def test_prometheus_is_told(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     with Journal(path, lambda: 1000.0) as journal:
         journal.write(verified(3))
-    compared = VerifyAlarms(Verifications(path), ("r0",))
-    compared.verifications.read()
-    families = Families()
-    picture = Picture("nas", 1001.0, Goal(Direction.UP, ()), ClusterFacts(), verified=compared.last)
-    config = Config(ClusterSection("nas"), {name: NodeSection("192.0.2.1") for name in ("linux-nas01", "linux-nas02")}, {})
-    fill(families, Shown(picture, {}, 60.0, config, Times()))
-    read = text_string_to_metric_families(page(families).decode())
+    compared = VerifyAlarms(VerifyResultReader(path), ("r0",))
+    compared.verifications.read_new_records()
+    families = MetricCollector()
+    picture = ClusterSnapshot(
+        "nas", 1001.0, Goal(Direction.UP, ()), ClusterFacts(), verified=compared.last_verify_results
+    )
+    config = Config(
+        ClusterSection("nas"), {name: NodeSection("192.0.2.1") for name in ("linux-nas01", "linux-nas02")}, {}
+    )
+    add_picture_samples(families, PublishedPicture(picture, {}, 60.0, config, FirstSeenTimes()))
+    read = text_string_to_metric_families(render_families(families).decode())
     samples = {sample.name: (sample.labels, sample.value) for family in read for sample in family.samples}
     assert samples["orchestrate_verify_different_blocks"] == ({"cluster": "nas", "name": "r0"}, 3)
     assert samples["orchestrate_verify_timestamp_seconds"] == ({"cluster": "nas", "name": "r0"}, 1000)

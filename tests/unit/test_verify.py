@@ -11,18 +11,18 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import NAMES, WANTED, pair
-from orchestrator.cli.verify import as_document, in_words, verify
+from orchestrator.cli.verify import format_verify_result, verify, verify_result_to_json
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.probes.verify import Compared, read_compared, read_left
+from orchestrator.probes.verify import VerifyLogResult, kib_left_to_verify, parse_verify_result
 from orchestrator.recovery.archive import SaveFailedError
 from orchestrator.recovery.extents import Extents
 from orchestrator.run.journal import Journal
-from orchestrator.run.verify import Verified
-from states.facts import ClusterFacts, Generation, Side
-from states.goal import Direction, Goal, Ledger
-from states.machines.pair import Pair
-from states.rules.verify import not_repairable
-from states.vocabulary import DiskState, Role
+from orchestrator.run.online_verify import VerifyOutcome
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, DrbdGeneration, Side
+from states.model.goal import Direction, Goal, RunLedger
+from states.model.state_enums import DiskState, Role
+from states.rules.online_verify import why_repair_cannot_run
 
 GOOD, BAD = NAMES
 
@@ -59,90 +59,112 @@ LOG_9 = """[  735.380000] orchestrate: drbd r0: verifying
 """
 
 
-@pytest.mark.parametrize(("text", "minor", "left"), [
-    (RUNS_84, 1, 165584),
-    (RUNS_84, 2, None),
-    (RUNS_84.replace("(165584/262100)K", "(165584/262100)M"), 1, 165584 * 1024),
-    (RUNS_84.replace("verified: 37.5% (165584/262100)K", ""), 1, 4000),  # no counters yet
-    (RUNS_9, 1, 1000),
-    (RUNS_9.replace("replication:VerifyS ", "").replace(" done:75.00", ""), 1, None),
-    ("", 1, None),
-])
+@pytest.mark.parametrize(
+    ("text", "minor", "left"),
+    [
+        (RUNS_84, 1, 165584),
+        (RUNS_84, 2, None),
+        (RUNS_84.replace("(165584/262100)K", "(165584/262100)M"), 1, 165584 * 1024),
+        (RUNS_84.replace("verified: 37.5% (165584/262100)K", ""), 1, 4000),  # no counters yet
+        (RUNS_9, 1, 1000),
+        (RUNS_9.replace("replication:VerifyS ", "").replace(" done:75.00", ""), 1, None),
+        ("", 1, None),
+    ],
+)
 def test_how_far_it_is(text: str, minor: int, left: int | None) -> None:
-    assert read_left(text, minor, 4000) == left
+    assert kib_left_to_verify(text, minor, 4000) == left
 
 
 def test_what_was_found_since_our_last_mark() -> None:
-    assert read_compared(LOG_84, "r0") == Compared(True, 3, ((300, 2), (5000, 1)), "block drbd1: conn( VerifyS -> Connected )")
-    assert read_compared(LOG_84, "r0").complete
-    nine = read_compared(LOG_9, "r0")
-    assert (nine.finished, nine.blocks, nine.runs, nine.complete) == (True, 8, ((10240, 8),), True)
+    assert parse_verify_result(LOG_84, "r0") == VerifyLogResult(
+        True, 3, ((300, 2), (5000, 1)), "block drbd1: conn( VerifyS -> Connected )"
+    )
+    assert parse_verify_result(LOG_84, "r0").lists_all_differing_blocks
+    nine = parse_verify_result(LOG_9, "r0")
+    assert (nine.finished, nine.blocks, nine.runs, nine.lists_all_differing_blocks) == (True, 8, ((10240, 8),), True)
 
 
 def test_larger_blocks_of_the_bitmap() -> None:
     """DRBD 9.3 counts in the bitmap's blocks, whatever their size."""
-    found = read_compared(LOG_9.replace("8 4k blocks", "3 64k blocks").replace("size=64", "size=384"), "r0")
-    assert (found.finished, found.blocks, found.complete) == (True, 48, True)
-    assert not read_compared(LOG_9.replace("done (total", "done but 12 4k blocks skipped (total"), "r0").finished
+    found = parse_verify_result(LOG_9.replace("8 4k blocks", "3 64k blocks").replace("size=64", "size=384"), "r0")
+    assert (found.finished, found.blocks, found.lists_all_differing_blocks) == (True, 48, True)
+    assert not parse_verify_result(LOG_9.replace("done (total", "done but 12 4k blocks skipped (total"), "r0").finished
 
 
 def test_a_log_that_forgot_says_so() -> None:
-    late = LOG_84[LOG_84.index("[  846.830000]"):]
-    found = read_compared(late, "r0")
-    assert (found.finished, found.blocks, found.runs, found.complete) == (True, 3, ((5000, 1),), False)
-    assert "no longer in the kernel log" in in_words(Verified("r0", "n1", found, 12, 2.0))
+    late = LOG_84[LOG_84.index("[  846.830000]") :]
+    found = parse_verify_result(late, "r0")
+    assert (found.finished, found.blocks, found.runs, found.lists_all_differing_blocks) == (
+        True,
+        3,
+        ((5000, 1),),
+        False,
+    )
+    assert "no longer in the kernel log" in format_verify_result(VerifyOutcome("r0", "n1", found, 12, 2.0))
 
 
 def test_broken_off_is_not_clean() -> None:
-    cut = LOG_84[:LOG_84.index("[  848.480000]")] + "[  847.000000] drbd r0: PingAck did not arrive in time.\n"
-    found = read_compared(cut, "r0")
+    cut = LOG_84[: LOG_84.index("[  848.480000]")] + "[  847.000000] drbd r0: PingAck did not arrive in time.\n"
+    found = parse_verify_result(cut, "r0")
     assert (found.finished, found.said) == (False, "drbd r0: PingAck did not arrive in time.")
-    assert not read_compared("", "r0").finished
+    assert not parse_verify_result("", "r0").finished
 
 
 def test_in_words_and_as_json() -> None:
-    clean = Verified("r0", "n1", Compared(True), 0, 3.04)
-    assert in_words(clean).startswith("r0: 0 blocks differ")
-    many = Verified("r0", "n1", Compared(True, 30, tuple((n * 2, 1) for n in range(30))), 120, 3.04)
-    assert "30 blocks (120 KiB) differ" in in_words(many)
-    assert "and 10 more places" in in_words(many)
-    assert as_document(many)["runs"] == [[n * 2, 1] for n in range(30)]
-    assert as_document(clean) == {
-        "resource": "r0", "node": "n1", "blocks": 0, "runs": [], "complete": True, "out_of_sync_kib": 0, "seconds": 3.0}
+    clean = VerifyOutcome("r0", "n1", VerifyLogResult(True), 0, 3.04)
+    assert format_verify_result(clean).startswith("r0: 0 blocks differ")
+    many = VerifyOutcome("r0", "n1", VerifyLogResult(True, 30, tuple((n * 2, 1) for n in range(30))), 120, 3.04)
+    assert "30 blocks (120 KiB) differ" in format_verify_result(many)
+    assert "and 10 more places" in format_verify_result(many)
+    assert verify_result_to_json(many)["runs"] == [[n * 2, 1] for n in range(30)]
+    assert verify_result_to_json(clean) == {
+        "resource": "r0",
+        "node": "n1",
+        "blocks": 0,
+        "runs": [],
+        "complete": True,
+        "out_of_sync_kib": 0,
+        "seconds": 3.0,
+    }
 
 
 def repairable(seen: ClusterFacts, *, complete: bool = True) -> tuple[str, str] | None:
-    return not_repairable(Pair.of(seen, WANTED, Ledger()), seen, BAD, complete=complete)
+    return why_repair_cannot_run(Pair.from_facts(seen, WANTED, RunLedger()), seen, BAD, complete=complete)
 
 
 def test_what_was_found_is_mended_from_a_primary() -> None:
     assert repairable(pair()) is None
 
 
-@pytest.mark.parametrize(("values", "complete", "evidence"), [
-    ({"role": Role.SECONDARY}, True, f"{GOOD} is Secondary/UpToDate"),
-    ({"disk": DiskState.INCONSISTENT}, True, f"{GOOD} is Primary/Inconsistent"),
-    ({}, False, "no longer lists the blocks"),
-])
+@pytest.mark.parametrize(
+    ("values", "complete", "evidence"),
+    [
+        ({"role": Role.SECONDARY}, True, f"{GOOD} is Secondary/UpToDate"),
+        ({"disk": DiskState.INCONSISTENT}, True, f"{GOOD} is Primary/Inconsistent"),
+        ({}, False, "no longer lists the blocks"),
+    ],
+)
 def test_and_not_otherwise(values: dict[str, Any], complete: bool, evidence: str) -> None:
     node = pair().node(GOOD)
-    found = repairable(pair().replace(node.with_side("r0", evolve(node.side("r0"), **values))), complete=complete)
+    found = repairable(pair().with_node(node.with_side("r0", evolve(node.side("r0"), **values))), complete=complete)
     assert found is not None
     assert evidence in found[0]
 
 
 def test_drbd_9_would_forget_the_marks() -> None:
-    found = repairable(ClusterFacts(tuple(evolve(node, generation=Generation.V9) for node in pair().nodes)))
+    found = repairable(ClusterFacts(tuple(evolve(node, generation=DrbdGeneration.V9) for node in pair().nodes)))
     assert found is not None
     assert ("DRBD 9" in found[0], "orchestrate explain" in found[1]) == (True, True)
 
 
 def test_each_of_several_volumes_is_told_apart() -> None:
-    text = RUNS_9.replace("replication:VerifyS", "volume:0 replication:VerifyS") + "    volume:1 replication:Established\n"
-    assert (read_left(text, 1, 4000, 0), read_left(text, 2, 4000, 1)) == (1000, None)
+    text = (
+        RUNS_9.replace("replication:VerifyS", "volume:0 replication:VerifyS") + "    volume:1 replication:Established\n"
+    )
+    assert (kib_left_to_verify(text, 1, 4000, 0), kib_left_to_verify(text, 2, 4000, 1)) == (1000, None)
     log = LOG_84 + LOG_84.rpartition("verifying\n")[2].replace("drbd1", "drbd2").replace("found 3", "found 1")
-    assert [read_compared(log, "r0", minor).blocks for minor in (1, 2)] == [3, 1]
-    assert not read_compared(log, "r0", 3).finished
+    assert [parse_verify_result(log, "r0", minor).blocks for minor in (1, 2)] == [3, 1]
+    assert not parse_verify_result(log, "r0", 3).finished
 
 
 @pytest.mark.parametrize("by_hand", [False, True], ids=["typed-again", "after-up"])
@@ -151,10 +173,13 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
 ) -> None:
     """`verify` needs both sides connected, and to connect them overwrites the blocks."""
     nodes = {name: NodeSection(f"192.0.2.{number}") for number, name in enumerate(NAMES, 1)}
-    config = Config(ClusterSection("here", journal=str(tmp_path / "journal")), nodes,
-                    {"r0": ResourceSection(disk="/dev/vdb", minor=1, port=7789)})
+    config = Config(
+        ClusterSection("here", journal=str(tmp_path / "journal")),
+        nodes,
+        {"r0": ResourceSection(disk="/dev/vdb", minor=1, port=7789)},
+    )
     done: list[str] = []
-    lost = pair().replace(pair().node(BAD).with_side("r0", Side(BAD, configured=False)))
+    lost = pair().with_node(pair().node(BAD).with_side("r0", Side(BAD, configured=False)))
     seen = [pair()]
 
     async def looks(_: Config) -> ClusterFacts:
@@ -164,23 +189,31 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
         done.append(goal.direction.value)
         seen.append(pair() if goal.direction is Direction.UP else lost)
 
-    async def compares(_: Config, resource: str, journal: Journal, __: object) -> Verified:
-        assert Pair.of(seen[-1], WANTED, Ledger()).met, "refused: verify-at-rest"
+    async def compares(_: Config, resource: str, journal: Journal, __: object) -> VerifyOutcome:
+        assert Pair.from_facts(seen[-1], WANTED, RunLedger()).is_connected, "refused: verify-at-rest"
         differ = Direction.UP.value not in done
-        journal.write({"kind": "verified", "resource": resource, "node": BAD, "finished": True, "blocks": int(differ), "runs": []})
-        return Verified("r0", BAD, Compared(True, int(differ), ((7, 1),) * differ), 4, 1.0)
+        journal.write(
+            {"kind": "verified", "resource": resource, "node": BAD, "finished": True, "blocks": int(differ), "runs": []}
+        )
+        return VerifyOutcome("r0", BAD, VerifyLogResult(True, int(differ), ((7, 1),) * differ), 4, 1.0)
 
     async def keeps(_: Config, __: str, ___: int, ____: str, blocks: Extents, _____: Path) -> None:
         done.append(f"save {blocks.runs}")
         if done.count(done[-1]) == 1:
             raise SaveFailedError("the disk is full")
 
-    for name, instead in {"read_config": lambda _: config, "look_once": looks, "go": goes, "_verify": compares, "_keep": keeps}.items():
+    for name, instead in {
+        "read_config": lambda _: config,
+        "look_once": looks,
+        "go": goes,
+        "_verify": compares,
+        "_keep": keeps,
+    }.items():
         monkeypatch.setattr(f"orchestrator.cli.verify.{name}", instead)
     typed = partial(CliRunner().invoke, verify, ["r0", "--repair", BAD], obj={"log": None}, standalone_mode=False)
     assert isinstance(typed().exception, SaveFailedError)
     if by_hand:
-        goes(config, config.goal(Direction.UP))
+        goes(config, config.build_goal(Direction.UP))
     assert typed().exception is None
     assert done == ["down", "save ((7, 1),)", *([] if by_hand else ["down", "save ((7, 1),)"]), "up"]
     assert typed().exception is None

@@ -1,20 +1,36 @@
 """A resource with several volumes: each is read and judged by itself, and the worst one speaks for all."""
 
 from fixtures.situations import LIKE, WANTED, pair
-from states.evolve import evolve
-from states.facts import ClusterFacts, NodeFacts, Side, joined
-from states.goal import Direction, Do, Goal, Ledger, Step
-from states.identifiers import Identifiers
-from states.machines.pair import Pair
-from states.machines.resource import classify
-from states.planning.plan import Plan, plan
-from states.rules.invariants import judge
-from states.vocabulary import ConnectionState, Contents, DiskState, Node, ReplicationState, Resource, Role
-from states.volumes import by_volume, merged
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
+from states.model.fast_evolve import evolve
+from states.model.generation_identifiers import Identifiers
+from states.model.goal import Action, Direction, Goal, RunLedger, Step
+from states.model.state_enums import ConnectionState, DiskContents, DiskState, Node, ReplicationState, Resource, Role
+from states.model.volume_views import facts_per_volume, merge_volume_views
+from states.planning.plan import Plan, build_plan
+from states.rules.invariants import find_step_violation
 
-WELL = Side("fs1", configured=True, role=Role.PRIMARY, disk=DiskState.UP_TO_DATE, connection=ConnectionState.CONNECTED,
-            replication=ReplicationState.ESTABLISHED, peer_disk=DiskState.UP_TO_DATE, out_of_sync=0, users=("mount:/srv",))
-COPIES = evolve(WELL, volume=1, replication=ReplicationState.SYNC_SOURCE, peer_disk=DiskState.INCONSISTENT, out_of_sync=400, users=())
+WELL = Side(
+    "fs1",
+    configured=True,
+    role=Role.PRIMARY,
+    disk=DiskState.UP_TO_DATE,
+    connection=ConnectionState.CONNECTED,
+    replication=ReplicationState.ESTABLISHED,
+    peer_disk=DiskState.UP_TO_DATE,
+    out_of_sync=0,
+    users=("mount:/srv",),
+)
+COPIES = evolve(
+    WELL,
+    volume=1,
+    replication=ReplicationState.SYNC_SOURCE,
+    peer_disk=DiskState.INCONSISTENT,
+    out_of_sync=400,
+    users=(),
+)
 DETACHED = evolve(WELL, volume=2, disk=DiskState.DISKLESS, users=("dm-3",))
 
 
@@ -23,32 +39,35 @@ def cluster(**sides: Side) -> ClusterFacts:
 
 
 def test_the_worst_volume_speaks_for_the_side() -> None:
-    assert joined((WELL, COPIES)).volume == 1
-    side = joined((WELL, COPIES, DETACHED))
+    assert merge_volume_sides((WELL, COPIES)).volume == 1
+    side = merge_volume_sides((WELL, COPIES, DETACHED))
     assert (side.volume, side.disk, side.role, side.out_of_sync) == (2, DiskState.DISKLESS, Role.PRIMARY, 0)
     assert side.users == ("mount:/srv", "dm-3")  # it cannot become Secondary while any of its devices is in use
     assert [one.volume for one in side.each] == [0, 1, 2]
 
 
 def test_a_single_volume_is_the_resource() -> None:
-    assert joined((WELL,)) == WELL
+    assert merge_volume_sides((WELL,)) == WELL
     assert WELL.each == (WELL,)
     facts = cluster(fs1=WELL)
-    assert by_volume(facts, "r0") == (facts,)
-    assert merged((facts,), "r0") is facts
+    assert facts_per_volume(facts, "r0") == (facts,)
+    assert merge_volume_views((facts,), "r0") is facts
 
 
 def test_each_volume_can_be_read_as_a_resource_of_its_own() -> None:
-    facts = cluster(fs1=joined((WELL, COPIES)), fs2=joined((evolve(WELL, node="fs2"), evolve(COPIES, node="fs2"))))
-    first, second = by_volume(facts, "r0")
-    assert first.sides("r0", ("fs1", "fs2")) == (WELL, evolve(WELL, node="fs2"))
+    facts = cluster(
+        fs1=merge_volume_sides((WELL, COPIES)),
+        fs2=merge_volume_sides((evolve(WELL, node="fs2"), evolve(COPIES, node="fs2"))),
+    )
+    first, second = facts_per_volume(facts, "r0")
+    assert first.resource_sides("r0", ("fs1", "fs2")) == (WELL, evolve(WELL, node="fs2"))
     assert second.node("fs1").side("r0") == COPIES
-    assert merged((first, second), "r0") == facts
+    assert merge_volume_views((first, second), "r0") == facts
 
 
 def test_a_volume_that_a_node_does_not_have_is_unknown_there() -> None:
-    facts = cluster(fs1=joined((WELL, COPIES)), fs2=evolve(WELL, node="fs2"))
-    _, second = by_volume(facts, "r0")
+    facts = cluster(fs1=merge_volume_sides((WELL, COPIES)), fs2=evolve(WELL, node="fs2"))
+    _, second = facts_per_volume(facts, "r0")
     assert second.node("fs2").side("r0") == Side("fs2", volume=1)
 
 
@@ -63,7 +82,7 @@ def with_second(like: str, other: str, **changes: object) -> ClusterFacts:
     nodes = []
     for node in pair(like).nodes:
         second = evolve(LIKE[other], node=node.name, volume=1, **changes)
-        nodes.append(node.with_side("r0", joined((node.side("r0"), second))))
+        nodes.append(node.with_side("r0", merge_volume_sides((node.side("r0"), second))))
     return ClusterFacts(tuple(nodes))
 
 
@@ -71,7 +90,7 @@ def one_side(facts: ClusterFacts, name: str, number: int, **changes: object) -> 
     """The same with one volume of one node changed."""
     node = facts.node(name)
     volumes = [evolve(one, **changes) if one.volume == number else one for one in node.side("r0").volumes]
-    return facts.replace(node.with_side("r0", joined(tuple(volumes))))
+    return facts.with_node(node.with_side("r0", merge_volume_sides(tuple(volumes))))
 
 
 def keys(found: Plan) -> list[str]:
@@ -79,17 +98,17 @@ def keys(found: Plan) -> list[str]:
 
 
 def test_new_volumes_get_metadata_each_and_one_first_copy() -> None:
-    found = plan(UP, with_second("blank", "blank"))
+    found = build_plan(UP, with_second("blank", "blank"))
     assert found.refused is None
     steps = keys(found)
     for do in ("create-metadata", "attach"):
         assert {f"{do}:volume-{number}:r0:linux-nas0{node}" for number in (0, 1) for node in (1, 2)} <= set(steps)
     assert [step for step in steps if "primary" in step] == ["force-primary:r0:linux-nas01"]
-    assert classify(Pair.of(found.after, WANTED, Ledger())) is Resource.DUAL_PRIMARY
+    assert classify_pair(Pair.from_facts(found.after, WANTED, RunLedger())) is Resource.DUAL_PRIMARY
 
 
 def test_nothing_is_prepared_if_one_volume_is_refused() -> None:
-    found = plan(UP, with_second("blank", "blank", contents=Contents.DATA))
+    found = build_plan(UP, with_second("blank", "blank", contents=DiskContents.DATA))
     assert found.refused is not None
     assert found.refused.rule == "no-create-md"
     assert found.items == ()
@@ -97,12 +116,12 @@ def test_nothing_is_prepared_if_one_volume_is_refused() -> None:
 
 def test_a_volume_that_lost_its_disk_gets_it_back_alone() -> None:
     facts = one_side(with_second("healthy", "healthy"), "linux-nas02", 1, disk=DiskState.DISKLESS)
-    assert classify(Pair.of(facts, WANTED, Ledger())) is Resource.DOWN
-    assert keys(plan(UP, facts))[0] == "attach:volume-1:r0:linux-nas02"
+    assert classify_pair(Pair.from_facts(facts, WANTED, RunLedger())) is Resource.DOWN
+    assert keys(build_plan(UP, facts))[0] == "attach:volume-1:r0:linux-nas02"
 
 
 def test_a_new_volume_beside_one_with_data_is_copied_first() -> None:
-    found = plan(UP, with_second("attached", "blank", configured=True, connection=ConnectionState.MISSING))
+    found = build_plan(UP, with_second("attached", "blank", configured=True, connection=ConnectionState.MISSING))
     assert found.refused is None
     steps = keys(found)
     assert steps[0] == "create-metadata:volume-1:r0:linux-nas01"
@@ -110,7 +129,7 @@ def test_a_new_volume_beside_one_with_data_is_copied_first() -> None:
 
 
 def test_the_resource_goes_down_once() -> None:
-    found = plan(Goal(Direction.DOWN, (WANTED,)), with_second("healthy", "healthy"))
+    found = build_plan(Goal(Direction.DOWN, (WANTED,)), with_second("healthy", "healthy"))
     assert keys(found) == [f"{do}:r0:linux-nas0{node}" for do in ("demote", "take-down") for node in (1, 2)]
 
 
@@ -119,7 +138,10 @@ def test_no_volume_is_primary_when_the_resource_goes_down() -> None:
     facts = with_second("healthy", "healthy")
     for name in ("linux-nas01", "linux-nas02"):
         facts = one_side(facts, name, 1, role=Role.SECONDARY, peer_role=Role.SECONDARY)
-    assert keys(plan(Goal(Direction.DOWN, (WANTED,)), facts))[:2] == ["demote:r0:linux-nas01", "demote:r0:linux-nas02"]
+    assert keys(build_plan(Goal(Direction.DOWN, (WANTED,)), facts))[:2] == [
+        "demote:r0:linux-nas01",
+        "demote:r0:linux-nas02",
+    ]
 
 
 BASE = "1111111111111110:0000000000000000:2222222222222220:0000000000000000:1:1:0:1:0:0:0"
@@ -133,12 +155,12 @@ def apart() -> ClusterFacts:
 
 def test_a_split_brain_in_one_volume_is_one_of_the_resource() -> None:
     facts = one_side(one_side(apart(), "linux-nas01", 1, identifiers=NEWER), "linux-nas02", 1, identifiers=OTHER_WAY)
-    worst = Pair.of(facts, WANTED, Ledger())
-    assert (classify(worst), worst.sides[0].volume) == (Resource.SPLIT_BRAIN, 1)
-    violation = judge(facts, Step(Do.CONNECT, "linux-nas01", "r0"), WANTED, UP)
+    worst = Pair.from_facts(facts, WANTED, RunLedger())
+    assert (classify_pair(worst), worst.sides[0].volume) == (Resource.SPLIT_BRAIN, 1)
+    violation = find_step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP)
     assert violation is not None
     assert violation.rule == "look-before-connect"
-    assert plan(UP, facts).items == ()
+    assert build_plan(UP, facts).items == ()
 
 
 def test_volumes_that_are_newer_on_different_sides_are_copied_in_both_directions() -> None:
@@ -146,8 +168,8 @@ def test_volumes_that_are_newer_on_different_sides_are_copied_in_both_directions
     facts = one_side(apart(), "linux-nas01", 1, identifiers=NEWER)
     facts = one_side(facts, "linux-nas01", 0, identifiers=Identifiers.parse(BASE))
     facts = one_side(facts, "linux-nas02", 0, identifiers=NEWER)
-    assert judge(facts, Step(Do.CONNECT, "linux-nas01", "r0"), WANTED, UP) is None
-    assert plan(UP, facts).refused is None
+    assert find_step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP) is None
+    assert build_plan(UP, facts).refused is None
 
 
 def test_a_primary_does_not_become_the_target_of_any_volume() -> None:
@@ -155,6 +177,6 @@ def test_a_primary_does_not_become_the_target_of_any_volume() -> None:
     for number in (0, 1):
         facts = one_side(facts, "linux-nas01", number, role=Role.PRIMARY)
     facts = one_side(facts, "linux-nas01", 0, identifiers=Identifiers.parse(BASE))
-    violation = judge(facts, Step(Do.CONNECT, "linux-nas02", "r0"), ONE_PRIMARY, UP)
+    violation = find_step_violation(facts, Step(Action.CONNECT, "linux-nas02", "r0"), ONE_PRIMARY, UP)
     assert violation is not None
     assert violation.rule == "look-before-connect"

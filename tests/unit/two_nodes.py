@@ -1,5 +1,5 @@
-"""Two nodes that are folders of this machine, where no DRBD is: real shells, pipes, disks and connections of ours; DRBD's tools, device
-mapper and mounts are a few lines of shell each.
+"""Two nodes that are folders of this machine, where no DRBD is: real shells, pipes, disks and connections of ours;
+DRBD's tools, device mapper and mounts are a few lines of shell each.
 """
 
 from __future__ import annotations
@@ -13,21 +13,23 @@ from pathlib import Path
 import anyio
 from attrs import evolve, frozen
 
-from orchestrator.commands import Command
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.node.remote import Remote
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.manifest import Manifest
-from orchestrator.recovery.save import SaveRequest, save
-from orchestrator.run.watch import Silent
-from orchestrator.supervisor.tell.local import LocalBytes, LocalTransport
+from orchestrator.recovery.save_blocks import SaveRequest, save_victim_blocks
+from orchestrator.remote_command import Command
+from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.supervisor.listeners.local import LocalBytes, LocalTransport
 from orchestrator.transport import Outcome
 from tests.unit.test_archive import Split, split
 from tests.unit.test_extents import printed
 
 VICTIM, SURVIVOR = "nas02", "nas01"
-GI = {VICTIM: "1111111111111112:2222222222222222:0000000000000000:0000000000000000",
-      SURVIVOR: "3333333333333333:2222222222222222:0000000000000000:0000000000000000"}
+GI = {
+    VICTIM: "1111111111111112:2222222222222222:0000000000000000:0000000000000000",
+    SURVIVOR: "3333333333333333:2222222222222222:0000000000000000:0000000000000000",
+}
 PROC = """version: 8.4.11 (api:1/proto:86-101)
 
  1: cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown   r-----
@@ -50,7 +52,8 @@ esac""",
     "fsfreeze": r"""while [ "$1" = -f ] && [ -e $HERE/slow ]; do sleep 0.05; done
 echo "fsfreeze $*" >>$HERE/calls
 [ ! -e $HERE/unfreezable ] || { echo "fsfreeze: $2: freeze failed: Operation not supported" >&2; exit 1; }""",
-    # a device is a copy of what it shows; --deferred removes nothing while it is read, and this one not afterwards either
+    # a device is a copy of what it shows; --deferred removes nothing while it is read, and this one not afterwards
+    # either
     "dmsetup": r"""for name; do :; done
 case $name in orchestrate-view-*) mkdir -p $HERE/mapper; export TO=$HERE/mapper/$name ;; *) export TO=$HERE/view ;; esac
 case "$1" in
@@ -75,7 +78,8 @@ esac""",
     "mount": 'for where; do :; done; cp -a $HERE/tree/. "$where"',
     "filefrag": "exit 1",
 }
-"""`tree` is what a node's file system has in it. Nothing says which blocks a file has: what differs is taken for changed."""
+"""`tree` is what a node's file system has in it. Nothing says which blocks a file has: what differs is taken for
+changed."""
 
 
 @frozen
@@ -86,9 +90,16 @@ class Machines(LocalTransport):
 
     def _at(self, command: Command) -> Command:
         here = self.folder / command.host
-        words = {"/proc/drbd": f"{here}/proc-drbd", "/run/orchestrate": f"{here}/run", "/dev/dm-${number# }": f"{here}/view",
-                 "/dev/mapper": f"{here}/mapper", "/lib/drbd/drbdsetup-84": f"{here}/none", "/lib/drbd/drbdadm-84": f"{here}/none",
-                 '[ -b "$view" ] && read -r ro <"/sys/class/block/${view#/dev/}/ro"': "ro=1", " iflag=direct": ""}
+        words = {
+            "/proc/drbd": f"{here}/proc-drbd",
+            "/run/orchestrate": f"{here}/run",
+            "/dev/dm-${number# }": f"{here}/view",
+            "/dev/mapper": f"{here}/mapper",
+            "/lib/drbd/drbdsetup-84": f"{here}/none",
+            "/lib/drbd/drbdadm-84": f"{here}/none",
+            '[ -b "$view" ] && read -r ro <"/sys/class/block/${view#/dev/}/ro"': "ro=1",
+            " iflag=direct": "",
+        }
         text = "\0".join(command.argv)
         for old, new in words.items():
             text = text.replace(old, new)
@@ -100,8 +111,8 @@ class Machines(LocalTransport):
         return await LocalTransport.run(self, self._at(command))
 
     @asynccontextmanager
-    async def pull(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
-        async with LocalTransport.pull(self, self._at(command), most) as pulled:
+    async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[LocalBytes]:
+        async with LocalTransport.stream_bytes(self, self._at(command), most) as pulled:
             yield pulled
 
 
@@ -117,24 +128,33 @@ class Here:
         one, other = (str(self.folder / node / "disk") for node in (VICTIM, SURVIVOR))
         return SaveRequest("r0", 1, VICTIM, SURVIVOR, one, other, GI[VICTIM], GI[SURVIVOR])
 
-    def save(self, into: Path, request: SaveRequest | None = None, watch: Silent | None = None) -> Manifest:
-        config = Config(ClusterSection("here"), {name: NodeSection(f"127.0.0.{n}") for n, name in enumerate((SURVIVOR, VICTIM), 1)},
-                        {"r0": ResourceSection(disk="/dev/vdb", minor=1, port=7789)})
+    def save(
+        self, into: Path, request: SaveRequest | None = None, watch: SilentProgressListener | None = None
+    ) -> Manifest:
+        config = Config(
+            ClusterSection("here"),
+            {name: NodeSection(f"127.0.0.{n}") for n, name in enumerate((SURVIVOR, VICTIM), 1)},
+            {"r0": ResourceSection(disk="/dev/vdb", minor=1, port=7789)},
+        )
 
         async def run() -> Manifest:
-            remote = Remote(config, Machines(self.folder), anyio.current_time)
-            return await save(remote, request or self.request, into, watch or Silent())
+            remote = NodeScriptRunner(config, Machines(self.folder), anyio.current_time)
+            return await save_victim_blocks(remote, request or self.request, into, watch or SilentProgressListener())
 
         return anyio.run(run)
 
     def calls(self, node: str) -> list[str]:
         """What was asked of its tools, but for the identifiers: they are read again and again."""
-        return [line for line in (self.folder / node / "calls").read_text().splitlines() if not line.startswith("get-gi")]
+        return [
+            line for line in (self.folder / node / "calls").read_text().splitlines() if not line.startswith("get-gi")
+        ]
 
 
 def dumped(node: str, changed: Extents, size: int) -> str:
     """A node's metadata, as drbdmeta prints it."""
-    text = printed(frozenset(block for first, count in changed.runs for block in range(first, first + count)), 80, 4096, size)
+    text = printed(
+        frozenset(block for first, count in changed.runs for block in range(first, first + count)), 80, 4096, size
+    )
     for number, word in enumerate(GI[node].split(":"), 1):
         text = text.replace(f"0x{number:016X};", f"0x{int(word, 16):016X};", 1)
     return text
@@ -153,5 +173,5 @@ def two_nodes(tmp_path: Path) -> Here:
         (place / "gi").write_text(GI[node])
         (place / "dump").write_text(dumped(node, own, len(image)))
         if node == SURVIVOR:
-            (place / "proc-drbd").write_text(PROC.format(oos=own.kib))
+            (place / "proc-drbd").write_text(PROC.format(oos=own.size_kib))
     return Here(tmp_path / "nodes", torn)

@@ -12,11 +12,11 @@ from attrs import define, evolve
 from fixtures.web.browser import Browser
 from fixtures.web.serving import Show, serving
 from orchestrator.config import Config
-from orchestrator.config.stack import ShareSection
-from orchestrator.supervisor.tell.metrics import Board, Metrics
-from states.facts import ClusterFacts
-from states.vocabulary import ConnectionState, Layer
-from states.watch.picture import Move
+from orchestrator.config.stack_sections import ShareSection
+from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from states.model.facts import ClusterFacts
+from states.model.state_enums import ConnectionState, Layer
+from states.watch.cluster_snapshot import StateTransition
 from tests.telling.pictures import SPLIT, START, cluster, picture
 from tests.unit.stack_cluster import ONE, OTHER, facts_of, off, with_layer, with_side
 
@@ -30,13 +30,13 @@ class Opened:
     browser: Browser
     config: Config
     put: Show
-    board: Board
+    board: PictureBoard
     url: str
 
     def see(self, facts: ClusterFacts | None = None, **changes: Any) -> None:
         """The supervisor has a new picture."""
         found = picture(self.config, facts, **changes)
-        Metrics(self.board, self.config).picture(found)
+        MetricsListener(self.board, self.config).on_picture(found)
         self.put(found.cluster, self.board.shown[found.cluster])
 
     def until(self, text: str) -> None:
@@ -53,8 +53,8 @@ def browser() -> Iterator[Browser]:
 @pytest.fixture
 def page(browser: Browser, tmp_path: Path) -> Iterator[Opened]:
     config = cluster(tmp_path)
-    board = Board()
-    Metrics(board, config).picture(picture(config))
+    board = PictureBoard()
+    MetricsListener(board, config).on_picture(picture(config))
     with serving({"NASCluster": board.shown["NASCluster"]}, lambda: START) as (url, put):
         browser.open(url)
         found = Opened(browser, config, put, board, url)
@@ -67,9 +67,14 @@ def test_what_is_said_is_text_wherever_it_comes_from(page: Opened) -> None:
     """Names of a cluster.toml, and whatever a node says."""
     page.config = evolve(page.config, share={EVIL: ShareSection("opt", EVIL)})
     facts = with_layer(facts_of(page.config), "samba", Layer.FAILED, EVIL, (OTHER,))
-    move = Move(START, f"{EVIL} on {ONE}", Layer.UP, Layer.DOWN, EVIL, EVIL)
-    page.see(facts, alarms=(evolve(SPLIT, what=EVIL, evidence=EVIL, remedy=f"{EVIL}: `orchestrate {EVIL}`"),), moves=(move,),
-             doing=EVIL, marks=((ONE, EVIL),))
+    move = StateTransition(START, f"{EVIL} on {ONE}", Layer.UP, Layer.DOWN, EVIL, EVIL)
+    page.see(
+        facts,
+        alarms=(evolve(SPLIT, what=EVIL, evidence=EVIL, remedy=f"{EVIL}: `orchestrate {EVIL}`"),),
+        moves=(move,),
+        doing=EVIL,
+        marks=((ONE, EVIL),),
+    )
     page.until(EVIL)
     assert page.browser.run("document.querySelectorAll('#main img, #main [onerror], #main [src]').length") == 0
     for place in (".service b", ".alarm h2", ".command code", ".moves summary", ".node .why", ".doing"):
@@ -101,8 +106,10 @@ def test_a_tab_in_the_background_says_in_its_title_that_somebody_has_to_come(pag
 def test_it_is_used_by_keyboard(page: Opened) -> None:
     page.see(alarms=(SPLIT,))
     page.browser.until("!!document.querySelector('.command')")
-    for place, done in ((".command", "!!document.querySelector('.command').dataset.copied"),
-                        ("button.machine", "document.querySelector('dialog').open")):
+    for place, done in (
+        (".command", "!!document.querySelector('.command').dataset.copied"),
+        ("button.machine", "document.querySelector('dialog').open"),
+    ):
         for _ in range(20):
             page.browser.press("Tab")
             if page.browser.run(f"document.activeElement.matches({place!r})"):
@@ -124,7 +131,10 @@ def test_a_click_shows_the_state_machine_with_its_state_lit(page: Opened) -> Non
 
 def test_the_state_machine_of_a_layer_closes_when_its_node_is_lost(page: Opened) -> None:
     page.browser.run("[...document.querySelectorAll('.layer')].at(-1).click()")
-    page.browser.until(f"document.querySelector('dialog').open && document.getElementById('machine-name').textContent.endsWith({OTHER!r})")
+    page.browser.until(
+        "document.querySelector('dialog').open && "
+        f"document.getElementById('machine-name').textContent.endsWith({OTHER!r})"
+    )
     page.see(off(facts_of(page.config)))
     page.browser.until("!document.querySelector('dialog').open")
 
@@ -135,7 +145,10 @@ def test_a_split_brain_shows_both_sides(page: Opened) -> None:
     found = shown(next(each for each in UP if each.name == "split-brain-both-wrote"))
     page.put("NASCluster", found)
     page.until("Which one stays?")
-    assert page.browser.run("[...document.querySelectorAll('.version h3')].map((one) => one.textContent).join()") == f"{ONE},{OTHER}"
+    assert (
+        page.browser.run("[...document.querySelectorAll('.version h3')].map((one) => one.textContent).join()")
+        == f"{ONE},{OTHER}"
+    )
     assert page.browser.run("document.querySelectorAll('.choice .command, .choice .refused').length") == 2
 
 
@@ -146,9 +159,15 @@ def test_a_command_is_shown_only_when_it_can_be_typed(page: Opened) -> None:
     found = shown(next(each for each in UP if each.name == "split-brain-both-wrote"))
     down = evolve(SPLIT, name="not-served", what="r0 is not served", remedy="orchestrate up")
     hung = evolve(SPLIT, name="fencing", what="one waits", remedy=f"orchestrate fence {OTHER}")
-    commands = "[...document.querySelectorAll('.command code')].map((one) => one.textContent.split(' ').slice(3).join(' '))"
-    for work, words in (((), ""), (((ONE, "a:1:2:supervise"),), "The supervisor is making a repair"),
-                        (((ONE, "b:3:4"),), "Another command is running"), ((), "")):
+    commands = (
+        "[...document.querySelectorAll('.command code')].map((one) => one.textContent.split(' ').slice(3).join(' '))"
+    )
+    for work, words in (
+        ((), ""),
+        (((ONE, "a:1:2:supervise"),), "The supervisor is making a repair"),
+        (((ONE, "b:3:4"),), "Another command is running"),
+        ((), ""),
+    ):
         page.put("NASCluster", evolve(found, picture=evolve(found.picture, alarms=(down, hung), leases=work)))
         page.until("Which one stays?")
         page.browser.until(f"(document.querySelector('.held')?.textContent ?? '').split('.')[0] == {words!r}")
@@ -164,7 +183,7 @@ def test_many_clusters_are_a_line_each_and_the_sick_come_first(page: Opened) -> 
         alarms = (SPLIT,) if number == 321 else ()
         name = f"customer-{number}"
         one = evolve(page.config, cluster=evolve(page.config.cluster, name=name))
-        Metrics(page.board, one).picture(evolve(well, cluster=name, alarms=alarms))
+        MetricsListener(page.board, one).on_picture(evolve(well, cluster=name, alarms=alarms))
         page.put(name, page.board.shown[name])
     page.browser.until("document.querySelectorAll('.row').length == 501")
     assert page.browser.run("document.querySelector('.row b').textContent") == "customer-321"
@@ -173,7 +192,9 @@ def test_many_clusters_are_a_line_each_and_the_sick_come_first(page: Opened) -> 
     page.browser.run("history.back()")
     page.browser.until("document.querySelectorAll('.row').length == 501")
     page.browser.open("about:blank")
-    page.browser.open(page.url)  # the way back shows what is known, and draws all of it again once the supervisor has answered
+    page.browser.open(
+        page.url
+    )  # the way back shows what is known, and draws all of it again once the supervisor has answered
     page.browser.until("document.querySelectorAll('.row').length == 501")
     watch_lines(page)
     page.put("customer-321", evolve(page.board.shown["customer-320"]))
@@ -192,7 +213,9 @@ def test_what_was_looked_for_still_stands_in_its_field_on_the_way_back(page: Ope
     page.browser.run("filter.value = 'nascluster'; filter.dispatchEvent(new Event('input'))")
     page.browser.until("document.querySelector('.clusters li[hidden]')?.textContent.includes('other')")
     page.browser.run("document.querySelector('.row').click()")
-    page.browser.until("!document.getElementById('filter') && !!document.querySelector('.name')")  # a row has the cluster's words, too
+    page.browser.until(
+        "!document.getElementById('filter') && !!document.querySelector('.name')"
+    )  # a row has the cluster's words, too
     page.browser.run("history.back()")
     page.browser.until("document.getElementById('filter') && document.querySelectorAll('.clusters .row').length == 2")
     assert page.browser.run("filter.value") == "nascluster"
@@ -225,7 +248,9 @@ def touched(page: Opened) -> list[str]:
 def test_an_address_whose_cluster_has_gone_leads_back(page: Opened) -> None:
     for name in ("renamed", "100%"):
         page.browser.run(f"location.hash = {name!r}")
-        page.until(f"{name} is not watched now\n\nThe supervisor has only just started, or it has no cluster of this name.")
+        page.until(
+            f"{name} is not watched now\n\nThe supervisor has only just started, or it has no cluster of this name."
+        )
         page.browser.until("!!document.querySelector('.back')")
         page.browser.run("document.querySelector('.back').click()")
         page.until("Files are served by")

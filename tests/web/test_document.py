@@ -12,20 +12,20 @@ import pytest
 
 from fixtures.situations import Situation, situations
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.supervisor.tell.metrics import Board, Metrics, Shown
-from orchestrator.supervisor.tell.times import Times
-from orchestrator.web.document import parts, row, typed
-from orchestrator.web.machines import machines_json
-from orchestrator.web.split import Clock, splits
-from states.alarm import Severity
-from states.facts import ClusterFacts
-from states.goal import Direction, Ledger, Run
-from states.machines.live import TABLES
-from states.machines.pair import Pair
-from states.machines.resource import classify
-from states.vocabulary import Layer, Role
-from states.watch.picture import MachineSeen, Picture
-from states.watch.watchful import alarms_of
+from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
+from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard, PublishedPicture
+from orchestrator.web.cluster_json import cluster_list_row, cluster_page_sections, command_with_config_path
+from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
+from orchestrator.web.state_diagram_layout import state_diagrams_json
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.machines.state_tracker import TABLES
+from states.model.alarm import Severity
+from states.model.facts import ClusterFacts
+from states.model.goal import Direction, RunLedger, RunState
+from states.model.state_enums import Layer, Role
+from states.watch.alarms import cluster_alarms
+from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from tests.telling.pictures import picture
 from tests.unit.stack_cluster import ONE, OTHER, SERVICE, facts_of, loaded, with_layer, with_side
 
@@ -33,59 +33,85 @@ GOLDEN = Path(__file__).with_name("situations.txt")
 UP = [each for each in situations() if each.goal.direction is Direction.UP]
 
 
-def shown(situation: Situation) -> Shown:
+def shown(situation: Situation) -> PublishedPicture:
     """The situation as a supervisor would put it on the board."""
     goal, facts = situation.goal, situation.facts
-    machines = tuple(MachineSeen(one.name, classify(Pair.of(facts, one, Ledger())), 100.0) for one in goal.resources)
-    alarms = alarms_of(Run(goal, facts), frozenset(), frozenset())
-    picture = Picture("nas", 100.0, goal, facts, machines, alarms=alarms)
+    machines = tuple(
+        StateMachineStatus(one.name, classify_pair(Pair.from_facts(facts, one, RunLedger())), 100.0)
+        for one in goal.resources
+    )
+    alarms = cluster_alarms(RunState(goal, facts), frozenset(), frozenset())
+    picture = ClusterSnapshot("nas", 100.0, goal, facts, machines, alarms=alarms)
     voters = goal.stack.voters if goal.stack is not None else ()
-    config = Config(ClusterSection("nas"), {node.name: NodeSection("192.0.2.1", storage=node.name not in voters) for node in facts.nodes},
-                    {one.name: ResourceSection("/dev/vdb") for one in goal.resources}, path=Path("/etc/nas.toml"))
-    times = Times()
-    times.see(picture)
-    return Shown(picture, {}, 60.0, config, times)
+    config = Config(
+        ClusterSection("nas"),
+        {node.name: NodeSection("192.0.2.1", storage=node.name not in voters) for node in facts.nodes},
+        {one.name: ResourceSection("/dev/vdb") for one in goal.resources},
+        path=Path("/etc/nas.toml"),
+    )
+    times = FirstSeenTimes()
+    times.update_from_picture(picture)
+    return PublishedPicture(picture, {}, 60.0, config, times)
 
 
 def line(situation: Situation) -> str:
     """What somebody sees at a glance: the answers, and the signs of the picture."""
     found = shown(situation)
-    told = json.loads(json.dumps({**parts("nas", found), "splits": splits(found, Clock(100.0, 100.0))}, allow_nan=False))
-    assert json.dumps(row("nas", found), allow_nan=False)
+    told = json.loads(
+        json.dumps(
+            {
+                **cluster_page_sections("nas", found),
+                "splits": split_brains_to_json(found, WallAndMonotonicTime(100.0, 100.0)),
+            },
+            allow_nan=False,
+        )
+    )
+    assert json.dumps(cluster_list_row("nas", found), allow_nan=False)
     head = told["head"]
-    drawn = "; ".join(f"{one['name']} {' '.join(disk['holds'] for disk in one['disks'])} {' '.join(link['sign'] for link in one['links'])}"
-                      for one in told["resources"])
+    drawn = "; ".join(
+        f"{one['name']} {' '.join(disk['holds'] for disk in one['disks'])} "
+        f"{' '.join(link['sign'] for link in one['links'])}"
+        for one in told["resources"]
+    )
     split = " [split]" if told["splits"] else ""
-    return f"{situation.name}: {head['need']}, {head['served']}, {head['copies']} ({drawn}){split} {head['copies_words']}"
+    return (
+        f"{situation.name}: {head['need']}, {head['served']}, {head['copies']} ({drawn}){split} {head['copies_words']}"
+    )
 
 
 def test_every_situation_is_told_as_it_was_read() -> None:
     assert [line(each) for each in UP] == GOLDEN.read_text().splitlines()
 
 
-@pytest.mark.parametrize("situation", [each for each in UP if "split-brain-both-wrote" in each.name], ids=lambda each: each.name)
+@pytest.mark.parametrize(
+    "situation", [each for each in UP if "split-brain-both-wrote" in each.name], ids=lambda each: each.name
+)
 def test_a_split_brain_has_both_sides_and_a_command_for_each_choice(situation: Situation) -> None:
-    (found,) = splits(shown(situation), Clock(100.0, 100.0))
+    (found,) = split_brains_to_json(shown(situation), WallAndMonotonicTime(100.0, 100.0))
     assert [side["node"] for side in found["sides"]] == ["linux-nas01", "linux-nas02"]
     assert all(side["changed"] for side in found["sides"])
     for choice in found["choices"]:
         assert choice["keep"] != choice["victim"]
-        assert choice["command"].startswith(f"orchestrate -c /etc/nas.toml recover-splitbrain r0 --victim {choice['victim']} --shown ")
+        assert choice["command"].startswith(
+            f"orchestrate -c /etc/nas.toml recover-splitbrain r0 --victim {choice['victim']} --shown "
+        )
 
 
 def test_a_side_without_the_service_does_not_serve_files(tmp_path: Path) -> None:
     """Else somebody keeps the side that no client has written to."""
     config = loaded(tmp_path, SERVICE)
-    board, stack, facts = Board(), config.stack(), facts_of(config)
+    board, stack, facts = PictureBoard(), config.build_layer_stack(), facts_of(config)
     assert stack is not None
     for node in next(each for each in UP if each.name == "split-brain-both-wrote").facts.nodes:
-        facts = facts.replace(facts.node(node.name).with_side("r0", node.side("r0")))
+        facts = facts.with_node(facts.node(node.name).with_side("r0", node.side("r0")))
 
     def serving(seen: ClusterFacts) -> list[str]:
-        Metrics(board, config).picture(picture(config, seen))
+        MetricsListener(board, config).on_picture(picture(config, seen))
         found = board.shown["NASCluster"]
         assert found is not None
-        return [node for one in splits(found, Clock(100.0, 100.0)) for node in one["serving"]]
+        return [
+            node for one in split_brains_to_json(found, WallAndMonotonicTime(100.0, 100.0)) for node in one["serving"]
+        ]
 
     assert serving(facts) == [ONE, OTHER], "its mount and its units are up on both"
     for placed in stack.layers:
@@ -96,20 +122,23 @@ def test_a_side_without_the_service_does_not_serve_files(tmp_path: Path) -> None
 
 def test_a_command_names_its_cluster() -> None:
     config = Config(ClusterSection("nas"), {}, {}, path=Path("/etc/my nas.toml"))
-    assert typed("orchestrate up --degraded", config) == "orchestrate -c '/etc/my nas.toml' up --degraded"
-    assert typed("drbdadm status r0", config) == "drbdadm status r0"
+    assert (
+        command_with_config_path("orchestrate up --degraded", config)
+        == "orchestrate -c '/etc/my nas.toml' up --degraded"
+    )
+    assert command_with_config_path("drbdadm status r0", config) == "drbdadm status r0"
 
 
 def test_every_alarm_has_its_words_and_commands() -> None:
     for situation in UP:
-        for alarm in parts("nas", shown(situation))["alarms"]:
+        for alarm in cluster_page_sections("nas", shown(situation))["alarms"]:
             assert alarm["severity"] in {one.value for one in Severity}
             assert alarm["what"]
             assert all("`" not in piece.get("type", "") for piece in alarm["remedy"]), alarm
 
 
 def test_every_state_has_a_place_in_its_drawing() -> None:
-    drawn = json.loads(machines_json())
+    drawn = json.loads(state_diagrams_json())
     for states in TABLES:
         table = drawn[states.__name__.lower()]
         assert {*table["places"], *table["aside"]} == {state.value for state in states}

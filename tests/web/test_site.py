@@ -22,14 +22,14 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from orchestrator.cli.check import page_elsewhere
+from orchestrator.cli.check import web_page_access_findings
 from orchestrator.config.supervise import PageSection
-from orchestrator.logs import Form, Told
-from orchestrator.supervisor.tell import http
-from orchestrator.supervisor.tell.http import Pages, Request, is_near
-from orchestrator.supervisor.tell.metrics import Board, Metrics
-from orchestrator.web import Doorman, WebSite
-from orchestrator.web.site import files
+from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.supervisor.listeners import http_server
+from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServer, is_loopback
+from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.web import PageAccessGuard, StatusWebSite
+from orchestrator.web.site import static_file_names
 from tests.telling.pictures import SPLIT, START, cluster, picture
 from tests.unit.stack_cluster import away, facts_of
 
@@ -46,8 +46,8 @@ def anyio_backend(request: pytest.FixtureRequest) -> str:
 class Serving:
     """A server that serves one cluster. `verify`: what its clients trust."""
 
-    metrics: Metrics
-    board: Board
+    metrics: MetricsListener
+    board: PictureBoard
     url: str
     verify: Any = True
 
@@ -56,22 +56,26 @@ class Serving:
 
 
 @asynccontextmanager
-async def serving(folder: Path, doorman: Doorman | None = None, verify: Any = True) -> AsyncIterator[Serving]:
-    config, board, doorman = cluster(folder), Board(), doorman or Doorman()
-    with Told(StringIO(), Form.JSON) as told:
-        site = WebSite(board, lambda: START, doorman)
+async def serving(folder: Path, doorman: PageAccessGuard | None = None, verify: Any = True) -> AsyncIterator[Serving]:
+    config, board, doorman = cluster(folder), PictureBoard(), doorman or PageAccessGuard()
+    with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
+        site = StatusWebSite(board, lambda: START, doorman)
         async with anyio.create_task_group() as group:
-            _, port = await group.start(Pages("127.0.0.1:0", board, lambda: START, told.log, site, doorman.tls).run)
-            metrics = Metrics(board, config)
-            metrics.picture(picture(config))
-            yield Serving(metrics, board, f"{'https' if doorman.tls else 'http'}://127.0.0.1:{port}", verify)
+            _, port = await group.start(
+                HttpServer("127.0.0.1:0", board, lambda: START, told.log, site, doorman.tls_context_factory).run
+            )
+            metrics = MetricsListener(board, config)
+            metrics.on_picture(picture(config))
+            yield Serving(
+                metrics, board, f"{'https' if doorman.tls_context_factory else 'http'}://127.0.0.1:{port}", verify
+            )
             group.cancel_scope.cancel()
 
 
 async def test_the_page_brings_all_it_needs_and_allows_nothing_else(tmp_path: Path) -> None:
     async with serving(tmp_path) as server, server.client() as client:
         sizes = 0
-        for name in ("", "machines.json", *files()):
+        for name in ("", "machines.json", *static_file_names()):
             answer = await client.get(f"/{name}")
             assert answer.status_code == 200, name
             assert answer.headers["content-security-policy"].startswith("default-src 'none'; script-src 'self'; ")
@@ -125,7 +129,7 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
         with anyio.fail_after(30):
             assert [(await page.next())[0] for _ in range(3)] == ["clusters", "cluster", "now"]
             began = anyio.current_time()
-            server.metrics.picture(picture(config, away(facts_of(config)), alarms=(SPLIT,)))
+            server.metrics.on_picture(picture(config, away(facts_of(config)), alarms=(SPLIT,)))
             name, rows = await page.next()
             assert anyio.current_time() - began < 1
             assert (name, rows["rows"][0]["need"]) == ("clusters", "now")
@@ -134,13 +138,13 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
             assert [one["key"] for one in seen["alarms"]] == [SPLIT.key]
             assert "moves" not in seen, "nothing has moved"
             assert (await page.next())[0] == "now"
-            server.board.drop(config.cluster.name)
+            server.board.remove_picture(config.cluster.name)
             assert (await page.next())[1]["gone"] == [config.cluster.name]
 
 
 async def test_pages_that_stay_open_leave_room_for_the_metrics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http, "MOST_STREAMS", 2)
-    monkeypatch.setattr(http, "MOST", 2)
+    monkeypatch.setattr(http_server, "MOST_STREAMS", 2)
+    monkeypatch.setattr(http_server, "MOST", 2)
     async with serving(tmp_path) as server, server.client() as client:
         with anyio.fail_after(30):
             async with listening(server) as one, listening(server) as two:
@@ -159,7 +163,7 @@ async def test_a_bug_in_a_page_ends_nothing_else(tmp_path: Path, monkeypatch: py
         raise AttributeError("a bug")
 
     async with serving(tmp_path) as server, server.client() as client:
-        monkeypatch.setattr("orchestrator.web.feed.parts", breaks)
+        monkeypatch.setattr("orchestrator.web.event_stream.cluster_page_sections", breaks)
         with anyio.fail_after(30):
             async with listening(server) as page:
                 assert (await page.next())[0] == "clusters"
@@ -169,18 +173,22 @@ async def test_a_bug_in_a_page_ends_nothing_else(tmp_path: Path, monkeypatch: py
 
 
 async def test_without_a_password_only_this_machine_sees_it() -> None:
-    door = Doorman()
+    door = PageAccessGuard()
     near = {b"host": b"localhost:9943"}
-    assert door.refuses(Request(b"GET", "/", headers=near)) is None
-    assert door.refuses(Request(b"GET", "/", headers={b"host": b"[::1]:9943"})) is None
-    for request in (Request(b"GET", "/", headers=near, near=False), Request(b"GET", "/", headers={b"host": b"evil.example:9943"}),
-                    Request(b"GET", "/"), Request(b"GET", "/", headers={b"host": b"127.0.0.1.evil.example"})):
-        refused = door.refuses(request)
+    assert door.denial_for_request(HttpRequest(b"GET", "/", headers=near)) is None
+    assert door.denial_for_request(HttpRequest(b"GET", "/", headers={b"host": b"[::1]:9943"})) is None
+    for request in (
+        HttpRequest(b"GET", "/", headers=near, near=False),
+        HttpRequest(b"GET", "/", headers={b"host": b"evil.example:9943"}),
+        HttpRequest(b"GET", "/"),
+        HttpRequest(b"GET", "/", headers={b"host": b"127.0.0.1.evil.example"}),
+    ):
+        refused = door.denial_for_request(request)
         assert refused is not None
         assert refused.status == 403
         assert b"cluster.toml" in refused.body
-    # compared, not listened on
-    assert [is_near(host) for host in ("127.0.0.2", "::1", "::ffff:127.0.0.1", "192.0.2.1", "0.0.0.0", "")] == [True] * 3 + [False] * 3  # noqa: S104
+    assert all(map(is_loopback, ("127.0.0.2", "::1", "::ffff:127.0.0.1")))
+    assert not any(map(is_loopback, ("192.0.2.1", "0.0.0.0", "")))  # noqa: S104 - compared, not listened on
 
 
 async def test_a_password_is_asked_for_over_tls(tmp_path: Path) -> None:
@@ -199,8 +207,10 @@ async def test_a_password_is_asked_for_over_tls(tmp_path: Path) -> None:
         with pytest.raises(httpx.HTTPError):
             async with httpx.AsyncClient() as client:
                 await client.get(server.url.replace("https", "http"))
-    elsewhere = Request(b"GET", "/", headers={b"authorization": f"Bearer {PASSWORD}".encode()}, near=False, secret=False)
-    refused = evolve(door, certificate=None).refuses(elsewhere)
+    elsewhere = HttpRequest(
+        b"GET", "/", headers={b"authorization": f"Bearer {PASSWORD}".encode()}, near=False, secret=False
+    )
+    refused = evolve(door, certificate=None).denial_for_request(elsewhere)
     assert refused is not None
     assert b"without TLS" in refused.body
 
@@ -211,10 +221,14 @@ async def test_check_says_what_keeps_the_page_from_others(tmp_path: Path) -> Non
 
     def found(listen: str, *page: str) -> list[str]:
         section = evolve(config.supervise, listen=listen, page=PageSection(*page))
-        return [f"{one.weight.value} {one.evidence}" for one in page_elsewhere(evolve(config, supervise=section))]
+        return [
+            f"{one.weight.value} {one.evidence}" for one in web_page_access_findings(evolve(config, supervise=section))
+        ]
 
     assert found("127.0.0.1:9943") == found("[::1]:9943") == found("") == []
-    assert found("0.0.0.0:9943") == ['note listen = "0.0.0.0:9943", and no token_file and no certificate in [supervise.page]']
+    assert found("0.0.0.0:9943") == [
+        'note listen = "0.0.0.0:9943", and no token_file and no certificate in [supervise.page]'
+    ]
     assert found("0.0.0.0:9943", "password", "page.pem") == []
     (tmp_path / "short").write_text("1234\n")
     (short,) = found("127.0.0.1:9943", "short")
@@ -223,17 +237,27 @@ async def test_check_says_what_keeps_the_page_from_others(tmp_path: Path) -> Non
     assert missing.startswith("problem")
 
 
-def secured(folder: Path) -> tuple[Doorman, ssl.SSLContext]:
+def secured(folder: Path) -> tuple[PageAccessGuard, ssl.SSLContext]:
     """A password, a certificate for 127.0.0.1, and a client that trusts it."""
     key = ec.generate_private_key(ec.SECP256R1())
     name, now = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "page")]), dt.datetime.now(dt.UTC)
     address = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
-    made = (x509.CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key()).serial_number(1)
-            .not_valid_before(now - dt.timedelta(days=1)).not_valid_after(now + dt.timedelta(days=1))
-            .add_extension(x509.SubjectAlternativeName([address]), critical=False)
-            .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True).sign(key, hashes.SHA256()))
+    made = (
+        x509.CertificateBuilder()
+        .subject_name(name)
+        .issuer_name(name)
+        .public_key(key.public_key())
+        .serial_number(1)
+        .not_valid_before(now - dt.timedelta(days=1))
+        .not_valid_after(now + dt.timedelta(days=1))
+        .add_extension(x509.SubjectAlternativeName([address]), critical=False)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .sign(key, hashes.SHA256())
+    )
     text = made.public_bytes(serialization.Encoding.PEM)
-    plain = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    plain = key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
     (folder / "page.pem").write_bytes(text + plain)
     (folder / "password").write_text(f"{PASSWORD}\n")
-    return Doorman(folder / "password", folder / "page.pem"), ssl.create_default_context(cadata=text.decode())
+    return PageAccessGuard(folder / "password", folder / "page.pem"), ssl.create_default_context(cadata=text.decode())

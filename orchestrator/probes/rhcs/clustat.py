@@ -21,8 +21,9 @@ class ClusterMember:
 
 
 @frozen
-class Service:
-    """A line of the lower table. `owner`: the last one, where it does not run now. `state`: started, stopped, failed, disabled, ..."""
+class RgmanagerService:
+    """A line of the lower table. `owner`: the last one, where it does not run now. `state`: started, stopped, failed,
+    disabled, ..."""
 
     name: str
     owner: str
@@ -30,15 +31,15 @@ class Service:
 
 
 @frozen
-class Clustat:
+class ClustatOutput:
     """The whole output. `quorate`: as clustat says."""
 
     quorate: bool
     members: tuple[ClusterMember, ...]
-    services: tuple[Service, ...]
+    services: tuple[RgmanagerService, ...]
 
     @property
-    def managed(self) -> bool:
+    def has_local_rgmanager(self) -> bool:
         """True if rgmanager runs here and has joined. Only then does the state of a service mean anything."""
         return any({"Local", "rgmanager"} <= one.flags for one in self.members)
 
@@ -47,7 +48,7 @@ MEMBER = re.compile(r" ?(\S+) +([0-9]{1,9}) ((?:Online|Offline)(?:, [\w ]+)*)")
 SERVICE = re.compile(r" ?((?:service|vm):\S+) +(\S+|\([^()\n]*\)) +([a-z]+(?: \([a-z]+\))?)")
 
 
-def read_clustat(text: str) -> Clustat | None:
+def parse_clustat(text: str) -> ClustatOutput | None:
     """Parse `clustat`; None if the text is not complete. Without cman it prints a sentence instead."""
     said = re.search(r"^Member Status: (Quorate|Inquorate)\b", text, re.MULTILINE)
     if said is None:
@@ -55,7 +56,8 @@ def read_clustat(text: str) -> Clustat | None:
     lines = [line.rstrip() for line in text.splitlines()]
     members = [row for row in map(MEMBER.fullmatch, lines) if row is not None]
     services = [row for row in map(SERVICE.fullmatch, lines) if row is not None]
-    return Clustat(
-        said[1] == "Quorate", tuple(ClusterMember(row[1], int(row[2]), frozenset(row[3].split(", "))) for row in members),
-        tuple(Service(row[1], row[2].strip("()"), row[3]) for row in services),
+    return ClustatOutput(
+        said[1] == "Quorate",
+        tuple(ClusterMember(row[1], int(row[2]), frozenset(row[3].split(", "))) for row in members),
+        tuple(RgmanagerService(row[1], row[2].strip("()"), row[3]) for row in services),
     )

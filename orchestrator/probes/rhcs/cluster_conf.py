@@ -14,7 +14,9 @@ TAG = re.compile(r"<(/?)([A-Za-z][\w-]*)((?:\s+[\w:-]+\s*=\s*(?:\"[^\"<]*\"|'[^'
 ATTRIBUTE = re.compile(r"([\w:-]+)\s*=\s*(?:\"([^\"<]*)\"|'([^'<]*)')")
 VERSION = re.compile(r"(<cluster\b[^>]*\bconfig_version\s*=\s*[\"'])([0-9]+)")
 LONGEST_NAME = 15
-GONE_AGENTS = {"fence_manual": "there is no such agent since cluster 3: leave the node's <fence/> empty, and type fence_ack_manual"}
+GONE_AGENTS = {
+    "fence_manual": "there is no such agent since cluster 3: leave the node's <fence/> empty, and type fence_ack_manual"
+}
 
 
 @frozen
@@ -39,7 +41,7 @@ class ClusterConf:
     devices: tuple[tuple[str, str], ...]
 
 
-def read_conf(text: str) -> ClusterConf | None:
+def parse_cluster_conf(text: str) -> ClusterConf | None:
     """Parse a file; None if it has no complete <cluster>."""
     bare = re.sub(r"<!--.*?-->", "", text, flags=re.DOTALL)
     path: list[str] = []
@@ -71,30 +73,36 @@ def read_conf(text: str) -> ClusterConf | None:
             path.append(name)
     if head is None or path:
         return None
-    return ClusterConf(head.get("name", ""), head.get("config_version", ""), cman.get("two_node") == "1", cman.get("expected_votes", ""),
-                       tuple(nodes), tuple(devices))
+    return ClusterConf(
+        head.get("name", ""),
+        head.get("config_version", ""),
+        cman.get("two_node") == "1",
+        cman.get("expected_votes", ""),
+        tuple(nodes),
+        tuple(devices),
+    )
 
 
-def problems(conf: ClusterConf) -> Iterator[str]:
+def cluster_conf_problems(conf: ClusterConf) -> Iterator[str]:
     """What the schema or cman refuses, and fence agents that do not exist any more."""
     if not 0 < len(conf.name) <= LONGEST_NAME:
         yield f"cluster name {conf.name!r}: 1 to {LONGEST_NAME} characters were expected"
     if not re.fullmatch(r"[1-9][0-9]{0,8}", conf.version):
         yield f"config_version {conf.version!r}: a number from 1 was expected"
     for node in conf.nodes:
-        yield from _of_node(node, dict(conf.devices))
+        yield from _cluster_node_problems(node, dict(conf.devices))
     for what in ("name", "nodeid"):
         values = [getattr(node, what) for node in conf.nodes]
         if len(set(values)) < len(values):
             yield f"two nodes have one {what}: {', '.join(values)}"
     if conf.two_node and (len(conf.nodes) != 2 or conf.expected != "1"):
-        yield f"two_node: two nodes and expected_votes=\"1\" were expected, found {len(conf.nodes)} and {conf.expected!r}"
+        yield f'two_node: two nodes and expected_votes="1" were expected, found {len(conf.nodes)} and {conf.expected!r}'
     for name, agent in conf.devices:
         if agent in GONE_AGENTS:
             yield f"fence device {name}: agent {agent}: {GONE_AGENTS[agent]}"
 
 
-def _of_node(node: ClusterNode, devices: dict[str, str]) -> Iterator[str]:
+def _cluster_node_problems(node: ClusterNode, devices: dict[str, str]) -> Iterator[str]:
     if not re.fullmatch(r"[1-9][0-9]{0,8}", node.nodeid):
         yield f"node {node.name}: nodeid {node.nodeid!r}: a number from 1 was expected"
     if not re.fullmatch(r"[0-9]{1,4}", node.votes):
@@ -104,12 +112,12 @@ def _of_node(node: ClusterNode, devices: dict[str, str]) -> Iterator[str]:
             yield f"node {node.name}: device {device!r} is in no <fencedevice>"
 
 
-def version_of(text: str) -> int | None:
+def config_version_of(text: str) -> int | None:
     """The config_version; None if there is none."""
     found = VERSION.search(text)
     return int(found[2]) if found is not None and len(found[2]) < 10 else None
 
 
-def with_version(text: str, version: int) -> str:
+def with_config_version(text: str, version: int) -> str:
     """The same file with another config_version."""
     return VERSION.sub(lambda found: f"{found[1]}{version}", text)

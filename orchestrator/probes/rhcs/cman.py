@@ -1,7 +1,7 @@
 """`cman_tool status` and `fence_tool ls` as values.
 
-Facts: cluster 3's `cman_tool` and `fence_tool` (texts: fixtures/captures/rhcs). A text that is cut off, or is something else, is
-None: it says neither "member" nor "gone".
+Facts: cluster 3's `cman_tool` and `fence_tool` (texts: fixtures/captures/rhcs). A text that is cut off, or is something
+else, is None: it says neither "member" nor "gone".
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ from attrs import frozen
 
 @frozen
 class CmanStatus:
-    """One node's own view. `version`: of its cluster.conf. `blocked`: not quorate. `two_node`: one node alone is quorate."""
+    """One node's own view. `version`: of its cluster.conf. `blocked`: not quorate. `two_node`: one node alone is
+    quorate."""
 
     cluster: str
     version: int
@@ -28,12 +29,12 @@ class CmanStatus:
     node_id: int
 
     @property
-    def two_node(self) -> bool:
+    def is_two_node_mode(self) -> bool:
         """True if each of the two nodes is quorate by itself. Then only fencing prevents that both go on."""
         return "2node" in self.flags
 
     @property
-    def disallowed(self) -> bool:
+    def has_disallowed_nodes(self) -> bool:
         """True if a node came back with old state. Only a restart of cman on that node helps."""
         return "DisallowedNodes" in self.flags
 
@@ -49,7 +50,7 @@ class FenceDomain:
     waits: str
 
 
-def read_status(text: str) -> CmanStatus | None:
+def parse_cman_status(text: str) -> CmanStatus | None:
     """`cman_tool status`; None unless every line that decides is there."""
     said = dict(re.findall(r"^([A-Z][\w ]*):[ \t]*(.*?)[ \t]*$", text, re.MULTILINE))
     quorum = re.fullmatch(r"([0-9]{1,9})(?: +(Activity blocked))?", said.get("Quorum", ""))
@@ -61,13 +62,29 @@ def read_status(text: str) -> CmanStatus | None:
     if not said.get("Cluster Name") or not said.get("Node name") or "Flags" not in said:
         return None
     member = said.get("Membership state") == "Cluster-Member"
-    return CmanStatus(said["Cluster Name"], version, member, nodes, expected, votes, int(quorum[1]), quorum[2] is not None,
-                      frozenset(said["Flags"].split()), said["Node name"], node_id)
+    return CmanStatus(
+        said["Cluster Name"],
+        version,
+        member,
+        nodes,
+        expected,
+        votes,
+        int(quorum[1]),
+        quorum[2] is not None,
+        frozenset(said["Flags"].split()),
+        said["Node name"],
+        node_id,
+    )
 
 
-def read_domain(text: str) -> FenceDomain | None:
-    """`fence_tool ls`; None for anything that is not the whole of it. fenced that does not run prints nothing at all."""
-    said = dict(re.findall(r"^(member count|victim count|victim now|master nodeid|wait state|members) +(.*?) *$", text, re.MULTILINE))
+def parse_fence_domain(text: str) -> FenceDomain | None:
+    """`fence_tool ls`; None for anything that is not the whole of it. fenced that does not run prints nothing at
+    all."""
+    said = dict(
+        re.findall(
+            r"^(member count|victim count|victim now|master nodeid|wait state|members) +(.*?) *$", text, re.MULTILINE
+        )
+    )
     numbers = [said.get(key, "") for key in ("member count", "victim count", "victim now", "master nodeid")]
     if not text.startswith("fence domain\n") or not all(re.fullmatch(r"[0-9]{1,9}", number) for number in numbers):
         return None

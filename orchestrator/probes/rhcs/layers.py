@@ -11,24 +11,46 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from orchestrator.probes.rhcs.clustat import read_clustat
-from orchestrator.probes.rhcs.cluster_conf import problems, read_conf, version_of, with_version
-from orchestrator.probes.rhcs.cman import CmanStatus, read_domain, read_status
-from orchestrator.probes.sections import Sections
-from orchestrator.probes.stack import SILENT, ExpectedFile, ExpectedStack, Readers, difference, is_running, left_behind, not_installed, smbd
-from orchestrator.probes.volumes import Fact, spaces, stopped_spaces
-from states.distributions import package_of_rhel_6
-from states.vocabulary import Layer
+from orchestrator.probes.rhcs.clustat import parse_clustat
+from orchestrator.probes.rhcs.cluster_conf import (
+    cluster_conf_problems,
+    config_version_of,
+    parse_cluster_conf,
+    with_config_version,
+)
+from orchestrator.probes.rhcs.cman import CmanStatus, parse_cman_status, parse_fence_domain
+from orchestrator.probes.sections import OutputSections
+from orchestrator.probes.stack import (
+    TIMED_OUT_CODE,
+    ExpectedFile,
+    ExpectedStack,
+    Readers,
+    installed_packages_state,
+    is_daemon_running,
+    orphaned_lockspaces_state,
+    smbd_state,
+    summarize_file_diff,
+)
+from orchestrator.probes.volumes import StateAndDetail, lockspace_names, stopped_lockspaces
+from states.model.distributions import package_of_rhel_6
+from states.model.state_enums import Layer
 
 SCRIPT = Path(__file__).with_name("look.sh").read_text("utf-8")
-UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG, Layer.STARTING, Layer.UNKNOWN
+UP, DOWN, FAILED, HUNG, STARTING, UNKNOWN = (
+    Layer.UP,
+    Layer.DOWN,
+    Layer.FAILED,
+    Layer.HUNG,
+    Layer.STARTING,
+    Layer.UNKNOWN,
+)
 PROCESSES = {"cman": "corosync", "fenced": "fenced", "clvmd": "clvmd", "rgmanager": "rgmanager", "samba": "smbd"}
 """The process of each layer that is a daemon."""
 BOOT_LINKS = ("cman", "clvmd", "gfs2", "rgmanager", "smb", "nmb")
 """Services that must not start at boot. DRBD's own script is always looked for."""
 
 
-def _hosts(sections: Sections, expected: ExpectedStack) -> Fact:
+def _host_names_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     """Each node's name has to lead to its replication address, because cman looks up its own name. Often it leads
     to 127.0.0.1."""
     text = sections.get("hosts")
@@ -43,48 +65,50 @@ def _hosts(sections: Sections, expected: ExpectedStack) -> Fact:
     return UP, "every node's name leads to its address"
 
 
-def _files(sections: Sections, expected: ExpectedStack) -> Fact:
+def _rhcs_config_files_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     absent, differ, version = [], [], ""
     for file in expected.files:
         if sections.get(f"absent {file.path}") is not None:
             absent.append(file.path)
             continue
-        text = sections.file(file.path)
+        text = sections.file_text(file.path)
         if text is None:
             return UNKNOWN, "not seen"
-        wrong = _wrong(file, text)
+        wrong = _describe_file_mismatch(file, text)
         if file.path.endswith("/cluster.conf"):
-            version = f"config_version {version_of(text) or 0}; "
-            wrong += _unheard(sections, text) if wrong else ""
+            version = f"config_version {config_version_of(text) or 0}; "
+            wrong += _version_not_raised_note(sections, text) if wrong else ""
         if wrong and file.ours:
             absent.append(file.path)
         elif wrong:
             differ.append(f"{file.path}: {wrong}")
     if differ:
         return FAILED, version + "; ".join(differ)
-    return (DOWN, f"{version}missing or older: {' '.join(absent)}") if absent else (UP, f"{version}as cluster.toml says")
+    return (
+        (DOWN, f"{version}missing or older: {' '.join(absent)}") if absent else (UP, f"{version}as cluster.toml says")
+    )
 
 
-def _unheard(sections: Sections, text: str) -> str:
+def _version_not_raised_note(sections: OutputSections, text: str) -> str:
     """A note if cluster.conf was changed but its version was not raised: cman then ignores the new file without a
     message."""
-    running = _status(sections)
-    same = running is not None and running.version == version_of(text)
+    running = _cman_status_from_sections(sections)
+    same = running is not None and running.version == config_version_of(text)
     return "; config_version was not raised, so cman ignores this file" if same else ""
 
 
-def _wrong(file: ExpectedFile, text: str) -> str:
+def _describe_file_mismatch(file: ExpectedFile, text: str) -> str:
     """How a node's file differs from the wanted one. The version does not count."""
     wanted = file.text
     if file.path.endswith("/cluster.conf"):
-        conf = read_conf(text)
-        broken = ["it is no cluster.conf"] if conf is None else [*problems(conf)]
+        conf = parse_cluster_conf(text)
+        broken = ["it is no cluster.conf"] if conf is None else [*cluster_conf_problems(conf)]
         if broken:
             return "; ".join(broken)
-        wanted = with_version(wanted, version_of(text) or 0)
+        wanted = with_config_version(wanted, config_version_of(text) or 0)
     if text.strip() == wanted.strip():
         return ""
-    return "it differs" if file.secret else difference(text, wanted)
+    return "it differs" if file.secret else summarize_file_diff(text, wanted)
 
 
 FILTER = re.compile(r"^\s*(?:global_)?filter\s*=\s*(\[.*\])\s*$", re.MULTILINE)
@@ -93,7 +117,7 @@ PLAIN_FILTERS = (r'["a/.*/"]', r'["a|.*/|"]', r'["a|.*|"]')
 wrote them."""
 
 
-def _lvmconf(sections: Sections, expected: ExpectedStack) -> Fact:
+def _lvm_conf_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     text = sections.get("lvmconf")
     if text is None:
         return UNKNOWN, "not seen"
@@ -109,59 +133,72 @@ def _lvmconf(sections: Sections, expected: ExpectedStack) -> Fact:
     return DOWN, f"{seen}; {'LVM sees the disks below DRBD' if wanted not in filters else 'they are hidden'}"
 
 
-ASKED = {
+STATUS_TOOLS = {
     # layer       section    who answers     what it is if that is silent
-    "cman":      ("cman",    "cman_tool",    STARTING),  # a busy node's is slow; the wait has its limit
-    "fenced":    ("domain",  "fence_tool",   HUNG),
-    "rgmanager": ("clustat", "clustat",      HUNG),
+    "cman": ("cman", "cman_tool", STARTING),  # a busy node's is slow; the wait has its limit
+    "fenced": ("domain", "fence_tool", HUNG),
+    "rgmanager": ("clustat", "clustat", HUNG),
 }
 """Daemons whose state is read with a tool that may hang."""
 
-MANAGED = ("NetworkManager runs, or is in the boot, and cman's script does not start beside it: service NetworkManager stop; "
-           "chkconfig NetworkManager off; chkconfig network on; service network start")
+NETWORK_MANAGER_ADVICE = (
+    "NetworkManager runs, or is in the boot, and cman's script does not start beside it: service NetworkManager stop; "
+    "chkconfig NetworkManager off; chkconfig network on; service network start"
+)
 
 
-def _daemon(layer: str, ready: Callable[[Sections, ExpectedStack], Fact]) -> Callable[[Sections, ExpectedStack], Fact]:
+def _rhcs_daemon_state_reader(
+    layer: str, ready: Callable[[OutputSections, ExpectedStack], StateAndDetail]
+) -> Callable[[OutputSections, ExpectedStack], StateAndDetail]:
     """The state of a daemon: whether its process runs, and then what the daemon and the kernel say."""
-    section, tool, silent = ASKED.get(layer, ("", "", UNKNOWN))
+    section, tool, silent = STATUS_TOOLS.get(layer, ("", "", UNKNOWN))
 
-    def read(sections: Sections, expected: ExpectedStack) -> Fact:
-        running = is_running(sections, PROCESSES[layer])
+    def read_daemon_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+        running = is_daemon_running(sections, PROCESSES[layer])
         if running is None:
             return UNKNOWN, "not seen"
-        if not running and layer in ("cman", "fenced") and spaces(sections):
-            return left_behind(sections)
-        if not running and layer == "cman" and is_running(sections, "NetworkManager"):
-            return FAILED, MANAGED
+        if not running and layer in ("cman", "fenced") and lockspace_names(sections):
+            return orphaned_lockspaces_state(sections)
+        if not running and layer == "cman" and is_daemon_running(sections, "NetworkManager"):
+            return FAILED, NETWORK_MANAGER_ADVICE
         if not running:
             return DOWN, f"{PROCESSES[layer]} does not run"
-        return (silent, f"{tool} does not answer") if SILENT.search(sections.get(section) or "") else ready(sections, expected)
-    return read
+        return (
+            (silent, f"{tool} does not answer")
+            if TIMED_OUT_CODE.search(sections.get(section) or "")
+            else ready(sections, expected)
+        )
+
+    return read_daemon_state
 
 
-def _status(sections: Sections) -> CmanStatus | None:
-    return read_status(sections.get("cman") or "")
+def _cman_status_from_sections(sections: OutputSections) -> CmanStatus | None:
+    return parse_cman_status(sections.get("cman") or "")
 
 
-def _cman(sections: Sections, expected: ExpectedStack) -> Fact:
-    status = _status(sections)
+def _cman_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+    status = _cman_status_from_sections(sections)
     if status is None or not status.member:
         return STARTING, "corosync runs, and cman is no member of a cluster"
     if status.cluster != expected.cluster:
         return FAILED, f"it is a member of cluster {status.cluster}, cluster.toml says {expected.cluster}"
-    if status.disallowed:
-        return HUNG, "a node came back with the state it had when it was lost (disallowed): restart cman there, or power-cycle it"
+    if status.has_disallowed_nodes:
+        return (
+            HUNG,
+            "a node came back with the state it had when it was lost (disallowed): restart cman there, or power-cycle "
+            "it",
+        )
     if status.blocked:
         return STARTING, f"not quorate: {status.votes} of {status.quorum} votes"
     return UP, f"quorate, config_version {status.version}"
 
 
-def _version(sections: Sections, expected: ExpectedStack) -> Fact:
+def _config_version_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     """Compare the version that the cluster runs with, with that of the file."""
-    if is_running(sections, PROCESSES["cman"]) is False:
+    if is_daemon_running(sections, PROCESSES["cman"]) is False:
         return UP, "cman does not run: it will read the file that is there"
-    running, text = _status(sections), sections.file("/etc/cluster/cluster.conf")
-    there = None if text is None else version_of(text)
+    running, text = _cman_status_from_sections(sections), sections.file_text("/etc/cluster/cluster.conf")
+    there = None if text is None else config_version_of(text)
     if running is None or there is None:
         return UNKNOWN, "the version that runs, or that of the file, could not be read"
     if running.version >= there:
@@ -169,9 +206,9 @@ def _version(sections: Sections, expected: ExpectedStack) -> Fact:
     return DOWN, f"the cluster runs config_version {running.version}, the file has {there}"
 
 
-def _fenced(sections: Sections, expected: ExpectedStack) -> Fact:
+def _fence_daemon_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     text = sections.get("domain") or ""
-    domain, status = read_domain(text.partition("\ncode ")[0] + "\n"), _status(sections)
+    domain, status = parse_fence_domain(text.partition("\ncode ")[0] + "\n"), _cman_status_from_sections(sections)
     if domain is None:
         return DOWN, "fenced runs, and is in no fence domain"
     if domain.waits == "fencing" or domain.victim:
@@ -180,43 +217,47 @@ def _fenced(sections: Sections, expected: ExpectedStack) -> Fact:
         return STARTING, f"it waits for {domain.waits}"
     if status is None or status.node_id not in domain.members:
         return STARTING, "this node is no member of the fence domain yet"
-    stopped = stopped_spaces(sections)
+    stopped = stopped_lockspaces(sections)
     if stopped:
         return HUNG, f"lockspaces stopped: {', '.join(stopped)}"
     return UP, f"members {' '.join(map(str, domain.members))}, nobody to be fenced"
 
 
-def _clvmd(sections: Sections, expected: ExpectedStack) -> Fact:
+def _clvmd_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     """clvmd works if its lockspace works."""
-    if "clvmd" not in spaces(sections):
+    if "clvmd" not in lockspace_names(sections):
         return STARTING, "it runs, and has no lockspace"
-    return (HUNG, "its lockspace is stopped") if "clvmd" in stopped_spaces(sections) else (UP, "it runs, and its lockspace does")
+    return (
+        (HUNG, "its lockspace is stopped")
+        if "clvmd" in stopped_lockspaces(sections)
+        else (UP, "it runs, and its lockspace does")
+    )
 
 
-def _rgmanager(sections: Sections, expected: ExpectedStack) -> Fact:
-    seen = read_clustat(sections.get("clustat") or "")
-    if seen is None or not seen.managed:
+def _rgmanager_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+    seen = parse_clustat(sections.get("clustat") or "")
+    if seen is None or not seen.has_local_rgmanager:
         return STARTING, "it runs, and has not joined"
     return UP, f"{len(seen.services)} services, {sum(one.state == 'failed' for one in seen.services)} of them failed"
 
 
-def _packages(sections: Sections, expected: ExpectedStack) -> Fact:
-    return not_installed(sections, package_of_rhel_6, "; install them with yum")
+def _rhcs_packages_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+    return installed_packages_state(sections, package_of_rhel_6, "; install them with yum")
 
 
-def _samba(sections: Sections, expected: ExpectedStack) -> Fact:
-    return smbd(sections)
+def _samba_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+    return smbd_state(sections)
 
 
 READERS: Readers = {
-    "packages": _packages,
-    "hosts": _hosts,
-    "files": _files,
-    "lvmconf": _lvmconf,
-    "cman": _daemon("cman", _cman),
-    "version": _version,
-    "fenced": _daemon("fenced", _fenced),
-    "clvmd": _daemon("clvmd", _clvmd),
-    "rgmanager": _daemon("rgmanager", _rgmanager),
-    "samba": _daemon("samba", _samba),
+    "packages": _rhcs_packages_state,
+    "hosts": _host_names_state,
+    "files": _rhcs_config_files_state,
+    "lvmconf": _lvm_conf_state,
+    "cman": _rhcs_daemon_state_reader("cman", _cman_state),
+    "version": _config_version_state,
+    "fenced": _rhcs_daemon_state_reader("fenced", _fence_daemon_state),
+    "clvmd": _rhcs_daemon_state_reader("clvmd", _clvmd_state),
+    "rgmanager": _rhcs_daemon_state_reader("rgmanager", _rgmanager_state),
+    "samba": _rhcs_daemon_state_reader("samba", _samba_state),
 }

@@ -11,12 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.config import Config
-from orchestrator.probes.rhcs.layers import MANAGED
-from orchestrator.probes.sections import Sections
-from orchestrator.probes.stack import ExpectedStack, read_stack
-from orchestrator.stack.rhcs.files import files_of
+from orchestrator.probes.rhcs.layers import NETWORK_MANAGER_ADVICE
+from orchestrator.probes.sections import OutputSections
+from orchestrator.probes.stack import ExpectedStack, read_stack_layer_facts
+from orchestrator.stack.rhcs.files import rhcs_config_files
 from orchestrator.stack.steps import expected_stack
-from states.vocabulary import Layer
+from states.model.state_enums import Layer
 from tests.unit.captures import captured
 from tests.unit.rhcs.test_proc_drbd import damaged
 from tests.unit.stack_cluster import OLD_STACK, ONE, loaded
@@ -32,13 +32,21 @@ def text_of(name: str) -> str:
 def look(config: Config) -> str:
     """A look at a node on which all is up, as look.sh prints it."""
     parts = {
-        "packages": "", "services": "".join(f"running {name}\n" for name in ("corosync", "fenced", "clvmd", "rgmanager", "smbd")),
-        "cman": text_of("cman_tool-status") + "code 0\n", "members": "1 M \n2 M \n", "domain": text_of("fence_tool-ls") + "code 0\n",
-        "clustat": text_of("clustat") + "code 0\n", "sessions": "3\n",
+        "packages": "",
+        "services": "".join(f"running {name}\n" for name in ("corosync", "fenced", "clvmd", "rgmanager", "smbd")),
+        "cman": text_of("cman_tool-status") + "code 0\n",
+        "members": "1 M \n2 M \n",
+        "domain": text_of("fence_tool-ls") + "code 0\n",
+        "clustat": text_of("clustat") + "code 0\n",
+        "sessions": "3\n",
         "hosts": "linux-nas01 10.98.0.11      linux-nas01\nlinux-nas02 10.98.0.12      linux-nas02\n",
-        "lvmconf": '    filter = [ "r|^/dev/ubdb$|" ]\n    locking_type = 3\n', "off": "", "fencing": "",
-        "kernel-locks": "space clvmd ff\nspace opt ff\nspace rgmanager ff\n", **{f"> {file.path} <==": file.text for file in files_of(config)},
-        "volume opt": "mounted gfs2 /dev/mapper/vg0-opt\nsectors 40960\nactive on drbd1\n", "end 9.00": "",
+        "lvmconf": '    filter = [ "r|^/dev/ubdb$|" ]\n    locking_type = 3\n',
+        "off": "",
+        "fencing": "",
+        "kernel-locks": "space clvmd ff\nspace opt ff\nspace rgmanager ff\n",
+        **{f"> {file.path} <==": file.text for file in rhcs_config_files(config)},
+        "volume opt": "mounted gfs2 /dev/mapper/vg0-opt\nsectors 40960\nactive on drbd1\n",
+        "end 9.00": "",
     }
     return "".join(f"\n=={name}\n{text}" for name, text in parts.items())
 
@@ -55,11 +63,16 @@ def expected(config: Config) -> ExpectedStack:
 
 
 def states(config: Config, text: str) -> dict[str, tuple[Layer, str]]:
-    return {fact.name: (fact.state, fact.detail) for fact in read_stack(Sections.cut(text), expected(config))}
+    return {
+        fact.name: (fact.state, fact.detail)
+        for fact in read_stack_layer_facts(OutputSections.parse(text), expected(config))
+    }
 
 
 def test_all_is_up(config: Config) -> None:
-    assert {name: state for name, (state, _) in states(config, look(config)).items()} == dict.fromkeys(expected(config).layers, L.UP)
+    assert {name: state for name, (state, _) in states(config, look(config)).items()} == dict.fromkeys(
+        expected(config).layers, L.UP
+    )
 
 
 GONE = re.compile(r"running (\w+)\n")
@@ -106,10 +119,12 @@ def test_what_is_otherwise(config: Config, layer: str, there: str, instead: str,
 def test_networkmanager_is_named_before_cman_fails_on_it(config: Config) -> None:
     text = GONE.sub("", look(config)).replace("==services\n", "==services\nrunning NetworkManager\n")
     text = re.sub(r"space \w+ ff\n", "", text)
-    assert states(config, text)["cman"] == (L.FAILED, MANAGED)
+    assert states(config, text)["cman"] == (L.FAILED, NETWORK_MANAGER_ADVICE)
 
 
-@pytest.mark.parametrize("name", ["packages", "services", "hosts", "lvmconf", "kernel-locks", "volume opt", "> /etc/sysconfig/clvmd <=="])
+@pytest.mark.parametrize(
+    "name", ["packages", "services", "hosts", "lvmconf", "kernel-locks", "volume opt", "> /etc/sysconfig/clvmd <=="]
+)
 def test_what_is_missing_is_unknown_and_not_down(config: Config, name: str) -> None:
     text = re.sub(rf"\n=={re.escape(name)}\n.*?(?=\n==)", "", look(config), flags=re.DOTALL)
     before, after = states(config, look(config)), states(config, text)

@@ -6,20 +6,25 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.check import old_ssh
+from orchestrator.cli.check import legacy_ssh_findings
 from orchestrator.config import load
-from states.advice.finding import Weight
+from states.advice.finding import FindingSeverity
 
 SEED = (Path(__file__).parents[3] / "fixtures" / "seed" / "cluster.toml").read_text()
 WITHOUT = SEED.replace("legacy = true ", "# ")
 ONE = WITHOUT.replace('address = "192.168.0.19"', 'address = "192.168.0.19"\nlegacy = true')
 
 
-@pytest.mark.parametrize(("text", "nodes", "section"), [
-    (SEED, ["linux-nas01", "linux-nas02"], "[ssh]"), (ONE, ["linux-nas02"], "[node.linux-nas02]"), (WITHOUT, [], ""),
-])
+@pytest.mark.parametrize(
+    ("text", "nodes", "section"),
+    [
+        (SEED, ["linux-nas01", "linux-nas02"], "[ssh]"),
+        (ONE, ["linux-nas02"], "[node.linux-nas02]"),
+        (WITHOUT, [], ""),
+    ],
+)
 def test_each_node_by_the_section_that_says_so(tmp_path: Path, text: str, nodes: list[str], section: str) -> None:
     (tmp_path / "cluster.toml").write_text(text)
-    found = list(old_ssh(load(tmp_path / "cluster.toml")))
+    found = list(legacy_ssh_findings(load(tmp_path / "cluster.toml")))
     assert [one.where for one in found] == nodes
-    assert all(one.weight is Weight.NOTE and one.evidence == f"legacy = true in {section}" for one in found)
+    assert all(one.weight is FindingSeverity.NOTE and one.evidence == f"legacy = true in {section}" for one in found)

@@ -1,0 +1,46 @@
+"""Prints on stderr what a command is doing, if that takes longer than a second."""
+
+from __future__ import annotations
+
+import itertools
+import sys
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+import anyio
+import click
+
+from orchestrator.cli.common import SUDO_PASSWORD
+from orchestrator.errors import OrchestrateError
+
+Result = TypeVar("Result")
+FIRST_NOTICE_SECONDS = 1.0
+"""Seconds of silence before the first line."""
+NOTICE_INTERVAL_SECONDS = 10.0
+"""Seconds between two lines."""
+
+
+async def run_with_busy_notice(what: str, work: Callable[[], Awaitable[Result]], *, quiet: bool = False) -> Result:
+    """Do `work`, and print `what` while it lasts. Raises what `work` raises."""
+    found: list[Result] = []
+    failed: list[OrchestrateError] = []
+    async with anyio.create_task_group() as group:
+        if not quiet:
+            group.start_soon(_repeat_busy_notice, what)
+        try:
+            found.append(await work())
+        except OrchestrateError as error:  # a task group would wrap it
+            failed.append(error)
+        group.cancel_scope.cancel()
+    if failed:
+        raise failed[0]
+    return found[0]
+
+
+async def _repeat_busy_notice(what: str) -> None:
+    await anyio.sleep(FIRST_NOTICE_SECONDS)
+    for lines in itertools.count():
+        lasted = f" ({FIRST_NOTICE_SECONDS + lines * NOTICE_INTERVAL_SECONDS:.0f} s)" if lines else ""
+        if not SUDO_PASSWORD.lock.locked():  # a question stands on the last line
+            click.echo(f"{what} ...{lasted}", file=sys.stderr)
+        await anyio.sleep(NOTICE_INTERVAL_SECONDS)

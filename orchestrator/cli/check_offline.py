@@ -1,0 +1,50 @@
+"""`orchestrate check --offline`: what cluster.toml says, and its mistakes. No node is contacted."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+
+import click
+
+from orchestrator.advice_output import finding_to_json
+from orchestrator.config.errors import ConfigMistake, escape_control_characters
+from orchestrator.config.load import ParsedConfig, parse_config_leniently
+from orchestrator.errors import ConfigError
+from orchestrator.render import make_console, print_wrapped
+from orchestrator.render.config_summary import config_summary_lines
+from states.advice.finding import Finding, FindingSeverity
+
+
+def check_offline(path: Path, as_json: bool) -> int:
+    """Print what was understood. Returns the exit code: that of a ConfigError if there is a mistake."""
+    found = parse_config_leniently(path)
+    if as_json:
+        findings = [
+            *(_finding_from_mistake(path, one, FindingSeverity.PROBLEM) for one in found.mistakes),
+            *(_finding_from_mistake(path, one, FindingSeverity.NOTE) for one in found.notes),
+        ]
+        click.echo(json.dumps([finding_to_json(one, path) for one in findings], indent=2))
+    else:
+        _print_summary_and_mistakes(path, found)
+    return ConfigError.code if found.mistakes else 0
+
+
+def _finding_from_mistake(path: Path, one: ConfigMistake, weight: FindingSeverity) -> Finding:
+    what = f"{one.key}: {one.what}" if one.key else one.what
+    return Finding(weight, f"{path}: {one.line_and_column}", what, one.seen, one.write)
+
+
+def _print_summary_and_mistakes(path: Path, found: ParsedConfig) -> None:
+    out = make_console(sys.stdout)
+    for line in config_summary_lines(found.config):
+        print_wrapped(out, escape_control_characters(line))
+    for note in found.notes:
+        print_wrapped(out, f"note: {note}")
+    if not found.mistakes:
+        print_wrapped(out, f"{path} has no mistakes. No node was contacted.", "green")
+        return
+    print_wrapped(out, f"{path} has {len(found.mistakes)} mistake{'s' if len(found.mistakes) > 1 else ''}:", "bold red")
+    for mistake in found.mistakes:
+        print_wrapped(out, f"  {mistake}")

@@ -1,0 +1,59 @@
+"""The section [service.NAME.check] of cluster.toml: how to tell that clients are served."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from attrs import Factory, frozen
+
+URL = re.compile(
+    r"(?P<scheme>https?)://(?P<host>[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:(?P<port>[0-9]{1,5}))?(?P<path>/[!-\[\]-~]*)?"
+)
+PORTS = range(1, 65536)
+TIMEOUT_SECONDS = range(1, 121)
+GRACE_SECONDS = range(86401)
+
+
+@frozen
+class CheckSection:
+    """[service.NAME.check]: what the other node asks at the service's address. `timeout`: seconds for each answer.
+    `grace`: seconds that the units may need after their start. `automatic`: also ask the address, and Samba and NFS if
+    they are among the units."""
+
+    ports: list[int] = Factory(list)
+    urls: list[str] = Factory(list)
+    commands: list[str] = Factory(list)
+    timeout: int = 5
+    grace: int = 60
+    automatic: bool = True
+
+    @property
+    def has_explicit_checks(self) -> bool:
+        """cluster.toml names a check."""
+        return bool(self.ports or self.urls or self.commands)
+
+
+def check_section_problems(section: CheckSection, address: str) -> Iterator[str]:
+    """What is wrong in the section, each as `.key: what was expected`."""
+    if section.has_explicit_checks and not address:
+        yield ".check: checks are asked at the service's address, so `address` was expected, too"
+    for port in section.ports:
+        if port not in PORTS:
+            yield f".check.ports: a port from 1 to 65535 was expected, found {port}"
+    for url in section.urls:
+        found = URL.fullmatch(url)
+        if found is None or int(found["port"] or 80) not in PORTS:
+            yield f'.check.urls: a URL without a user was expected, such as "http://192.0.2.50/health", found {url!r}'
+    for command in section.commands:
+        if not command.strip() or not command.isprintable():
+            yield (
+                '.check.commands: a command on one line was expected, such as "pg_isready -h $ADDRESS", found '
+                f"{command!r}"
+            )
+    for key, seconds, allowed in (
+        ("timeout", section.timeout, TIMEOUT_SECONDS),
+        ("grace", section.grace, GRACE_SECONDS),
+    ):
+        if seconds not in allowed:
+            yield f".check.{key}: {allowed[0]} to {allowed[-1]} seconds were expected, found {seconds}"

@@ -1,0 +1,63 @@
+"""What is wrong in a cluster.toml that earlier releases accepted. Such a file is still read, so that its cluster can be
+looked after."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from orchestrator.config.fence import unsafe_agent_problems
+from orchestrator.config.sections import Config
+
+VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")
+
+
+def unsafe_fence_agent_problems(config: Config) -> list[str]:
+    """What `check` refuses, each as `key: what is wrong. What to do`."""
+    return [text for name, node in config.node.items() for text in unsafe_agent_problems(name, node.fence)]
+
+
+def missing_fencing_warnings(config: Config) -> list[str]:
+    """What `plan` and `up` would refuse on any nodes that do not run like this already, in the same form."""
+    if config.cluster.accept_no_fencing:
+        return []
+    if config.filesystem and config.fencing_mode == "none":
+        return [
+            f"node.{name}: `plan` and `up` will refuse to start a file system without fencing. Write a "
+            f"[node.{name}.fence]"
+            for name in config.storage_nodes
+            if config.node[name].fence is None
+        ]
+    return [
+        f"resource.{name}: `plan` and `up` will refuse two Primaries without fencing (rule dual-primary-gate). Write "
+        "primaries = 1"
+        for name, section in config.resource.items()
+        if section.primaries == 2 and name not in config.resources_without_disk_keys and not config.filesystem
+    ]
+
+
+def unexpanded_variable_warnings(config: Config) -> list[str]:
+    """Secrets that look like the name of a variable, in the same form. The value is not shown, because it may be the
+    secret."""
+    return [
+        f"{key}: it looks like a variable, but cluster.toml has none: the text is used as it is written. Write the "
+        "value itself"
+        for key, value in _secret_keys_and_values(config)
+        if VARIABLE.search(value)
+    ]
+
+
+def _secret_keys_and_values(config: Config) -> Iterator[tuple[str, str]]:
+    for name, node in config.node.items():
+        for label, device in node.fence.configured_devices.items() if node.fence is not None else ():
+            at = f"node.{name}.fence.device.{label}" if label else f"node.{name}.fence"
+            yield from ((f"{at}.options.{key}", value) for key, value in device.options.items())
+    yield from ((f"resource.{name}.shared_secret", section.shared_secret) for name, section in config.resource.items())
+    yield "supervise.alerts.webhook", config.supervise.alerts.webhook
+    page = config.supervise.page
+    yield from {
+        "ssh.key": config.ssh.key,
+        "supervise.page.token_file": page.token_file,
+        "supervise.page.key": page.key,
+        "supervise.names.key_file": config.supervise.names.key_file,
+    }.items()

@@ -1,0 +1,244 @@
+"""Finds mistakes in a cluster.toml that could be read: values out of bounds, and parts that contradict each other."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+
+from orchestrator.config.drbd_value_limits import resource_value_problems
+from orchestrator.config.fence import fence_problems
+from orchestrator.config.sections import Config, ResourceSection
+from orchestrator.config.service import service_problems
+from orchestrator.config.stack_sections import (
+    NO_STORAGE,
+    KnownNodesAndResources,
+    nfs_problems,
+    rhcs_problems,
+    stack_problems,
+)
+from orchestrator.config.supervise import client_address_problems, supervise_problems, unknown_layer_problems
+from orchestrator.config.three_copies import three_copies_problems
+from orchestrator.config.validate_volumes import volume_problems
+from states.model.profiles import STACKS
+
+NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
+KEYWORDS = """
+address after after-resync-target after-sb-0pri after-sb-1pri after-sb-2pri al-extents al-updates allow-two-primaries
+alternate-link-address always-asbp ask become-primary-on before-resync-source before-resync-target bwlimit
+c-delay-target c-fill-target c-max-rate c-min-rate c-plan-ahead cmd-timeout-long cmd-timeout-medium cmd-timeout-short
+common compression congestion-extents congestion-fill connect-int connection connection-mesh cpu-mask cram-hmac-alg
+csums-after-crash-only csums-alg data-integrity-alg degr-wfc-timeout device dialog-refresh disable-ip-verification
+disable-write-same discard-my-data discard-zeroes-if-aligned disk disk-barrier disk-drain disk-flushes disk-timeout
+fence-peer fencing flexible-meta-disk floating global handlers host hosts ignore-on include initial-split-brain inside
+ipv4 ipv6 ko-count max-bio-bvecs max-buffers max-epoch-size md-flushes memlimit meta-disk minor minor-count net no
+node-id on on-congestion on-io-error on-no-data-accessible options out-of-sync outdate-peer outdated-wfc-timeout outside
+path ping-int ping-timeout plugin port pri-on-incon-degr protocol proxy rcvbuf-size read-balancing read-loops resource
+resync-after resync-rate rr-conflict rs-discard-granularity sci sdp shared-secret size skip sndbuf-size
+socket-check-timeout ssocks stacked-on-top-of stacked-timeouts startup syncer tcp-cork timeout unfence-peer
+unplug-watermark usage-count use-rle verify-alg via volume wait-after-sb wfc-timeout yes
+"""
+DRBD_KEYWORDS = frozenset(KEYWORDS.split())
+"""Keywords of drbd.conf(5). If a resource or a node has such a name, or a number, drbdadm refuses the whole file."""
+MOST_RESOURCES = 1000
+"""A look names all of them in one command, and Linux takes 128 KiB for one argument."""
+
+
+def find_config_problems(config: Config) -> list[str]:
+    """Every mistake as `key: what was expected`, the most important first."""
+    found = [*_node_problems(config)]
+    if config.cluster.profile not in STACKS:
+        found.append(f"cluster.profile: {' or '.join(STACKS)} was expected, found {config.cluster.profile!r}")
+    found += [
+        f"ssh.{key}: seconds above 0 were expected, found {value:g}"
+        for key, value in (("connect_timeout", config.ssh.connect_timeout), ("keepalive", config.ssh.keepalive))
+        if not value > 0
+    ]
+    for name, section in config.resource.items():
+        expected = "a name of letters, digits, . _ -, and not `all`,"  # which drbdadm reads as every resource
+        known = (
+            name in config.resources_without_disk_keys and name != "all" and re.fullmatch(r"\w[\w.-]*", name, re.ASCII)
+        )  # DRBD took it, in quotes
+        wrong = [] if known else _drbd_name_problems(f"resource.{name}", name if name != "all" else "", expected)
+        found += wrong or [f"resource.{name}.{text}" for text in _resource_problems(config, name, section)]
+    found += volume_problems(config) or _minor_port_disk_clashes(config)
+    parts = KnownNodesAndResources(
+        config.storage_nodes, dict.fromkeys(config.resource, config.storage_nodes), config.quorum_only_nodes
+    )
+    found += [
+        text for name, node in config.node.items() for text in fence_problems(name, node.fence, config.cluster.profile)
+    ]
+    found += [
+        f"node.{name}.fence.options.{key}: no blanks at its end were expected: the agents of profile rhcs do not get "
+        "them"
+        for name, node in config.node.items()
+        if node.fence is not None and config.cluster.profile == "rhcs"
+        for key, value in node.fence.options.items()
+        if value != value.rstrip()
+    ]
+    found += stack_problems(parts, config.filesystem, config.share, config.samba, config.corosync)
+    found += nfs_problems(config.nfs.node, parts, config.filesystem, config.cluster.profile)
+    found += service_problems(config)
+    if config.cluster.profile == "rhcs":
+        found += rhcs_problems(config.cluster.name, config.filesystem, config.samba, config.quorum_only_nodes)
+    if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
+        found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")
+    elif not NAME.fullmatch(config.cluster.name):
+        found.append(
+            f"cluster.name: letters a to z, digits, _ . - were expected (it names the journal's folder), "
+            f"found {config.cluster.name!r}"
+        )
+    found += supervise_problems(config.supervise, config.node_names, tuple(config.resource))
+    found += client_address_problems(
+        config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
+    )
+    if config.supervise.layers and not found:
+        stack = config.build_layer_stack()
+        found += unknown_layer_problems(
+            config.supervise.layers, tuple(one.name for one in stack.layers) if stack is not None else ()
+        )
+    if not config.resource:
+        found.append("resource: at least one [resource.NAME] is needed")
+    if len(config.resource) > MOST_RESOURCES:
+        found.insert(
+            0, f"resource: at most {MOST_RESOURCES} [resource.NAME] were expected, found {len(config.resource)}"
+        )
+    return found
+
+
+def _node_problems(config: Config) -> list[str]:
+    found = [*three_copies_problems(config)]
+    as_found = (
+        not config.filesystem and len(config.resources_without_disk_keys) == len(config.resource) > 0
+    )  # then the nodes' own definitions count
+    if len(config.quorum_only_nodes) > 1:
+        found.append(
+            f"node: at most one node with storage = false was expected, found {len(config.quorum_only_nodes)}: "
+            f"{', '.join(config.quorum_only_nodes)}"
+        )
+    seen: dict[str, str] = {}
+    spelt: dict[str, str] = {}
+    for name, node in config.node.items():
+        found += _drbd_name_problems(f"node.{name}", name, "a host name, as `uname -n` prints it,")
+        if spelt.setdefault(name.lower(), name) != name:
+            found.append(
+                f"node.{name}: node {spelt[name.lower()]} has the same name. Host names must differ in more than upper "
+                "and lower case"
+            )
+        if not 1 <= node.port <= 65535:
+            found.append(f"node.{name}.port: a number from 1 to 65535 was expected, found {node.port}")
+        wrong = _ssh_address_problem(node.address)
+        if wrong:
+            found.append(
+                f"node.{name}.address: {wrong}, found {node.address!r}{_address_correction_hint(node.address)}"
+            )
+        known = node.replication_address or not wrong
+        if known and not _is_valid_replication_address(node.replication_address or node.address) and not as_found:
+            key = (
+                "replication_address"
+                if node.replication_address
+                else "address (DRBD listens there too, without a replication_address)"
+            )
+            found.append(
+                f"node.{name}.{key}: an IPv4 address was expected, found {node.replication_address or node.address!r}"
+            )
+        for key, address in (("address", node.address), ("replication_address", node.replication_address)):
+            if not address or (wrong and key == "address"):
+                continue
+            owner = seen.setdefault(address, name)
+            if owner != name:
+                found.append(f"node.{name}.{key}: node {owner} has {address} already")
+    return found
+
+
+def _drbd_name_problems(at: str, name: str, expected: str) -> list[str]:
+    """What is wrong with a name that stands in DRBD's configuration."""
+    if not NAME.fullmatch(name):
+        return [f"{at}: {expected} was expected"]
+    if name.isdecimal() or name in DRBD_KEYWORDS:
+        why = "a number" if name.isdecimal() else "a word of drbd.conf(5)"
+        return [f"{at}: {name!r} is {why}, which DRBD does not accept as a name. Choose another name"]
+    return []
+
+
+def _is_valid_replication_address(address: str) -> bool:
+    """An IPv4 address of one machine: 0.0.0.0 is none."""
+    try:
+        return not ipaddress.IPv4Address(address).is_unspecified
+    except ValueError:
+        return False
+
+
+def _ssh_address_problem(address: str) -> str:
+    """Why SSH could not go there, in words; "" if it may."""
+    if not address or re.search(r"[\s\x00-\x1f\x7f/]", address) or address.startswith("-"):
+        return "a host name or an IP address, without blanks, was expected"
+    if "@" in address:
+        return "an address without a user was expected"
+    if address.startswith("["):
+        return "an IPv6 address without brackets was expected (`port` is a key of its own)"
+    if address.count(":") == 1:
+        return "an address without a port was expected"
+    if re.fullmatch(r"[0-9.]+", address) or ":" in address:
+        try:
+            ipaddress.ip_address(address)
+        except ValueError:
+            return "an IP address was expected"
+    return ""
+
+
+def _address_correction_hint(address: str) -> str:
+    """What to type for an address with a user or a port."""
+    user, _, rest = address.rpartition("@")
+    host, _, port = rest.partition(":") if rest.count(":") == 1 else (rest, "", "")
+    if host == address:
+        return ""
+    keys = f'address = "{host}"' + (f" and port = {port}" if port else "")
+    return f". Write {keys}" + (f', and user = "{user}" in [ssh], which counts for all nodes' if user else "")
+
+
+def _resource_problems(config: Config, name: str, section: ResourceSection) -> list[str]:
+    return [*_disk_problems(config, name, section), *resource_value_problems(section)]
+
+
+def _disk_problems(config: Config, name: str, section: ResourceSection) -> list[str]:
+    found = [
+        f"disks.{node}: there is no such node. The nodes are {', '.join(config.node_names)}"
+        for node in section.disks
+        if node not in config.node
+    ]
+    if name in config.resources_without_disk_keys:
+        return found  # the nodes know them
+    found += [
+        f"disks.{node}: {NO_STORAGE.format(node=node)}" for node in section.disks if node in config.quorum_only_nodes
+    ]
+    for node in config.storage_nodes:
+        device = config.backing_disk_of(name, node)
+        if not device:
+            found.append(f"disks: no device for node {node} (give `disk` for all nodes, or one line per node)")
+        elif not re.fullmatch(r"/dev/[A-Za-z0-9_./:+-]+", device):
+            found.append(f"disk: {device!r} is not a device path below /dev")
+        elif re.match(r"/dev/drbd(\d|/)", device):
+            found.append(f"disk: {device!r} is a device of DRBD. The disk below it was expected, such as /dev/sdb")
+    return found
+
+
+def _minor_port_disk_clashes(config: Config) -> list[str]:
+    found = []
+    written = {
+        name: section for name, section in config.resource.items() if name not in config.resources_without_disk_keys
+    }
+    for key in ("minor", "port"):
+        seen: dict[int, str] = {}
+        for name, section in written.items():
+            owner = seen.setdefault(getattr(section, key), name)
+            if owner != name:
+                found.append(f"resource.{name}.{key}: resource {owner} has {getattr(section, key)} already")
+    used: dict[tuple[str, str], str] = {}
+    for name in written:
+        for node in config.storage_nodes:
+            owner = used.setdefault((node, config.backing_disk_of(name, node)), name)
+            if owner != name and config.backing_disk_of(name, node):
+                found.append(
+                    f"resource.{name}.disk: resource {owner} has {config.backing_disk_of(name, node)} on {node} already"
+                )
+    return found

@@ -1,0 +1,212 @@
+"""The documentation as it is installed, found by what a message names: a rule, an alarm, a page, a heading. Pure.
+
+`orchestrator/docs` is the folder `docs`: the pages are in every installation, also where nothing else can be reached.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import cache
+from pathlib import Path
+
+from attrs import frozen
+
+from states.model.profiles import PROFILES
+
+HEADING = re.compile(r"^(#+) +(.+)$")
+GLOSSARY_PAGE = "words"
+"""The page that says in one row each what a word or a message means."""
+LINK = re.compile(r"\[([^\]]+)\]\(([^)]*)\)")
+
+STATES = re.compile(r"(?<!\S)(?:cs|ro|ds|(?:peer-)?(?:role|disk)|connection|replication):([A-Za-z/]+)")
+"""The states in a line of /proc/drbd or of `drbdadm status`."""
+
+
+@frozen
+class ManualExcerpt:
+    """One place that says it. `text`: Markdown."""
+
+    page: str
+    heading: str
+    text: str
+
+
+def read_manual_pages() -> dict[str, str]:
+    """Every page's text by its name: "safety", "split-brain", "tutorial/index"."""
+    root = Path(__file__).with_name("docs")
+    files = (*root.glob("*.md"), root / "tutorial" / "index.md")
+    return {file.relative_to(root).with_suffix("").as_posix(): file.read_text("utf-8") for file in files}
+
+
+def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+    """What the pages say about a topic, the best first: rows of tables that begin with it, sections and pages of that
+    name; else the rows whose quoted message it is; else the places that say it. The path of a page in `docs` is that
+    page and nothing else.
+
+    Of a line that DRBD prints about a resource, it is the row of each state."""
+    topic = " ".join(topic.split()).strip("`")
+    if not topic:
+        return ()
+    name = topic.removeprefix("docs/").removesuffix(".md").lower()
+    name = "tutorial/index" if name == "tutorial" else name
+    page = (ManualExcerpt(name, "", known[name]),) if name in known else ()
+    if page and name != topic.lower():
+        return page
+    places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
+    states = [state for several in STATES.findall(topic) for state in several.split("/")]
+    if states:
+        rows = [
+            place
+            for state in states
+            for place in _entries_with_name(state, places)
+            if place.is_row and place.found.page == GLOSSARY_PAGE
+        ]
+        return tuple(dict.fromkeys(place.found for place in rows))
+    named = _entries_with_name(topic, places)
+    if named or page:  # `Down` is a state, `down` a kind of trouble and a command
+        named.sort(key=lambda place: (not place.is_row, topic not in place.names, place.found.page != GLOSSARY_PAGE))
+        return (*(place.found for place in named), *page)
+    words = _normalize_message(topic)
+    said = [place for place in places if any(_matches_message(message, words) for message in place.messages)]
+    if not said and len(words) > 1:
+        said = [place for place in places if f" {words} " in f" {_normalize_message(place.found.text)} "]
+        said = [
+            place for place in said if not any(one is not place and one.found.text in place.found.text for one in said)
+        ]
+    return tuple(place.found for place in dict.fromkeys((*_entries_for_layer(topic, places), *said)))
+
+
+def _entries_with_name(topic: str, places: list[ManualEntry]) -> list[ManualEntry]:
+    return [place for place in places if topic.lower() in (one.lower() for one in place.names)]
+
+
+def _entries_for_layer(topic: str, places: list[ManualEntry]) -> list[ManualEntry]:
+    """The layer that `status` calls "mount opt": `mount`, of the file system or service opt."""
+    kind, *name = topic.split()
+    if len(name) != 1 or kind not in {layer.name for layers in PROFILES.values() for layer in layers if layer.volume}:
+        return []
+    return [
+        place for place in _entries_with_name(kind, places) if place.is_row and place.found.text.startswith("**layer**")
+    ]
+
+
+def page_titles(known: Mapping[str, str]) -> dict[str, str]:
+    """Each page's first heading."""
+    return {page: text.lstrip().splitlines()[0].lstrip("# ") for page, text in sorted(known.items())}
+
+
+@frozen
+class ManualEntry:
+    """A row of a table or a section. `names`: what it is about; a row's first cell divides them by "; ". `messages`:
+    those in quotes."""
+
+    found: ManualExcerpt
+    names: tuple[str, ...]
+    messages: tuple[str, ...] = ()
+    is_row: bool = False
+
+
+@cache
+def _cached_page_entries(page: str, text: str) -> tuple[ManualEntry, ...]:
+    return tuple(_parse_page_entries(page, text))
+
+
+def _parse_page_entries(page: str, text: str) -> Iterator[ManualEntry]:
+    lines = text.splitlines()
+    code, heading = False, ""
+    for number, line in enumerate(lines):
+        if line.startswith("```"):
+            code = not code
+        if code:
+            continue
+        title = HEADING.match(line)
+        if title is not None:
+            heading = title[2]
+            yield ManualEntry(
+                ManualExcerpt(page, heading, "\n".join(_section_lines(lines, number, len(title[1])))),
+                (_strip_markdown(heading),),
+            )
+        elif _is_table_body_row(lines, number):
+            first = split_table_row(line)[0]
+            names = (_strip_markdown(first), *_strip_markdown(first).split("; "), *re.findall(r"`([^`]+)`", first))
+            yield ManualEntry(
+                ManualExcerpt(page, heading, _row_as_labelled_cells(lines, number)),
+                names,
+                tuple(re.findall(r'"([^"]+)"', first)),
+                is_row=True,
+            )
+
+
+def _strip_markdown(heading: str) -> str:
+    return LINK.sub(r"\1", heading).replace("`", "")
+
+
+def _normalize_message(text: str) -> str:
+    """The words of a message without what differs from one machine to the next: numbers, devices, addresses, names with
+    a digit."""
+    bare = re.sub(r"\S*[\d/]\S*", " ", LINK.sub(r"\1", text).lower())
+    return " ".join(re.findall(r"[a-z][a-z'-]*|\.\.\.", bare))
+
+
+def _matches_message(message: str, words: str) -> bool:
+    """The words have that message in them, or are a part of it. NAME and `...` stand for what differs."""
+    fixed = [
+        re.escape(part.strip())
+        for part in _normalize_message(re.sub(r"\b(?:NAME|NODE|RES)\b", "...", message)).split("...")
+    ]
+    whole = r"(?: \S+)* ".join(part for part in fixed if part)
+    part = " " in words and f" {words} " in f" {_normalize_message(message)} "
+    return part or (whole != "" and re.search(rf"(?<!\S){whole}(?!\S)", words) is not None)
+
+
+def _section_lines(lines: list[str], start: int, depth: int) -> Iterator[str]:
+    """Up to the next heading that is as high; a # in an example is none."""
+    code = False
+    yield lines[start]
+    for line in lines[start + 1 :]:
+        code ^= line.startswith("```")
+        title = HEADING.match(line)
+        if title is not None and not code and len(title[1]) <= depth:
+            return
+        yield line
+
+
+def unfold_tables(text: str) -> str:
+    """The text with each row of a table as lines of its own: a terminal is too narrow for columns, and would cut
+    commands off."""
+    lines = text.splitlines()
+    made, code = [], False
+    for number, line in enumerate(lines):
+        code ^= line.startswith("```")
+        if code or not line.startswith("|"):
+            made.append(line)
+        elif _is_table_body_row(lines, number):
+            made.append(f"{_row_as_labelled_cells(lines, number)}\n\n---\n")
+    return "\n".join(made)
+
+
+def _is_table_body_row(lines: list[str], number: int) -> bool:
+    """It is a row of a table: not the table's head, nor the line below that."""
+    return (
+        number > 0
+        and lines[number].startswith("|")
+        and lines[number - 1].startswith("|")
+        and not set(lines[number]) <= set("|-: ")
+    )
+
+
+def _row_as_labelled_cells(lines: list[str], number: int) -> str:
+    """A row of a table: each cell below its column's name."""
+    top = number
+    while lines[top - 1].startswith("|"):
+        top -= 1
+    names, cells = split_table_row(lines[top]), split_table_row(lines[number])
+    return "\n\n".join(
+        f"**{name}**: {cell}" if name else cell for name, cell in zip(names, cells, strict=False) if cell
+    )
+
+
+def split_table_row(line: str) -> list[str]:
+    """The cells of a table's row."""
+    return [cell.strip() for cell in re.split(r"(?<!\\)\|", line.strip().strip("|"))]

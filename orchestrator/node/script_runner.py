@@ -1,0 +1,445 @@
+"""Round trips to one node: a look, or steps and the look that follows them, in one far-side shell each.
+
+`Answer` is what came back: facts (UNREACHABLE if nothing trustworthy came), the steps' codes and node-side times, and
+the lease. An answer never says that a step "worked".
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable
+from functools import cache, partial
+from typing import Protocol
+
+from attrs import field, frozen
+
+from orchestrator.config import Config
+from orchestrator.config.service_parts import services_with_parts
+from orchestrator.drbd import steps as drbd
+from orchestrator.drbd.files import render_resource_file
+from orchestrator.node.lease import (
+    LEASE_TTL_SECONDS,
+    LeaseHeldByOther,
+    parse_lease_held,
+    parse_lease_requester,
+    parse_newer_record_format,
+    parse_taken_lease_epoch,
+    parse_unwritable_lease_disk,
+    parse_user_denied_lease,
+)
+from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.probes import boot as boot_probe
+from orchestrator.probes import look
+from orchestrator.probes import service as service_probe
+from orchestrator.probes import stack as stack_probe
+from orchestrator.probes.access import client_endpoints, mounts_served_by_samba
+from orchestrator.probes.rhcs import layers as rhcs_layers
+from orchestrator.probes.sections import OutputSections
+from orchestrator.probes.stack import ExpectedStack
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.stack import service
+from orchestrator.stack import steps as stack
+from orchestrator.stack.rhcs import steps as rhcs
+from orchestrator.stack.sender import StepContext
+from orchestrator.stack.steps import expected_stack
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import (
+    CommandExited,
+    CommandNotSent,
+    KilledBySignal,
+    Outcome,
+    OutcomeUnknown,
+    Transport,
+    TransportFailure,
+)
+from states.advice.boot_facts import BootFacts
+from states.model.facts import NodeFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import Action, Step
+from states.model.state_enums import Node
+
+LOOK_TIMEOUT_SECONDS = 60.0
+"""Seconds a look may take on the node. Reading a whole blank disk (skip_initial_sync) is given ten times that."""
+
+BOOT_LOOK_TIMEOUT_SECONDS = 240.0
+"""Seconds that a look at the boot may take. It asks systemd and LVM, which are slow on a busy node."""
+
+
+@frozen
+class StepResult:
+    """The outcome of one step: exit code and output of its tool, and the node's uptime before and after, in seconds."""
+
+    key: str
+    code: int
+    began: float
+    ended: float
+    text: str
+
+
+@frozen
+class NodeReply:
+    """What came back from one round trip. `sent`: False only if the command certainly never started.
+
+    `began`: the node's uptime, seconds, when the look began: with steps, after the last of them.
+    """
+
+    facts: NodeFacts
+    results: tuple[StepResult, ...] = ()
+    held: LeaseHeldByOther | None = None
+    epoch: int | None = None
+    firewall: str = ""
+    sent: bool = True
+    authkey: str = field(default="", repr=False)
+    began: float = 0.0
+    wanted: str = ""  # a command that asks for our lease, where we are one that yields it
+    unwritten: str = ""  # the disk that could not keep our lease
+    forbidden: str = ""  # who may not write it, being no root
+    newer: str = ""  # the format of the node's records, if only a newer version knows it
+
+
+class LookAfterSteps(Protocol):
+    """Looks at a node after steps, for several calls of `act` at once."""
+
+    async def __call__(self, node: str, *, connected: bool) -> NodeReply:
+        """See Remote.look_after."""
+        ...
+
+
+class NodeScriptRunner:
+    """Builds the far-side scripts for a cluster and reads what they print. `clock`: monotonic seconds. `who`: the text
+    that others see about our lease (`lease.who_we_are`)."""
+
+    def __init__(
+        self, config: Config, transport: Transport, clock: Callable[[], float], compare: bool = True, who: str = ""
+    ) -> None:
+        self.config = config
+        self.transport = transport
+        self.who = who
+        self._clock = clock
+        file = cache(partial(render_resource_file, config))  # every look asks for it again
+        self._file = file if compare else None
+        self._expected = {name: self._build_expected_resources(name) for name in config.node_names}
+        self._stacks = {name: expected_stack(config, name) for name in config.node_names}
+        looks, acts = (tuple(map(strip_shell_comments, scripts)) for scripts in _look_and_act_scripts(config))
+        self._calls: dict[tuple[str, bool, bool], str] = {}
+        self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
+
+    def daemon_names(self, node: str) -> tuple[str, ...]:
+        """The daemons of this node's stack, as systemd names their units; of the original stack, as the kernel names
+        their processes."""
+        stack = self._stacks[node]
+        return () if stack is None else stack.services
+
+    def expected_resources(self, node: str) -> tuple[look.ExpectedResource, ...]:
+        """What this node's look is compared with."""
+        return self._expected[node]
+
+    def _build_expected_resources(self, node: str) -> tuple[look.ExpectedResource, ...]:
+        config = self.config
+        peer = next(name for name in config.storage_nodes if name != node)
+        there = {name: config.resource_placement(name, peer) for name in config.resource}
+        ties = {name: config.tie_breaker_node(name) for name in config.resource}
+        further = {
+            name: tuple(
+                config.resource_placement(name, one).address
+                for one in (*config.storage_nodes, ties[name])
+                if one not in ("", node, peer)
+            )
+            for name in config.resource
+        }
+        return tuple(
+            look.ExpectedResource(
+                name,
+                self.config.minor_of(name, node),
+                self.config.backing_disk_of(name, node),
+                None if self._file is None else partial(self._file, name),
+                there[name].address,
+                there[name].port,
+                section.skip_initial_sync,
+                self.config.firewall_ports(name),
+                self.config.given.get(name, frozenset()),
+                peer,
+                ties[name],
+                further[name],
+                name in self.config.found,
+                self.config.resource_placement(name, node).volumes,
+            )
+            for name, section in self.config.resource.items()
+            if node in (*config.storage_nodes, ties[name])
+        )
+
+    def _cached_look_command(self, node: str, zeros: bool, *, contents: bool = True) -> str:
+        """The look at a node; the same in every round trip."""
+        key = node, zeros, contents
+        if key not in self._calls:
+            self._calls[key] = self._build_look_command(*key)
+        return self._calls[key]
+
+    def _build_look_command(self, node: str, zeros: bool, contents: bool) -> str:
+        """`peer_id`: the other node's number in the resource files we write (DRBD 9)."""
+        words = ["look"]
+        read = "0" if contents else "-"
+        for one in self.expected_resources(node):
+            for label, place in one.labelled_volumes:
+                words += [label, str(place.minor), place.disk, str(one.port), "1" if one.zeros and zeros else read]
+        above = stack.stack_look_calls(self._stacks[node])
+        others = [number for number, name in enumerate(self.config.storage_nodes) if name != node]
+        peer_id = f"peer_id={others[0]}; " if node in self.config.storage_nodes else ""
+        if peer_id and len(others) > 1 and not self.config.found:
+            copies = " ".join(f"{self.config.storage_nodes[number]}={number}" for number in others)
+            peer_id += f"copies={shlex.quote(copies)}; "
+        parts = " ".join(
+            f"{one.resource}:{part.kind}:{part.name}" for one in services_with_parts(self.config) for part in one.parts
+        )
+        above += f"named={shlex.quote(f' {parts} ')}; " if parts else ""
+        tie_breaker = drbd.tie_breaker_shell_variables(self.config, node)
+        return f"{above}{peer_id}{tie_breaker}{drbd.external_metadata_variable(self.config, node)}{shlex.join(words)}"
+
+    async def look_at_node(self, node: str, zeros: bool = False) -> NodeReply:
+        """Look, and change nothing."""
+        return await self._run_script_and_parse(
+            node,
+            f"{self._look_script}\n{self._cached_look_command(node, zeros)}",
+            CommandEffect.READ,
+            self._look_timeout_seconds(zeros),
+        )
+
+    async def fetch_boot_facts(self, node: str) -> BootFacts:
+        """What a boot of this node starts; changes nothing. Unread where it does not answer."""
+        mounts = [one.mount for one in self.config.filesystem.values()]
+        mounts += [one.mount for one in self.config.service.values() if one.mount]
+        volumes = (
+            volume for one in self.expected_resources(node) if one.tie != node for volume in one.labelled_volumes
+        )
+        disks = [word for label, place in volumes for word in (label, str(place.minor), place.disk)]
+        scripts = dict.fromkeys(
+            (look.SCRIPT, stack_probe.SCRIPT, boot_probe.SCRIPT, *_look_and_act_scripts(self.config)[0])
+        )
+        samba = self.config.samba if self.config.share else None
+        clustered = samba.smb_conf if samba is not None and samba.clustering == "ctdb" else ""
+        shared = f"shared={shlex.quote(' '.join(mounts_served_by_samba(self.config)))}"
+        ports = " or ".join(
+            f"sport = :{port} or dport = :{port}"
+            for port in sorted({one.port for one in self.expected_resources(node)})
+        )
+        calls = (
+            f"clustered={shlex.quote(clustered)}",
+            shared,
+            f"ports={shlex.quote(ports)}",
+            shlex.join(("look_boot", *mounts, "--", *disks)),
+        )
+        script = "\n".join((*scripts, "which_generation", *calls))
+        outcome = await self.transport.run(
+            Command(node, ("sh", "-c", script), CommandEffect.READ, BOOT_LOOK_TIMEOUT_SECONDS)
+        )
+        text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        return boot_probe.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
+
+    async def fetch_resync_counters(self, facts: NodeFacts) -> NodeFacts:
+        """Only the counters, for a resync that is watched: no fork on an 8.x node. Unseen leaves the facts as they
+        are."""
+        script = f"{look.SCRIPT}\n{shlex.join(('glance', *self.config.resource))}"
+        outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), CommandEffect.READ, 20.0))
+        if not isinstance(outcome, CommandExited):
+            return facts
+        return look.refresh_resync_counters(
+            facts, decode_and_sanitize(outcome.stdout), self.expected_resources(facts.name), self._clock()
+        )
+
+    async def take_lease_and_look(
+        self, node: str, holder: str, over: str = "-", zeros: bool = False, *, contents: bool = False
+    ) -> NodeReply:
+        """Take or renew the lease and look. Blank disks are read again only by a run's first look (`zeros`), or where
+        that one did not see them blank (`contents`)."""
+        look_call = self._cached_look_command(node, zeros, contents=zeros or contents)
+        lines = [self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over)), "tidy=yes", look_call]
+        return await self._run_script_and_parse(
+            node, "\n".join(lines), CommandEffect.IDEMPOTENT, self._look_timeout_seconds(zeros)
+        )
+
+    async def try_take_lease(self, node: str, holder: str, over: str) -> NodeReply:
+        """Try to take the lease without a look, because a waiting run tries often. The facts of the answer mean
+        nothing."""
+        script = "\n".join((self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over))))
+        return await self._run_script_and_parse(node, script, CommandEffect.IDEMPOTENT, 20.0)
+
+    async def renew_lease(self, node: str, holder: str, epoch: int) -> Outcome:
+        """Renew the lease, if it is still ours. A lease that was lost or given back is not taken again."""
+        script = "\n".join((self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-", str(epoch)))))
+        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+
+    async def release_lease(self, node: str, holder: str) -> Outcome:
+        """Give the lease back."""
+        script = "\n".join((self._script, shlex.join(("lease_drop", holder))))
+        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+
+    async def clear_powered_off_marks(self, node: str, others: tuple[str, ...]) -> Outcome:
+        """Tell a node that these other ones run again. Beside services no lock manager tells it."""
+        script = "\n".join((self._script, shlex.join(("run_again", *others))))
+        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+
+    async def set_maintenance_mark(self, node: str, words: str, mark: str = "maintenance") -> Outcome:
+        """Write a mark on the node that tells a supervisor to leave it alone; the words "-" remove the mark.
+
+        `mark`: "maintenance", or "taken-down", which `orchestrate down` sets and `up` removes. Removing one keeps the
+        other."""
+        script = "\n".join((self._script, shlex.join(("stand", mark, words))))
+        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+
+    async def run_steps(
+        self,
+        node: str,
+        steps: tuple[tuple[Step, str], ...],
+        sender: StepContext,
+        holder: str,
+        epoch: int,
+        look: LookAfterSteps | None = None,
+    ) -> NodeReply:
+        """Carry out steps (each with its op-id) in order, renewing the lease first, then look. `look`: how, if not in
+        the same shell."""
+        places = drbd.tie_breaker_shell_variables(self.config, node) + drbd.external_metadata_variable(
+            self.config, node
+        )
+        dropped = not self.config.service and any(
+            step.do is Action.RETIRE for step, _ in steps
+        )  # the last service was taken out
+        more = (stack_probe.SCRIPT, service_probe.SCRIPT, stack.SCRIPT, service.SCRIPT) if dropped else ()
+        lines = [
+            *map(strip_shell_comments, more),
+            self._script,
+            f"{places}which_generation",
+            shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-")),
+        ]
+        connected = any(step.do is Action.CONNECT for step, _ in steps)
+        lines.append("" if connected else "brief=yes")
+        lines += [
+            f"{'act_next' if step.follows else 'act'} {shlex.join((step.key, holder, str(epoch)))} "
+            f"{drbd.step_shell_command(step, sender, op)}"
+            for step, op in steps
+        ]
+        lines.append(self._cached_look_command(node, connected, contents=False) if look is None else "")
+        lines.append(shlex.join(("lease_wanted", holder)))  # who asked meanwhile goes before the next step
+        destructive = any(step.destructive for step, _ in steps)
+        limit = (
+            sum(drbd.step_timeout_seconds(step) + self._fence_agent_wait_seconds(step) for step, _ in steps)
+            + LOOK_TIMEOUT_SECONDS
+        )
+        answer = await self._run_script_and_parse(
+            node, "\n".join(lines), CommandEffect.DESTRUCTIVE if destructive else CommandEffect.IDEMPOTENT, limit
+        )
+        if look is None or answer.epoch is None or answer.held is not None:
+            return answer
+        return evolve(await look(node, connected=connected), results=answer.results)
+
+    async def look_after_steps(self, node: str, holder: str, *, connected: bool) -> NodeReply:
+        """Renew the lease and look as `act` does after its steps. `connected`: a connection was among them."""
+        lines = [
+            self._script,
+            shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-")),
+            "" if connected else "brief=yes",
+        ]
+        lines.append(self._cached_look_command(node, connected, contents=False))
+        return await self._run_script_and_parse(node, "\n".join(lines), CommandEffect.IDEMPOTENT, LOOK_TIMEOUT_SECONDS)
+
+    def _fence_agent_wait_seconds(self, step: Step) -> float:
+        """Seconds that a step may wait for fence agents."""
+        return (
+            self.config.fence_timeout_seconds(step.says) if step.do in (Action.FENCE_PEER, Action.POWER_CYCLE) else 0.0
+        )
+
+    def _look_timeout_seconds(self, zeros: bool) -> float:
+        return (
+            LOOK_TIMEOUT_SECONDS * 10
+            if zeros and any(one.skip_initial_sync for one in self.config.resource.values())
+            else LOOK_TIMEOUT_SECONDS
+        )
+
+    async def _run_script_and_parse(self, node: str, script: str, effect: CommandEffect, limit: float) -> NodeReply:
+        outcome = await self.transport.run(Command(node, ("sh", "-c", script), effect, limit))
+        return parse_node_reply(node, outcome, self.expected_resources(node), self._clock(), self._stacks[node])
+
+
+def _look_and_act_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """The far-side scripts of this cluster's profile: those that look, and those that act."""
+    built = config.build_layer_stack()
+    if built is None:
+        return (look.SCRIPT,), (drbd.SCRIPT,)
+    old = (rhcs_layers.SCRIPT,), (rhcs.SCRIPT,)
+    more = {"rhcs": old, "service": ((service_probe.SCRIPT,), (service.SCRIPT,))}.get(built.profile, ((), ()))
+    return (look.SCRIPT, stack_probe.SCRIPT, *more[0]), (drbd.SCRIPT, stack.SCRIPT, *more[1])
+
+
+FAILURES_OF_RUNNING_NODE = frozenset(
+    {TransportFailure.HOST_KEY, TransportFailure.AUTHENTICATION, TransportFailure.NO_SESSION}
+)
+"""Reasons why nothing was sent that only a machine which runs can give."""
+
+
+def parse_node_reply(
+    node: str,
+    outcome: Outcome,
+    expected: tuple[look.ExpectedResource, ...],
+    at: float,
+    stack: ExpectedStack | None = None,
+) -> NodeReply:
+    """An outcome as facts, results and lease. Pure."""
+    if isinstance(outcome, CommandNotSent):
+        return NodeReply(
+            evolve(_unreachable_node_facts(node, at, str(outcome)), answers=outcome.why in FAILURES_OF_RUNNING_NODE),
+            sent=False,
+        )
+    text = decode_and_sanitize(outcome.stdout)
+    sections = OutputSections.parse(text)
+    if isinstance(outcome, OutcomeUnknown | KilledBySignal):
+        facts = _unreachable_node_facts(node, at, str(outcome))
+    else:
+        facts = look.node_facts_from_sections(node, sections, expected, at, stack)
+        if not facts.reachable:
+            facts = evolve(facts, why=_explain_incomplete_reply(outcome))
+    results = _parse_step_results(text)
+    if isinstance(outcome, CommandExited) and outcome.span is not None and facts.reachable:
+        facts = evolve(facts, uptime=outcome.span[0], ended=outcome.span[1])
+        results = tuple(evolve(one, began=outcome.span[0]) if one is results[0] else one for one in results)
+    return NodeReply(
+        facts,
+        results,
+        parse_lease_held(node, text),
+        parse_taken_lease_epoch(text),
+        sections.get("firewall") or "",
+        authkey=(sections.get("authkey") or "").strip(),
+        began=results[-1].ended if results else facts.uptime,
+        wanted=parse_lease_requester(text),
+        unwritten=parse_unwritable_lease_disk(text),
+        forbidden=parse_user_denied_lease(text),
+        newer=parse_newer_record_format(text),
+    )
+
+
+def _explain_incomplete_reply(outcome: CommandExited) -> str:
+    if outcome.code in (124, 137):
+        return "it answers, but a look did not end in time: something hangs there"
+    words = decode_and_sanitize(outcome.stderr).strip().splitlines()
+    if words and "sudo: " in words[-1]:
+        return f"it answers, and sudo there refuses ({words[-1]}). To find out why, log in there and type: sudo true"
+    if (
+        outcome.code == 125 and words and re.search("invalid option -- '?k", words[-1])
+    ):  # timeout's own, before it starts anything
+        return f"its coreutils are older than 8.5 ({words[-1]}): it needs legacy = true"
+    return f"its answer was cut off (exit {outcome.code}{': ' + words[-1] if words else ''})"
+
+
+def _unreachable_node_facts(node: str, at: float, why: str) -> NodeFacts:
+    return NodeFacts(node, Node.UNREACHABLE, at, why)
+
+
+RESULT = re.compile(r"^==step (\S+) ([\d.]+)\n(.*?)^==result \1 (\d+) ([\d.]+)$", re.MULTILINE | re.DOTALL)
+
+
+def _parse_step_results(text: str) -> tuple[StepResult, ...]:
+    found = []
+    last = text.find("\n", text.rfind("\n==result ") + 1)  # the look comes behind them
+    within = text[:last] if last >= 0 else text
+    for key, began, words, code, ended in RESULT.findall(within) if "==step " in text else ():  # a plain look has none
+        found.append(StepResult(key, int(code), float(began), float(ended), words.strip()))
+    return tuple(found)

@@ -1,0 +1,219 @@
+"""Draws a cluster on one screen: what is wrong, the state of everything, and the last changes, which get the lines that
+are left."""
+
+from __future__ import annotations
+
+import datetime as dt
+from collections.abc import Iterator
+from enum import Enum
+
+from rich.console import Console, Group, RenderableType
+from rich.progress_bar import ProgressBar
+from rich.segment import Segment, Segments
+from rich.table import Table
+from rich.text import Text
+
+from orchestrator.advice_output import add_current_config_option
+from orchestrator.render import INDENT, colour_of_state, unhealthy_volume_lines
+from orchestrator.text.wrap_text import one_sentence_per_line
+from states.diagnosis import Cause, diagnose
+from states.machines.resource_pair import Pair, crash_overcount_note
+from states.model.alarm import Severity
+from states.model.facts import NodeFacts, Side
+from states.model.goal import RunLedger
+from states.model.size_format import format_size
+from states.model.state_enums import Layer, ReplicationState
+from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
+from states.watch.resync_progress import ResyncProgress
+from states.watch.state_colours import HARMLESS_CAUSES
+
+WEIGHT = {Severity.CRITICAL: "bold red", Severity.WARNING: "yellow", Severity.NOTICE: ""}
+RESYNC_BAR_COLUMNS = 20
+"""Columns of a resync's bar."""
+
+
+def render_dashboard(picture: ClusterSnapshot, now: float, console: Console, height: int | None = None) -> Group:
+    """All of it, in at most `height` lines: what is wrong comes first, and what has no room is counted. `now`: seconds
+    since the epoch."""
+    parts = [
+        _header_line(picture, now),
+        *_alarm_and_diagnosis_lines(picture),
+        *_render_resources(picture, now),
+        *_render_nodes(picture, now),
+    ]
+    moves = [move for move in picture.moves if move.before is not None]
+    if height is not None:
+        lines = console.render_lines(Group(*parts), console.options.update(height=None))
+        used = len(lines)
+        if used > height:
+            kept = [part for line in lines[: height - 1] for part in (*line, Segment.line())]
+            more = f"... {used - height + 1} more lines: make the window taller, or orchestrate watch --once"
+            return Group(Segments(kept), Text(more, "bold", no_wrap=True, overflow="ellipsis"))
+        moves = moves[len(moves) - max(0, min(height - used - 1, len(moves))) :]
+    if moves:
+        parts += [Text("last moves", "bold"), *(state_change_line(move) for move in moves)]
+    return Group(*parts)
+
+
+def _header_line(picture: ClusterSnapshot, now: float) -> Text:
+    seen = sum(node.reachable for node in picture.facts.nodes)
+    line = Text.assemble(
+        (f"cluster {picture.cluster}", "bold"),
+        f"  {seen} of {len(picture.facts.nodes)} nodes seen  {format_utc_time(now)} UTC",
+    )
+    if picture.doing:
+        line.append(f"  {picture.doing}", "bold yellow")
+    return line
+
+
+# -- what is there -----------------------------------------------------------------------------------------------------
+
+
+def _render_resources(picture: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
+    copying = dict(picture.progress)
+    for wanted in picture.goal.resources:
+        yield Text.assemble(
+            (wanted.name, "bold"),
+            "  ",
+            _state_with_duration(picture.state_of_machine(wanted.name), _seconds_in_state(picture, wanted.name, now)),
+        )
+        rows: list[tuple[RenderableType, ...]] = []
+        for side in picture.facts.resource_sides(wanted.name, wanted.nodes):
+            differs = (
+                ""
+                if side.out_of_sync is None
+                else f"{format_size(side.out_of_sync)} out of sync{crash_overcount_note(side)}"
+            )
+            rows.append((side.node, side.role.value, side.disk.value, _connection_state_label(side), differs))
+        yield _indented_grid(*rows)
+        yield from (Text(f"  {words}", "yellow") for words in unhealthy_volume_lines(picture.facts, wanted))
+        if wanted.name in copying:
+            yield _indented_grid(_resync_bar(copying[wanted.name]))
+
+
+def _indented_grid(*rows: tuple[RenderableType, ...]) -> Table:
+    """Rows in columns, two spaces from the left and from each other."""
+    table = Table.grid(padding=(0, 2, 0, 0))
+    for row in rows:
+        table.add_row("", *row)
+    return table
+
+
+def _connection_state_label(side: Side) -> str:
+    copying = side.connected and side.replication not in (ReplicationState.ESTABLISHED, ReplicationState.UNKNOWN)
+    return side.replication.value if copying else side.connection.value
+
+
+def _state_with_duration(state: Enum | None, since: float | None) -> Text:
+    if state is None:
+        return Text("not seen yet", "yellow")
+    return Text(state.value + (f" {format_duration(since)}" if since is not None else ""), colour_of_state(state))
+
+
+def _seconds_in_state(picture: ClusterSnapshot, machine: str, now: float) -> float | None:
+    """Seconds since a machine got its present state. None if it had that state when the watch began."""
+    at = picture.last_state_change_time(machine)
+    return None if at is None else max(0.0, now - at)
+
+
+def _resync_bar(progress: ResyncProgress) -> tuple[RenderableType, ...]:
+    rate = f"{progress.rate / 1024:.0f} MiB/s" if progress.rate else "- MiB/s"
+    eta = f"ETA {format_duration(progress.eta)}" if progress.eta is not None else "ETA ?"
+    return ProgressBar(
+        100, progress.percent, RESYNC_BAR_COLUMNS
+    ), f"{progress.percent:.0f} %, {format_size(progress.left)} left, {rate}, {eta}"
+
+
+def _render_nodes(picture: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
+    for node in picture.facts.nodes:
+        yield _node_status_line(picture, node, now)
+        if node.reachable:
+            yield _indented_grid((_layer_states_line(picture, node),))
+
+
+def _node_status_line(picture: ClusterSnapshot, node: NodeFacts, now: float) -> Text:
+    line = Text.assemble(
+        (node.name, "bold"),
+        "  ",
+        _state_with_duration(
+            picture.state_of_machine(node.name) or node.state, _seconds_in_state(picture, node.name, now)
+        ),
+    )
+    if node.name in picture.facts.nodes_known_off:
+        line.append("  known to be off", "yellow")
+    if not node.reachable:
+        return line.append(f"  {node.why}", "yellow")
+    load = next((load for load in picture.loads if load.node == node.name), None)
+    if load is not None:
+        line.append(f"  load {load.averages[0]:.2f} on {load.cores}")
+        line.append("" if load.sessions is None else f"  {load.sessions} sessions")
+    mark = dict(picture.marks).get(node.name, "")
+    if mark or node.name in picture.maintenance:
+        line.append(f"  maintenance{': ' + mark if mark else ''}", "bold yellow")
+    if dict(picture.leases).get(node.name):
+        line.append("  a run is at work", "bold yellow")
+    if node.name not in picture.followed:
+        line.append("  events do not come: as last looked at", "yellow")
+    return line
+
+
+def _layer_states_line(picture: ClusterSnapshot, node: NodeFacts) -> Text:
+    """Every layer, lowest first; one that is not Up with what it is."""
+    line = Text()
+    for name in picture.expected_layer_names(node.name):
+        state = picture.state_of_machine(f"{name} on {node.name}") or node.layer(name).state
+        words = name.replace(" ", "\N{NO-BREAK SPACE}") + ("" if state is Layer.UP else f"={state.value}")
+        line.append("  " if line else "").append(words, colour_of_state(state))
+    return line
+
+
+# -- what is wrong -----------------------------------------------------------------------------------------------------
+
+
+def _alarm_and_diagnosis_lines(picture: ClusterSnapshot) -> Iterator[Text]:
+    """Alarms, the worst first, and what is wrong with a resource that has none."""
+    for alarm in sorted(picture.alarms, key=lambda one: list(WEIGHT).index(one.severity)):
+        evidence = f": {alarm.evidence}" if alarm.evidence else ""
+        yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", WEIGHT[alarm.severity])
+        if alarm.remedy:
+            yield Text(f"    {one_sentence_per_line(add_current_config_option(alarm.remedy), INDENT)}")
+    alarmed = {alarm.about for alarm in picture.alarms}
+    for wanted in picture.goal.resources:
+        found = diagnose(Pair.from_facts(picture.facts, wanted, RunLedger()), picture.facts)
+        if found.kind is Cause.HEALTHY or wanted.name in alarmed:
+            continue
+        yield Text(
+            f"{wanted.name}: {found.kind.value}: {found.summary}",
+            "yellow" if found.kind in HARMLESS_CAUSES else "bold red",
+        )
+        if found.advice_text:
+            yield Text(f"    type next: {one_sentence_per_line(add_current_config_option(found.advice_text), INDENT)}")
+
+
+# -- what moved --------------------------------------------------------------------------------------------------------
+
+
+def state_change_line(move: StateTransition) -> Text:
+    """One move: when, what, from where to where, and by which row of its table."""
+    line = Text(f"{format_utc_time(move.at)} {move.machine}: ", no_wrap=True, overflow="ellipsis")
+    if move.before is not None:
+        line.append(f"{move.before.value} -> ")
+    line.append(move.after.value, colour_of_state(move.after))
+    line.append(
+        f" ({move.event})" if move.event is not None else " (unexpected)",
+        "" if move.event is not None else "bold yellow",
+    )
+    return line.append(f"  {move.evidence}" if move.evidence else "")
+
+
+def format_utc_time(at: float) -> str:
+    """A moment for people, UTC."""
+    return dt.datetime.fromtimestamp(at, dt.UTC).strftime("%H:%M:%S")
+
+
+def format_duration(seconds: float) -> str:
+    """A time span in its largest unit."""
+    for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * length:
+            return f"{seconds / length:.0f} {unit}"
+    return f"{seconds:.0f} s"

@@ -1,0 +1,113 @@
+"""A run's progress on a terminal, or as lines."""
+
+from __future__ import annotations
+
+import sys
+from types import TracebackType
+from typing import Any, Self
+
+from rich.console import Console
+from rich.progress import BarColumn, TaskID, TextColumn
+from rich.progress import Progress as Bars
+
+from orchestrator.render import colour_of_state, make_console, print_wrapped
+from states.machines.state_tracker import StateChanged
+from states.model.goal import Step
+from states.model.size_format import format_size
+from states.model.state_enums import Resource
+from states.planning.plan import describe_step
+from states.watch.resync_progress import ResyncProgress
+
+
+class BrokenPipeSafeConsole(Console):
+    """A console that falls silent when nobody reads it any more. rich would end the program, in the middle of its work
+    on the nodes."""
+
+    def on_broken_pipe(self) -> None:
+        """See Console."""
+        self.quiet = True
+
+
+class ProgressScreen:
+    """A `Watch` that writes to stderr: a line per event, and a bar while blocks are copied (on a terminal)."""
+
+    def __init__(self, *, quiet: bool, log: Any) -> None:
+        self._out = make_console(sys.stderr, BrokenPipeSafeConsole)
+        self._quiet = quiet
+        self._log = log
+        self._bars: Bars | None = None
+        self._tasks: dict[str, TaskID] = {}
+        self._told: dict[str, int] = {}
+
+    def __enter__(self) -> Self:
+        if self._out.is_terminal and not self._quiet:
+            self._bars = Bars(
+                TextColumn("{task.description}"),
+                BarColumn(),
+                TextColumn("{task.fields[words]}"),
+                console=self._out,
+                transient=True,
+            )
+            self._bars.start()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        if self._bars is not None:
+            self._bars.stop()
+
+    def _print_unless_quiet(self, text: str, style: str = "") -> None:
+        if not self._quiet:
+            try:
+                print_wrapped(self._out, text, style)
+            except OSError:  # a full disk, or a terminal that was closed
+                self._quiet = True
+
+    def on_step_sent(self, step: Step) -> None:
+        """See Watch."""
+        self._log.info("step", key=step.key, because=step.because)
+        self._print_unless_quiet(f"  {step.node}: {step.resource or step.layer}: {describe_step(step)}: {step.because}")
+
+    def on_step_finished(self, key: str, code: int, seconds: float) -> None:
+        """See Watch."""
+        self._log.info("done", key=key, code=code, seconds=round(seconds, 2))
+        if code:
+            self._print_unless_quiet(f"  {key}: exit {code}", "yellow")
+
+    def on_state_change(self, moved: StateChanged) -> None:
+        """See Watch."""
+        machine, before, after = moved.machine, moved.before, moved.after
+        self._log.info(
+            "moved",
+            resource=machine,
+            before=before.value if before else None,
+            after=after.value,
+            surprise=moved.is_unexpected,
+        )
+        words = f"{machine}: {before.value + ' -> ' if before else ''}{after.value}"
+        if before is not None or isinstance(after, Resource):  # the table shows the first state of nodes and layers
+            self._print_unless_quiet(words + (" (unexpected)" if moved.is_unexpected else ""), colour_of_state(after))
+        if after is not Resource.SYNCING and machine in self._tasks and self._bars is not None:
+            self._bars.remove_task(self._tasks.pop(machine))
+
+    def on_progress(self, resource: str, progress: ResyncProgress) -> None:
+        """See Watch."""
+        rate = f"{progress.rate / 1024:.0f} MiB/s" if progress.rate else "- MiB/s"
+        eta = f"ETA {progress.eta:.0f} s" if progress.eta is not None else "ETA ?"
+        words = f"{progress.percent:.0f} %, {format_size(progress.left)} left, {rate}, {eta}"
+        what = resource if ": " in resource else f"{resource}: copying"  # "r0: saving" says itself what is going on
+        if self._bars is not None:
+            if resource not in self._tasks:
+                self._tasks[resource] = self._bars.add_task(what, total=100, words="")
+            self._bars.update(self._tasks[resource], completed=progress.percent, words=words)
+            if what == resource and not progress.left:
+                self._bars.remove_task(self._tasks.pop(resource))
+        elif int(progress.percent) // 10 != self._told.get(resource, -1):
+            self._told[resource] = int(progress.percent) // 10
+            self._print_unless_quiet(f"{what}: {words}")
+
+    def show_message(self, text: str) -> None:
+        """See Watch."""
+        self._log.info("note", text=text)
+        self._print_unless_quiet(text, "yellow")

@@ -1,0 +1,48 @@
+"""The interface through which a run reports its progress. The command line has the `ProgressListener` that prints
+it."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from states.machines.state_tracker import StateChanged
+from states.model.goal import Step
+from states.watch.resync_progress import ResyncProgress
+
+
+class ProgressListener(Protocol):
+    """Listens to a run. Nothing it does may wait."""
+
+    def on_step_sent(self, step: Step) -> None:
+        """A step is being sent."""
+
+    def on_step_finished(self, key: str, code: int, seconds: float) -> None:
+        """A step came back after so many seconds on the node."""
+
+    def on_state_change(self, moved: StateChanged) -> None:
+        """A machine moved."""
+
+    def on_progress(self, resource: str, progress: ResyncProgress) -> None:
+        """Progress of a resync, or of a task that `resource` names, such as "r0: saving"."""
+
+    def show_message(self, text: str) -> None:
+        """A message for the user."""
+
+
+class SilentProgressListener:
+    """Tells nothing: for scripts and tests."""
+
+    def on_step_sent(self, step: Step) -> None:
+        """See Watch."""
+
+    def on_step_finished(self, key: str, code: int, seconds: float) -> None:
+        """See Watch."""
+
+    def on_state_change(self, moved: StateChanged) -> None:
+        """See Watch."""
+
+    def on_progress(self, resource: str, progress: ResyncProgress) -> None:
+        """See Watch."""
+
+    def show_message(self, text: str) -> None:
+        """See Watch."""

@@ -1,0 +1,170 @@
+"""Steps to one node: rules once more, intent on disk, send, outcome on disk. Never retries; the engine looks and
+decides."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from attrs import frozen
+
+from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.run.journal import Journal
+from orchestrator.run.shared_looks import SharedLooks
+from orchestrator.stack.sender import StepContext
+from states.model.facts import ClusterFacts
+from states.model.goal import Action, Goal, Refused, RunLedger, Step
+from states.planning.expected_effects import facts_after_step
+from states.rules.invariants import find_step_violation
+from states.rules.stack_layers import find_layer_step_violation
+
+Leases = tuple[tuple[str, str, int], ...]
+"""Node, holder, epoch: whose turn it is on each node."""
+Saver = Callable[[Step, ClusterFacts, Leases], Awaitable[str]]
+"""Saves what a split brain's victim alone has, verifies it, and says where. Raises OrchestrateError if it is not all
+there."""
+MAX_RESOURCES_WITH_OWN_LOOK = 3
+"""With more resources than these, steps that end at nearly the same time share a look at their node, because each look
+reads every resource. With fewer, a step is done sooner if its own shell looks."""
+
+
+@frozen
+class BatchResult:
+    """What one batch of steps came back with."""
+
+    node: str
+    steps: tuple[Step, ...]
+    answer: NodeReply
+
+
+class StepExecutor:
+    """Sends steps under one lease. `run_id` makes operation ids unique between runs; it comes in as a value."""
+
+    def __init__(self, remote: NodeScriptRunner, journal: Journal, goal: Goal, holder: str, run_id: str) -> None:
+        self._remote = remote
+        self._journal = journal
+        self._goal = goal
+        self._holder = holder
+        self._run_id = run_id
+        self._count = 0
+        self._looks = SharedLooks(remote, holder)
+
+    def _next_operation_id(self, step: Step) -> str:
+        self._count += 1
+        consent = f"-{step.says}" if step.do is Action.DISCARD else ""  # a claim names the consent it was made under
+        return f"{self._run_id}-{self._count:03d}-{step.do.value}-{step.claim_subject}{consent}"
+
+    async def send_steps(
+        self,
+        steps: tuple[Step, ...],
+        sender: StepContext,
+        ledger: RunLedger,
+        epoch: int,
+        narrate: Callable[[Step], None],
+        ended: Callable[[], None] = lambda: None,
+    ) -> BatchResult:
+        """Carry out steps of one node, in order, in one round trip. `ended` is called if they have come to their end
+        and the node is still to be looked at. Raises RefusedError and JournalError before sending."""
+        node = steps[0].node
+        facts, stack = sender.facts, self._goal.stack
+        for step in steps:
+            self._refuse_if_rule_violated(step, facts, ledger)
+            if stack is not None and any(one.follows for one in steps):  # see `at_one_go`
+                facts = facts_after_step(facts, step, self._goal.resources.find(step.resource), stack)
+        named = tuple((step, self._next_operation_id(step)) for step in steps)
+        self._journal.write(*(self._intent_record(step, op) for step, op in named))
+        for step in steps:
+            narrate(step)
+
+        async def shared_look_after_steps(node: str, *, connected: bool) -> NodeReply:
+            ended()
+            return await self._looks.await_fresh_look(node, connected=connected)
+
+        answer = await self._remote.run_steps(
+            node,
+            named,
+            sender,
+            self._holder,
+            epoch,
+            shared_look_after_steps if len(self._goal.resources) > MAX_RESOURCES_WITH_OWN_LOOK else None,
+        )
+        self._journal.write(*(self._outcome_record(step, op, answer) for step, op in named))
+        return BatchResult(node, steps, answer)
+
+    async def save_victim_changes(
+        self,
+        step: Step,
+        facts: ClusterFacts,
+        ledger: RunLedger,
+        saver: Saver,
+        epochs: dict[str, int],
+        narrate: Callable[[Step], None],
+    ) -> str:
+        """Have the victim's changes saved: no command of the node's, but intent and outcome all the same. Returns the
+        place."""
+        self._refuse_if_rule_violated(step, facts, ledger)
+        op = self._next_operation_id(step)
+        self._journal.write(self._intent_record(step, op))
+        narrate(step)
+        ended = {"kind": "outcome", "run": self._run_id, "op": op, "key": step.key, "node": step.node}
+        try:
+            place = await saver(step, facts, tuple((node, self._holder, epoch) for node, epoch in epochs.items()))
+        except OrchestrateError as error:
+            self._journal.write({**ended, "said": "not saved", "text": str(error)})
+            raise
+        self._journal.write({**ended, "said": "saved", "text": place})
+        return place
+
+    def _refuse_if_rule_violated(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> None:
+        """Every rule once more, on what is known now. Raises RefusedError."""
+        wanted = next((one for one in self._goal.resources if one.name == step.resource), None)
+        if step.do is Action.NOTE_GUARDS or (step.do is Action.RETIRE and wanted is None):
+            return  # a note only holds take-overs back, and no rule is about a resource that cluster.toml has dropped
+        violation = (
+            find_step_violation(facts, step, wanted, self._goal, ledger=ledger)
+            if wanted is not None
+            else find_layer_step_violation(facts, step, self._goal)
+        )
+        if violation is not None:
+            what = step.description
+            raise RefusedError(Refused(violation.rule, what, violation.evidence, violation.advice))
+
+    def _intent_record(self, step: Step, op: str) -> dict[str, Any]:
+        return {
+            "kind": "intent",
+            "run": self._run_id,
+            "op": op,
+            "key": step.key,
+            "node": step.node,
+            "row": step.event,
+            "effect": "destructive" if step.destructive else "idempotent",
+            "because": step.because,
+            "expect": step.expect,
+        }
+
+    def _outcome_record(self, step: Step, op: str, answer: NodeReply) -> dict[str, Any]:
+        result = next((one for one in answer.results if one.key == step.key), None)
+        if result is None:
+            said = "not sent" if not answer.sent else "unknown"
+            return {
+                "kind": "outcome",
+                "run": self._run_id,
+                "op": op,
+                "key": step.key,
+                "said": said,
+                "why": answer.facts.why,
+            }
+        return {
+            "kind": "outcome",
+            "run": self._run_id,
+            "op": op,
+            "key": step.key,
+            "node": step.node,
+            "said": "exited",
+            "code": result.code,
+            "began": result.began,
+            "ended": result.ended,
+            "looked": answer.facts.ended,
+            "text": result.text[-400:] if result.code else "",
+        }

@@ -1,0 +1,66 @@
+"""Notices that a cluster.toml on the disk is no longer the one that the supervisor has read.
+
+It is not read again unasked, because the supervisor would act on a file that somebody is still editing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import anyio
+from attrs import define
+
+from orchestrator.config import Config, load
+from orchestrator.errors import ConfigError
+from states.model.alarm import Alarm, Severity
+from states.model.supervisor_status import reload_advice
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+COMPARE_SECONDS = 5.0
+"""Between two looks at the files."""
+
+
+@define(eq=False)
+class ConfigChangeAlarm:
+    """A listener with the alarm `config-changed`. `config`: the one in force, as it was read."""
+
+    config: Config
+    alarms: tuple[Alarm, ...] = ()
+
+    @property
+    def counts(self) -> Mapping[str, int]:
+        """See Complains."""
+        return {}
+
+    def on_picture(self, picture: ClusterSnapshot) -> None:
+        """See Listener."""
+
+    async def run(self) -> None:
+        """See Listener."""
+        compared: tuple[int, ...] | None = None
+        while True:
+            await anyio.sleep(COMPARE_SECONDS)
+            now = file_change_stamp(self.config.path)
+            if now != compared:
+                compared, self.alarms = now, self._alarms_if_file_changed()
+
+    def _alarms_if_file_changed(self) -> tuple[Alarm, ...]:
+        path = self.config.path
+        try:
+            if load(path) == self.config:
+                return ()
+            what, seen, advice = f"{path} has changed, and the supervisor still uses the old one", "", reload_advice()
+        except ConfigError as error:
+            what = f"{path} cannot be used any more. The supervisor uses the old one, but only until it is restarted"
+            seen, advice = " ".join(str(error).split()), reload_advice(reason="correct the file")
+        return (Alarm("config-changed", self.config.cluster.name, Severity.WARNING, what, seen, advice),)
+
+
+def file_change_stamp(path: Path) -> tuple[int, ...]:
+    """Changes whenever the file does; empty if there is no such file."""
+    try:
+        found = path.stat()
+    except OSError:
+        return ()
+    return found.st_ino, found.st_size, found.st_ctime_ns

@@ -1,0 +1,422 @@
+"""The listener that sends alarms as messages to a command, a webhook and a mailbox, each with its own queue.
+
+A slow endpoint delays only its own queue. A queue has the newest alert of each alarm, at most MOST of them, and
+sends all that wait in one message.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Awaitable, Callable, Mapping
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import anyio
+from anyio import to_thread
+from attrs import evolve, frozen
+
+from orchestrator.advice_output import add_config_option, advice_to_json
+from orchestrator.durable_files import write_atomically
+from states.model.alarm import Alarm, Severity
+from states.watch.alert_schedule import (
+    CLEAR_DELAY_SECONDS,
+    STARTUP_GRACE_SECONDS,
+    ActiveAlarm,
+    Alert,
+    AlertPhase,
+    merge_unsent_alerts,
+    next_alert_time,
+    update_alarms_and_alerts,
+)
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+MAX_QUEUED_ALERTS = 200
+"""Alerts that may wait for one channel. If there are more, the least severe and oldest are dropped, and the next
+message says how many."""
+MESSAGE_GAP_SECONDS = (1.0, 2.0, 5.0, 10.0, 30.0, 60.0)
+"""Seconds between two messages of one channel. They grow with each message, and start again after QUIET seconds
+without one."""
+QUIET_SECONDS = 300.0
+PAUSES = (1.0, 2.0, 5.0, 10.0, 30.0, 60.0)
+"""Seconds until a failed message is sent again. The last value is repeated."""
+STATE_FILE_VERSION = 1
+"""Of the file with what outlives a restart. Raise it when an older program could misread what is written."""
+LIMIT = 30.0
+"""Seconds for one attempt."""
+
+
+class NotDeliveredError(Exception):
+    """The receiver did not take a message. The text says why, without secrets."""
+
+
+class DeliveryUnknownError(NotDeliveredError):
+    """The message was sent but not confirmed, so the receiver may have it."""
+
+
+@frozen
+class AlertMessage:
+    """One message of a channel. `sent`: seconds since the epoch. `number`: different for each message. `file`: the
+    cluster.toml that its commands name."""
+
+    cluster: str
+    number: str
+    sent: float
+    alerts: tuple[Alert, ...]
+    dropped: int = 0
+    file: Path | None = None
+
+    @property
+    def json_body(self) -> bytes:
+        """The JSON document that docs/alarms.md describes."""
+        told = [
+            {
+                "id": alert_id(self.cluster, one),
+                "status": one.phase.value,
+                "since": format_iso_time(one.since),
+                "at": format_iso_time(one.at),
+                **_alarm_as_json(one.alarm),
+                "remedy": add_config_option(one.alarm.remedy, self.file),
+                "advice": advice_to_json(one.alarm.advice, self.file),
+                "corrected": one.corrected,
+            }
+            for one in self.alerts
+        ]
+        document = {
+            "version": 1,
+            "cluster": self.cluster,
+            "message": self.number,
+            "sent": format_iso_time(self.sent),
+            "alerts": told,
+            "dropped": self.dropped,
+        }
+        return json.dumps(document, ensure_ascii=False).encode()
+
+
+Send = Callable[[AlertMessage], Awaitable[None]]
+"""Delivers a message. Raises NotDeliveredError."""
+
+
+def alert_id(cluster: str, alert: Alert | ActiveAlarm) -> str:
+    """The name of one alarm, the same from raised to cleared."""
+    return f"{cluster}/{alert.alarm.key}/{alert.since:.0f}"
+
+
+def format_iso_time(at: float) -> str:
+    """A time as people and programs read it, UTC."""
+    return datetime.fromtimestamp(at, UTC).isoformat(timespec="seconds")
+
+
+def _severity_rank(alert: Alert) -> int:
+    return tuple(Severity).index(alert.alarm.severity)
+
+
+class AlertChannel:
+    """Sends alerts through one channel, and keeps those that wait. `clock`: seconds since the epoch."""
+
+    def __init__(
+        self, name: str, cluster: str, send: Send, clock: Callable[[], float], log: Any, file: Path | None = None
+    ) -> None:
+        self.name = name
+        self._file = file
+        self.failures = 0
+        self.counts = {"alerts_delivered": 0, "alerts_failures": 0, "alerts_dropped": 0}
+        self.why = ""
+        self.cluster = cluster
+        self._send = send
+        self._clock = clock
+        self._log = log
+        self.heard: set[str] = (
+            set()
+        )  # alarms, by their ids, of which something may have been taken, and the end was not
+        self._waiting: dict[str, Alert] = {}  # by the same
+        self._dropped = 0
+        self._number = 0
+        self._tried: AlertMessage | None = None
+        self._news = anyio.Event()
+        self.delivered: Callable[[], None] = lambda: None
+
+    @property
+    def queued_alerts(self) -> tuple[Alert, ...]:
+        """The alerts that are not delivered yet."""
+        return tuple(self._waiting.values())
+
+    def enqueue_alerts(self, alerts: tuple[Alert, ...]) -> None:
+        """Add an alert without waiting. It replaces an older one about the same alarm. An alarm that was raised
+        and cleared before it was sent is dropped."""
+        for alert in alerts:
+            name = alert_id(self.cluster, alert)
+            before = self._waiting.pop(name, None)
+            self._waiting = {
+                key: one for key, one in self._waiting.items() if one.alarm.key != alert.alarm.key or key in self.heard
+            }
+            self._waiting[name] = alert if before is None else merge_unsent_alerts(before, alert)
+        while len(self._waiting) > MAX_QUEUED_ALERTS:
+            self._waiting.pop(min(self._waiting, key=lambda name: _severity_rank(self._waiting[name])))
+            self._dropped += 1
+            self.counts["alerts_dropped"] += 1
+        if self._waiting:
+            self._news.set()
+
+    async def run(self) -> None:
+        """Deliver alerts until this is cancelled."""
+        gap, last = 0, -math.inf
+        while True:
+            if not self._waiting:
+                await self._news.wait()
+            self._news = anyio.Event()
+            while self._waiting:
+                pause = await self._try_delivery()
+                if pause is None:
+                    now: float = anyio.current_time()
+                    gap = 0 if now - last > QUIET_SECONDS else min(gap + 1, len(MESSAGE_GAP_SECONDS) - 1)
+                    last, pause = now, MESSAGE_GAP_SECONDS[gap]
+                await anyio.sleep(pause)
+
+    async def _try_delivery(self) -> float | None:
+        """Send everything that waits as one message. Returns None if it was delivered, else the seconds to wait before
+        the next attempt."""
+        taken = dict(self._waiting)
+        message = self._build_message(tuple(taken.values()))
+        new = taken.keys() - self.heard
+        self.heard |= new  # from now on it may have arrived
+        try:
+            with anyio.fail_after(LIMIT):
+                await self._send(message)
+        except (DeliveryUnknownError, TimeoutError) as error:
+            return self._record_failure(str(error) or f"no answer within {LIMIT:.0f} s")
+        except NotDeliveredError as error:
+            self.heard -= new
+            return self._record_failure(str(error))
+        if self.failures:
+            self._log.info("alerts_delivered_again", channel=self.name, after_failures=self.failures)
+        self.failures, self.why, self._tried = 0, "", None
+        self._dropped -= message.dropped
+        self.counts["alerts_delivered"] += 1
+        self._waiting = {key: alert for key, alert in self._waiting.items() if taken.get(key) is not alert}
+        self.heard -= {key for key, alert in taken.items() if alert.phase is AlertPhase.CLEARED}
+        self.delivered()
+        return None
+
+    def _build_message(self, alerts: tuple[Alert, ...]) -> AlertMessage:
+        """The message to send now. A repeated message keeps its number, because the first one may have arrived."""
+        now = self._clock()
+        if self._tried is not None and (self._tried.alerts, self._tried.dropped) == (alerts, self._dropped):
+            self._tried = evolve(self._tried, sent=now)
+        else:
+            self._number += 1
+            number = f"{self.cluster}-{self.name}-{now:.3f}-{self._number}"
+            self._tried = AlertMessage(self.cluster, number, now, alerts, self._dropped, self._file)
+        return self._tried
+
+    def _record_failure(self, why: str) -> float:
+        pause = PAUSES[min(self.failures, len(PAUSES) - 1)]
+        self.failures += 1
+        self.counts["alerts_failures"] += 1
+        if why != self.why:
+            self._log.warning(
+                "alerts_not_delivered", channel=self.name, seen=why, waiting=len(self._waiting), again_in=pause
+            )
+        self.why = why
+        return pause
+
+    @property
+    def delivery_failure_alarm(self) -> Alarm | None:
+        """The alarm that this channel fails, for the other channels."""
+        if self.failures < 3:
+            return None
+        return Alarm(
+            "alerts-not-delivered",
+            self.name,
+            Severity.WARNING,
+            f"alerts do not get out by {self.name}",
+            f"{self.failures} attempts failed, the last: {self.why}",
+            f"correct [supervise.alerts] {self.name}",
+        )
+
+
+class AlertListener:
+    """A listener that sends alerts. The next picture includes its `alarms` and `counts`.
+
+    `memory`: the file that keeps raised alarms and unsent alerts over a restart, so that none is sent twice or
+    lost.
+    """
+
+    def __init__(
+        self,
+        channels: tuple[AlertChannel, ...],
+        clock: Callable[[], float],
+        log: Any,
+        repeat: float = 0.0,
+        memory: Path | None = None,
+    ) -> None:
+        self._channels = channels
+        self._clock = clock
+        self._log = log
+        self._repeat = repeat
+        self._memory = memory
+        self._standing, waiting = load_alert_state(memory, clock(), log) if memory is not None else ((), {})
+        self._alarms: tuple[Alarm, ...] | None = None
+        self._news = anyio.Event()
+        self._delivered = False
+        self._new = tuple(channel for channel in channels if channel.name not in waiting)
+        for channel in channels:
+            if channel not in self._new:
+                channel.heard |= {alert_id(channel.cluster, one) for one in self._standing}
+                ended = [
+                    one for one in waiting[channel.name] if one.phase is AlertPhase.CLEARED
+                ]  # of what was never heard no end waits
+                channel.heard |= {alert_id(channel.cluster, one) for one in ended}
+            channel.enqueue_alerts(waiting.get(channel.name, ()))
+            channel.delivered = self._on_delivered
+
+    @property
+    def alarms(self) -> tuple[Alarm, ...]:
+        """Channels that do not deliver."""
+        return tuple(
+            channel.delivery_failure_alarm for channel in self._channels if channel.delivery_failure_alarm is not None
+        )
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """Totals of all channels."""
+        names = ("alerts_delivered", "alerts_failures", "alerts_dropped")
+        return {name: sum(channel.counts[name] for channel in self._channels) for name in names}
+
+    def on_picture(self, picture: ClusterSnapshot) -> None:
+        """See Listener."""
+        self.set_current_alarms(picture.alarms)
+
+    def set_current_alarms(self, alarms: tuple[Alarm, ...]) -> None:
+        """Take the alarms that stand now."""
+        if alarms != self._alarms:
+            self._alarms = alarms
+            self._news.set()
+
+    async def wait_until_delivered(self) -> None:
+        """Wait until every alert of the alarms that stand has been delivered."""
+        while self._news.is_set() or any(channel.queued_alerts for channel in self._channels):  # noqa: ASYNC110 - only before the process ends
+            await anyio.sleep(0.05)
+
+    def _on_delivered(self) -> None:
+        self._delivered = True
+        if self._alarms is not None:
+            self._news.set()
+
+    async def run(self) -> None:
+        """See Listener."""
+        try:
+            async with anyio.create_task_group() as group:
+                for channel in self._channels:
+                    group.start_soon(channel.run)
+                await self._news.wait()
+                while True:
+                    self._news = anyio.Event()
+                    await self._queue_alerts_for_changes(self._alarms or ())
+                    with anyio.move_on_after(self._seconds_until_due()):
+                        await self._news.wait()
+        finally:
+            if self._delivered:
+                self._save_state()
+
+    async def _queue_alerts_for_changes(self, alarms: tuple[Alarm, ...]) -> None:
+        before, now = self._standing, self._clock()
+        for channel in self._new:  # it was not there yet when these were told
+            keys = {alarm.key for alarm in alarms}
+            channel.enqueue_alerts(
+                tuple(Alert(one.alarm, AlertPhase.RAISED, one.since, now) for one in before if one.alarm.key in keys)
+            )
+        self._new = ()
+        self._standing, alerts = update_alarms_and_alerts(before, alarms, now, self._repeat)
+        for channel in self._channels:
+            channel.enqueue_alerts(alerts)
+        if self._memory is not None and (alerts or self._delivered):
+            await to_thread.run_sync(self._save_state)
+
+    def _save_state(self) -> None:
+        self._delivered = False
+        if self._memory is not None:
+            save_alert_state(
+                self._memory,
+                self._standing,
+                {channel.name: channel.queued_alerts for channel in self._channels},
+                self._log,
+            )
+
+    def _seconds_until_due(self) -> float:
+        """Seconds until something may have to be sent without a new picture."""
+        at = next_alert_time(self._standing, self._repeat)
+        return math.inf if at is None else max(0.1, at - self._clock())
+
+
+# -- what outlives a restart -------------------------------------------------------------------------------------------
+
+
+def save_alert_state(
+    memory: Path, standing: tuple[ActiveAlarm, ...], waiting: Mapping[str, tuple[Alert, ...]], log: Any
+) -> None:
+    """Write the raised alarms, and what waits for each channel, to the file. If that fails, it is logged, and
+    after a restart an alert may come twice or be missing."""
+    rows = [{"since": one.since, "told": one.told, **_alarm_as_json(one.alarm)} for one in standing]
+    queues = {
+        name: [
+            {"phase": one.phase.value, "since": one.since, "at": one.at, **_alarm_as_json(one.alarm)} for one in alerts
+        ]
+        for name, alerts in waiting.items()
+    }
+    try:
+        memory.parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(
+            memory, json.dumps({"version": STATE_FILE_VERSION, "standing": rows, "waiting": queues}).encode()
+        )
+    except OSError as error:
+        log.warning("alarms_not_remembered", file=str(memory), seen=str(error))
+
+
+def load_alert_state(
+    memory: Path, now: float, log: Any
+) -> tuple[tuple[ActiveAlarm, ...], dict[str, tuple[Alert, ...]]]:
+    """Read the alarms that were raised when the supervisor ended, and the unsent alerts. An alarm counts as
+    cleared after GRACE at the earliest. If the file cannot be read, that is logged and its alarms are sent again."""
+    try:
+        found = _check_state_version(json.loads(memory.read_bytes()))
+        standing = tuple(_raised_alarm_from_json(now, **row) for row in found["standing"])
+        return standing, {
+            name: tuple(_alert_from_json(**row) for row in rows) for name, rows in found.get("waiting", {}).items()
+        }
+    except FileNotFoundError:
+        return (), {}
+    except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
+        log.warning("alarms_not_recalled", file=str(memory), seen=f"{type(error).__name__}: {error}")
+        return (), {}
+
+
+def _check_state_version(found: dict[str, Any]) -> dict[str, Any]:
+    if found["version"] != STATE_FILE_VERSION:
+        raise ValueError(f"its version is {found['version']}, and this program knows {STATE_FILE_VERSION}")
+    return found
+
+
+def _alarm_as_json(alarm: Alarm) -> dict[str, str]:
+    return {
+        "name": alarm.name,
+        "about": alarm.about,
+        "severity": alarm.severity.value,
+        "what": alarm.what,
+        "evidence": alarm.evidence,
+        "remedy": alarm.remedy,
+    }
+
+
+def _alert_from_json(phase: str, since: float, at: float, severity: str, **words: str) -> Alert:
+    return Alert(Alarm(severity=Severity(severity), **words), AlertPhase(phase), float(since), float(at))
+
+
+def _raised_alarm_from_json(now: float, since: float, told: float, severity: str, **words: str) -> ActiveAlarm:
+    return ActiveAlarm(
+        Alarm(severity=Severity(severity), **words),
+        float(since),
+        float(told),
+        gone=now + STARTUP_GRACE_SECONDS - CLEAR_DELAY_SECONDS,
+    )

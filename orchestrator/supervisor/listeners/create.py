@@ -1,0 +1,43 @@
+"""Creates the listeners of one cluster, as its cluster.toml says."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from orchestrator.config import Config
+from orchestrator.supervisor.listeners.log import LogListener
+from orchestrator.supervisor.listeners.protocols import PictureListener
+from orchestrator.supervisor.listeners.resync_stall_alarms import ResyncStallAlarms
+
+if TYPE_CHECKING:
+    from orchestrator.supervisor.listeners.alerts import AlertListener
+    from orchestrator.supervisor.listeners.metrics import PictureBoard
+
+
+def create_listeners(
+    config: Config, board: PictureBoard | None, clock: Callable[[], float], log: Any, memory: Path | None = None
+) -> tuple[PictureListener, ...]:
+    """The listeners of one cluster. `board`: the process's, None where nobody may ask for metrics; `log`: a structlog
+    logger (`orchestrator.logs.Told`); `memory`: the file in which standing alarms outlive a restart; `clock`: seconds
+    since the epoch.
+    """
+    name, section = config.cluster.name, config.supervise.alerts
+    told: list[PictureListener] = [LogListener(name, log, config.path.absolute()), ResyncStallAlarms()]
+    if board is not None:  # what is not asked for costs no memory
+        from orchestrator.supervisor.listeners.metrics import MetricsListener
+
+        told.append(MetricsListener(board, config))
+    if section.command or section.webhook or section.mail_to:
+        told.append(create_alert_listener(config, clock, log, memory))
+    return tuple(told)
+
+
+def create_alert_listener(config: Config, clock: Callable[[], float], log: Any, memory: Path | None) -> AlertListener:
+    """The listener that sends alerts through the channels of [supervise.alerts]."""
+    from orchestrator.supervisor.listeners.alert_channels import create_channels
+    from orchestrator.supervisor.listeners.alerts import AlertListener
+
+    bound = log.bind(cluster=config.cluster.name)
+    return AlertListener(create_channels(config, clock, bound), clock, bound, config.supervise.alerts.repeat, memory)

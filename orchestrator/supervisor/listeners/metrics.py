@@ -1,0 +1,386 @@
+"""Turns the newest picture of every cluster into Prometheus metrics.
+
+Metrics with the same meaning have the names, labels and units of drbd-reactor's prometheus plugin (its
+doc/prometheus.md, 1.11), plus `cluster` and `node`, because that plugin runs on every node. The others begin with
+`orchestrate_`. A value that is not known has no sample. A state of drbd-reactor's has a sample for each possible
+value, 1 or 0. Ours has one for the current value only, because 500 clusters would otherwise need a page of 18 MB.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import Enum
+
+import anyio
+from attrs import define, field, frozen
+
+from orchestrator import __version__
+from orchestrator.config import Config
+from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
+from orchestrator.supervisor.listeners.prometheus_format import MetricFamily, process_metrics, render_families
+from states.model.alarm import Alarm, Severity
+from states.model.facts import NodeFacts, Side
+from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Resource
+from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
+from states.watch.resync_progress import ResyncProgress
+
+KIB = 1024
+NO_PICTURE_SECONDS = 660.0
+"""Seconds for which a cluster may be without a picture: twice the default of `look_every`, and a minute."""
+RESOURCE_LABELS = ("cluster", "name")
+NODE_LABELS = ("cluster", "node")
+DEVICE_LABELS = (*NODE_LABELS, "name", "volume", "minor")
+CONNECTION_LABELS = (*NODE_LABELS, "name", "conn_name", "peer_node_id")
+
+GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
+    # name                              what it says                                                           labels
+    "drbd_version": ("Version of the kernel module", (*NODE_LABELS, "kmod")),
+    "drbd_resource_resources": ("Number of resources", NODE_LABELS),
+    "drbd_resource_role": ("Role of the resource", (*NODE_LABELS, "name", "drbd_resource_role")),
+    "drbd_resource_suspended": ("1 if its IO is suspended", (*NODE_LABELS, "name")),
+    "drbd_connection_state": ("State of the connection", (*CONNECTION_LABELS, "drbd_connection_state")),
+    "drbd_peerdevice_outofsync_bytes": ("Bytes out of sync, as this side counts them", (*CONNECTION_LABELS, "volume")),
+    "drbd_device_state": ("State of the disk", (*DEVICE_LABELS, "drbd_device_state")),
+    "drbd_device_unintentionaldiskless": ("1 if the device has lost its disk", DEVICE_LABELS),
+    "drbd_device_size_bytes": ("Size of the device", DEVICE_LABELS),
+    "orchestrate_build_info": ("Version of orchestrate", ("version",)),
+    "orchestrate_supervised": ("1 while the cluster is watched", ("cluster",)),
+    "orchestrate_standing_by": ("1 while this supervisor waits for another one to end", ("cluster",)),
+    "orchestrate_picture_timestamp_seconds": ("When these values were read", ("cluster",)),
+    "orchestrate_working": ("1 while a repair or another command runs", ("cluster",)),
+    "orchestrate_node_state": ("State of the node", (*NODE_LABELS, "state")),
+    "orchestrate_node_maintenance": ("1 in maintenance", NODE_LABELS),
+    "orchestrate_node_load1": ("Load average, 1 minute", NODE_LABELS),
+    "orchestrate_node_load5": ("Load average, 5 minutes", NODE_LABELS),
+    "orchestrate_node_load15": ("Load average, 15 minutes", NODE_LABELS),
+    "orchestrate_node_cores": ("Processor cores", NODE_LABELS),
+    "orchestrate_node_smb_sessions": ("Open SMB sessions", NODE_LABELS),
+    "orchestrate_resource_state": ("State of the resource", (*RESOURCE_LABELS, "state")),
+    "orchestrate_resource_state_since_timestamp_seconds": ("Since when the resource is in this state", RESOURCE_LABELS),
+    "orchestrate_layer_state": ("State of the layer", (*NODE_LABELS, "layer", "state")),
+    "orchestrate_layer_state_since_timestamp_seconds": (
+        "Since when the layer is in this state",
+        (*NODE_LABELS, "layer"),
+    ),
+    "orchestrate_resync_left_bytes": ("Bytes that a resync still has to copy", RESOURCE_LABELS),
+    "orchestrate_resync_done_ratio": ("Part of the resync that is done, 0 to 1", RESOURCE_LABELS),
+    "orchestrate_resync_rate_bytes_per_second": ("Speed of the resync", RESOURCE_LABELS),
+    "orchestrate_resync_eta_seconds": ("Seconds until the resync ends, at this speed", RESOURCE_LABELS),
+    "orchestrate_resync_still_seconds": ("Seconds without progress of the resync", RESOURCE_LABELS),
+    "orchestrate_verify_timestamp_seconds": ("When the last verify was complete", RESOURCE_LABELS),
+    "orchestrate_verify_different_blocks": ("Blocks of 4 KiB that differed in that verify", RESOURCE_LABELS),
+    "orchestrate_alarms": ("Number of raised alarms", ("cluster", "severity")),
+    "orchestrate_alarm": ("1 for each raised alarm", ("cluster", "alarm", "about", "severity")),
+}
+COUNTERS: dict[str, str] = {
+    # `Picture.counts` by name; each is exported as orchestrate_NAME_total{cluster}. A name not listed has only its name
+    # for a help text.
+    "lines": "Lines received from the nodes",
+    "events": "Events of DRBD",
+    "logged": "Relevant lines of kernel log and journal",
+    "gaps": "Connections to a node that broke",
+    "overflows": "Times that more lines came than could be read",
+    "looks": "Full looks at a node",
+    "glances": "Times that only the counters were read",
+    "moves": "Changes of state",
+    "surprises": "Changes that are not in the state tables",
+    "alerts_delivered": "Messages with alerts that were delivered",
+    "alerts_failures": "Failed attempts to deliver alerts",
+    "alerts_dropped": "Alerts dropped because too many waited",
+    "names_updates": "Updates of the published names",
+    "names_failures": "Failed updates of the names",
+}
+
+
+class MetricCollector:
+    """Collects samples by family, because the text format wants each family in one place."""
+
+    def __init__(self) -> None:
+        self._found = {name: MetricFamily(name, text, labels) for name, (text, labels) in GAUGES.items()}
+
+    def add_gauge_sample(self, name: str, value: float, *labels: str) -> None:
+        """One sample of a gauge. KeyError for one that is not in GAUGES."""
+        self._found[name].add_sample(value, *labels)
+
+    def add_state_samples(self, name: str, now: Enum, *labels: str) -> None:
+        """Add a sample for every possible state in DRBD's words: 1 for the current one. MISSING is not one of
+        DRBD's."""
+        for one in type(now):
+            if one is not ConnectionState.MISSING:
+                self.add_gauge_sample(name, one is now, *labels, one.value)
+
+    def add_counter_sample(self, name: str, value: float, cluster: str) -> None:
+        """One sample of a total."""
+        full = f"orchestrate_{name}_total"
+        if full not in self._found:
+            self._found[full] = MetricFamily(full, COUNTERS.get(name, name.replace("_", " ")), ("cluster",), "counter")
+        self.add_gauge_sample(full, value, cluster)
+
+    def __iter__(self) -> Iterator[MetricFamily]:
+        return iter(self._found.values())
+
+
+@frozen
+class PublishedPicture:
+    """A picture, with DRBD's minors by resource, node and volume, and the age in seconds at which it counts as too
+    old."""
+
+    picture: ClusterSnapshot
+    minors: dict[tuple[str, str, int], int]
+    patience: float
+    config: Config
+    times: FirstSeenTimes
+
+
+@define(eq=False)
+class PictureBoard:
+    """The newest picture of every cluster of this process, None for one that is not watched now. Each cluster's
+    `MetricsListener` writes to it."""
+
+    shown: dict[str, PublishedPicture | None] = field(factory=dict)
+    changes: int = 0
+    unwatched: dict[str, Alarm] = field(factory=dict)
+    """Why clusters are not watched although they should be. They need not be in `shown`."""
+    standing_by: dict[str, str] = field(factory=dict)
+    """Clusters that another supervisor watches, and a sentence about that one."""
+    _without: dict[str, float] = field(factory=dict)
+    """Since when clusters have had no picture, as far as anybody asked: seconds since the epoch."""
+    _news: anyio.Event | None = None
+
+    def publish_picture(self, cluster: str, shown: PublishedPicture | None) -> None:
+        """The newest picture of a cluster."""
+        self.shown[cluster] = shown
+        if shown is not None:
+            self._without.pop(cluster, None)
+        self._wake_waiters()
+
+    def set_unwatched_alarms(self, alarms: dict[str, Alarm]) -> None:
+        """All clusters that are not watched although they should be."""
+        self.unwatched = alarms
+        self._wake_waiters()
+
+    @property
+    def all_clusters(self) -> dict[str, PublishedPicture | None]:
+        """Every cluster, also those whose file cannot be read."""
+        return dict.fromkeys(self.unwatched) | self.shown
+
+    def remove_picture(self, cluster: str) -> None:
+        """A cluster has left, perhaps only until it is tried again."""
+        self.shown.pop(cluster, None)
+        self._wake_waiters()
+
+    def forget_cluster(self, cluster: str) -> None:
+        """A cluster is not to be watched any more, or from now on with another configuration."""
+        self.remove_picture(cluster)
+        self._without.pop(cluster, None)
+
+    def _wake_waiters(self) -> None:
+        self.changes += 1
+        if self._news is not None:
+            self._news.set()
+            self._news = None
+
+    async def wait_for_change(self, seen: int) -> None:
+        """Wait until there were more than `seen` changes."""
+        while self.changes == seen:
+            if self._news is None:
+                self._news = anyio.Event()
+            await self._news.wait()
+
+    def prometheus_text(self) -> bytes:
+        """All metrics in Prometheus's text format. Call it in a thread, because it takes a while with hundreds of
+        clusters."""
+        families = MetricCollector()
+        families.add_gauge_sample("orchestrate_build_info", 1, __version__)
+        for name, shown in self.all_clusters.items():
+            families.add_gauge_sample("orchestrate_supervised", shown is not None, name)
+            families.add_gauge_sample("orchestrate_standing_by", name in self.standing_by, name)
+            alarm = self.unwatched.get(name)
+            if alarm is not None:
+                families.add_gauge_sample("orchestrate_alarm", 1, name, alarm.name, alarm.about, alarm.severity.value)
+            if shown is not None:
+                add_picture_samples(families, shown)
+        return render_families((*families, *process_metrics()))
+
+    def stale_picture_messages(self, now: float) -> list[str]:
+        """Messages about clusters without a new picture. `now`: seconds since the epoch."""
+        found = []
+        for name, shown in sorted(self.shown.items()):
+            if name in self.standing_by:
+                self._without.pop(name, None)
+                continue
+            since, patience = (
+                (self._without.setdefault(name, now), NO_PICTURE_SECONDS)
+                if shown is None
+                else (shown.picture.at, shown.patience)
+            )
+            if now - since > patience:
+                found.append(f"{name}: no new picture for {now - since:.0f} s")
+        return found
+
+    def not_ready_messages(self) -> list[str]:
+        """Messages about nodes that cannot be seen, and are neither known to be off nor in maintenance."""
+        found = []
+        for name, shown in sorted(self.all_clusters.items()):
+            if shown is None:
+                why = (
+                    f"not watched: {self.unwatched[name].evidence}"
+                    if name in self.unwatched
+                    else self.standing_by.get(name)
+                )
+                found.append(f"{name}: {why or 'no picture yet'}")
+                continue
+            facts, maintenance = shown.picture.facts, shown.picture.maintenance
+            found += [
+                f"{name}: {node.name} is not seen: {node.why or 'no look yet'}"
+                for node in facts.nodes
+                if not node.reachable and node.name not in facts.nodes_known_off | maintenance
+            ]
+        return found
+
+
+class MetricsListener:
+    """A listener that puts one cluster's pictures on the board, and removes them at the end."""
+
+    def __init__(self, board: PictureBoard, config: Config) -> None:
+        self._board = board
+        self._cluster = config.cluster.name
+        self._minors = {
+            (name, node, volume.number): volume.minor
+            for name in config.resource
+            for node in config.storage_nodes
+            for volume in config.resource_placement(name, node).volumes
+        }
+        self._patience = 2 * config.supervise.look_every + 60.0
+        self._config = config
+        self._times = FirstSeenTimes()
+        board.publish_picture(self._cluster, board.shown.get(self._cluster))
+
+    def on_picture(self, picture: ClusterSnapshot) -> None:
+        """See Listener."""
+        self._times.update_from_picture(picture)
+        self._board.publish_picture(
+            self._cluster, PublishedPicture(picture, self._minors, self._patience, self._config, self._times)
+        )
+
+    async def run(self) -> None:
+        """See Listener."""
+        try:
+            await anyio.sleep_forever()
+        finally:
+            self._board.remove_picture(self._cluster)
+
+
+# -- a picture as samples ----------------------------------------------------------------------------------------------
+
+
+def add_picture_samples(families: MetricCollector, shown: PublishedPicture) -> None:
+    """Add all samples of one picture."""
+    picture = shown.picture
+    families.add_gauge_sample("orchestrate_picture_timestamp_seconds", picture.at, picture.cluster)
+    families.add_gauge_sample("orchestrate_working", bool(picture.doing), picture.cluster)
+    for node in picture.facts.nodes:
+        _add_node_samples(families, picture, node)
+        if node.reachable:
+            _add_node_drbd_samples(families, shown, node)
+    for machine in picture.machines:
+        _add_machine_state_samples(families, picture, machine)
+    for load in picture.loads:
+        on = (picture.cluster, load.node)
+        for name, value in zip(("load1", "load5", "load15"), load.averages, strict=True):
+            families.add_gauge_sample(f"orchestrate_node_{name}", value, *on)
+        families.add_gauge_sample("orchestrate_node_cores", load.cores, *on)
+        if load.sessions is not None:
+            families.add_gauge_sample("orchestrate_node_smb_sessions", load.sessions, *on)
+    for resource, progress in picture.progress:
+        _add_resync_samples(families, progress, picture.cluster, resource)
+    for found in picture.verified:
+        families.add_gauge_sample("orchestrate_verify_timestamp_seconds", found.at, picture.cluster, found.resource)
+        families.add_gauge_sample("orchestrate_verify_different_blocks", found.blocks, picture.cluster, found.resource)
+    for severity in Severity:
+        families.add_gauge_sample(
+            "orchestrate_alarms",
+            sum(one.severity is severity for one in picture.alarms),
+            picture.cluster,
+            severity.value,
+        )
+    for alarm in {one.key: one for one in picture.alarms}.values():
+        families.add_gauge_sample(
+            "orchestrate_alarm", 1, picture.cluster, alarm.name, alarm.about, alarm.severity.value
+        )
+    for name, total in picture.counts.items():
+        families.add_counter_sample(name, total, picture.cluster)
+
+
+def _add_node_samples(families: MetricCollector, picture: ClusterSnapshot, node: NodeFacts) -> None:
+    state = picture.state_of_machine(node.name)
+    seen = state if isinstance(state, Node) else node.state
+    families.add_gauge_sample("orchestrate_node_state", 1, picture.cluster, node.name, seen.value)
+    families.add_gauge_sample(
+        "orchestrate_node_maintenance", node.name in picture.maintenance, picture.cluster, node.name
+    )
+
+
+def _add_machine_state_samples(
+    families: MetricCollector, picture: ClusterSnapshot, machine: StateMachineStatus
+) -> None:
+    if isinstance(machine.state, Resource):
+        families.add_gauge_sample("orchestrate_resource_state", 1, picture.cluster, machine.name, machine.state.value)
+        families.add_gauge_sample(
+            "orchestrate_resource_state_since_timestamp_seconds", machine.since, picture.cluster, machine.name
+        )
+    elif isinstance(machine.state, Layer):
+        layer, _, node = machine.name.rpartition(" on ")
+        families.add_gauge_sample("orchestrate_layer_state", 1, picture.cluster, node, layer, machine.state.value)
+        families.add_gauge_sample(
+            "orchestrate_layer_state_since_timestamp_seconds", machine.since, picture.cluster, node, layer
+        )
+
+
+def _add_resync_samples(families: MetricCollector, progress: ResyncProgress, *labels: str) -> None:
+    families.add_gauge_sample("orchestrate_resync_left_bytes", progress.left * KIB, *labels)
+    families.add_gauge_sample("orchestrate_resync_done_ratio", progress.percent / 100, *labels)
+    if progress.rate is not None:
+        families.add_gauge_sample("orchestrate_resync_rate_bytes_per_second", progress.rate * KIB, *labels)
+    if progress.eta is not None:
+        families.add_gauge_sample("orchestrate_resync_eta_seconds", progress.eta, *labels)
+    if progress.samples:
+        families.add_gauge_sample(
+            "orchestrate_resync_still_seconds", progress.seconds_without_progress(progress.samples[-1][0]), *labels
+        )
+
+
+def _add_node_drbd_samples(families: MetricCollector, shown: PublishedPicture, node: NodeFacts) -> None:
+    on = (shown.picture.cluster, node.name)
+    if node.version:
+        families.add_gauge_sample("drbd_version", 1, *on, node.version)
+    configured = [(name, side) for name, side in node.sides if side.configured]
+    families.add_gauge_sample("drbd_resource_resources", len(configured), *on)
+    for name, side in configured:
+        _add_resource_side_samples(families, shown, side, (*on, name))
+
+
+def _add_resource_side_samples(
+    families: MetricCollector, shown: PublishedPicture, side: Side, on: tuple[str, ...]
+) -> None:
+    _, node, name = on
+    families.add_state_samples("drbd_resource_role", side.role, *on)
+    families.add_gauge_sample("drbd_resource_suspended", side.suspended, *on)
+    for one in side.each:
+        device = (*on, str(one.volume), str(shown.minors.get((name, node, one.volume), 0)))
+        families.add_state_samples("drbd_device_state", one.disk, *device)
+        families.add_gauge_sample("drbd_device_unintentionaldiskless", one.disk is DiskState.DISKLESS, *device)
+        if one.size is not None:
+            families.add_gauge_sample("drbd_device_size_bytes", one.size * KIB, *device)
+    wanted = next((one for one in shown.picture.goal.resources if one.name == name), None)
+    for number, peer in enumerate(wanted.nodes if wanted is not None else ()):
+        towards = side.towards((peer,))
+        if peer == node or towards.connection is ConnectionState.MISSING:
+            continue
+        link = (*on, peer, str(number))
+        families.add_state_samples("drbd_connection_state", towards.connection, *link)
+        for one in towards.each:
+            if one.out_of_sync is not None:
+                families.add_gauge_sample(
+                    "drbd_peerdevice_outofsync_bytes", one.out_of_sync * KIB, *link, str(one.volume)
+                )

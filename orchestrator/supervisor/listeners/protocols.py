@@ -1,0 +1,36 @@
+"""The interface of a listener, which gets every new picture of a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Protocol, runtime_checkable
+
+from states.model.alarm import Alarm
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+
+class PictureListener(Protocol):
+    """Gets every picture in order. If a listener fails, supervision goes on without it."""
+
+    def on_picture(self, picture: ClusterSnapshot) -> None:
+        """Take a new picture. Must not wait: work that takes time belongs into `run`."""
+        ...
+
+    async def run(self) -> None:
+        """Do the listener's own work until this is cancelled. Raises nothing that a network can cause."""
+        ...
+
+
+@runtime_checkable
+class ListenerWithAlarms(Protocol):
+    """A listener with alarms of its own, which are added to the next picture."""
+
+    @property
+    def alarms(self) -> tuple[Alarm, ...]:
+        """The listener's own alarms."""
+        ...
+
+    @property
+    def counts(self) -> Mapping[str, int]:
+        """The listener's own totals."""
+        ...

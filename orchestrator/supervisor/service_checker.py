@@ -1,0 +1,93 @@
+"""Asks the checks of every service again and again, for a supervisor."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import anyio
+from attrs import define, field
+
+from orchestrator.node.health_checks import run_health_check_round
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.checks import has_health_checks
+from states.model.service_checks import (
+    FAILED_ROUNDS_LIMIT,
+    CheckHistory,
+    CheckRoute,
+    RepairAction,
+    ServiceFault,
+    choose_check_route,
+)
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+EVERY_SECONDS = 3.0
+AFTER_A_FAILURE_SECONDS = 1.0
+
+
+@define(eq=False)
+class ServiceChecker:
+    """`picture`: the newest one, or None. `busy`: a command or a repair is at work. `clock`: seconds, as the
+    supervisor's history counts them. `changed` is called after each round that has found a fault, or has ended one."""
+
+    remote: NodeScriptRunner
+    picture: Callable[[], ClusterSnapshot | None]
+    busy: Callable[[], bool]
+    clock: Callable[[], float]
+    changed: Callable[[], None]
+    _records: dict[str, CheckHistory] = field(factory=dict)
+
+    @property
+    def lasting_failures(self) -> tuple[ServiceFault, ...]:
+        """The faults that have lasted, of services that still run where they were asked."""
+        found = (record.lasting_fault for record in self._records.values())
+        return tuple(one for one in found if one is not None and one.route == self._current_route(one.route.service))
+
+    async def run(self) -> None:
+        """Ask until this is cancelled."""
+        async with anyio.create_task_group() as group:
+            for name, section in self.remote.config.service.items():
+                if has_health_checks(section):
+                    group.start_soon(self._check_service_forever, name)
+
+    def _current_route(self, service: str) -> CheckRoute | None:
+        picture = self.picture()
+        wanted = (
+            picture.goal.resources.find(self.remote.config.service[service].resource) if picture is not None else None
+        )
+        return (
+            None
+            if picture is None or wanted is None
+            else choose_check_route(picture.goal, picture.facts, service, wanted)
+        )
+
+    async def _check_service_forever(self, service: str) -> None:
+        record = CheckHistory()
+        while True:
+            await anyio.sleep(
+                AFTER_A_FAILURE_SECONDS if record.failures and record.lasting_fault is None else EVERY_SECONDS
+            )
+            before, record = record.lasting_fault, await self._run_check_round(service, record)
+            self._records[service] = record
+            if record.lasting_fault != before:
+                self.changed()
+
+    async def _run_check_round(self, service: str, record: CheckHistory) -> CheckHistory:
+        picture, route, at = self.picture(), self._current_route(service), self.clock()
+        if picture is None or route is None:
+            return record.with_failures_reset()
+        decisive = (
+            record.failures == FAILED_ROUNDS_LIMIT - 1
+            and record.last is not None
+            and record.last.cure is not RepairAction.MOVE
+        )
+        found = (
+            None if self.busy() else await run_health_check_round(self.remote, picture.facts, route, patient=decisive)
+        )
+        if found is None or self.busy():  # a fault that has lasted stays until a round shows that it is gone
+            return record if record.lasting_fault is not None else record.with_failures_reset()
+        return record.with_round(
+            found,
+            self.remote.config.service[service].check.grace,
+            at,
+            dark=not picture.facts.node(route.server).reachable,
+        )

@@ -1,0 +1,1 @@
+"""Text from users and nodes, made fit to print: cleaned, without secrets, wrapped."""

@@ -1,0 +1,126 @@
+"""A split brain on the page: both sides, what each has changed and since when, what each choice loses, and the command
+for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from attrs import frozen
+
+from orchestrator.recovery.assess import assess_resources
+from orchestrator.supervisor.listeners.metrics import PublishedPicture
+from orchestrator.web.cluster_json import command_with_config_path, remedy_text_and_commands
+from orchestrator.web.topology_json import nodes_to_json
+from states.model.alarm import RUN_AGAIN_TEXT
+from states.model.facts import ClusterFacts
+from states.model.state_enums import Role
+from states.planning.split_brain_assessment import SideSummary, SplitBrainAssessment, VictimOption
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+Document = dict[str, Any]
+
+
+@frozen
+class WallAndMonotonicTime:
+    """The same moment twice: seconds since the epoch, and of this process's own clock, in which facts are dated."""
+
+    wall: float
+    own: float
+
+    def to_wall_time(self, own: float) -> float:
+        """Seconds since the epoch of a moment of the own clock."""
+        return self.wall - self.own + own
+
+
+def split_brains_to_json(shown: PublishedPicture, now: WallAndMonotonicTime) -> list[Document]:
+    """Every resource that is split. It takes a while, because what each choice would do is planned."""
+    picture = shown.picture
+    found = []
+    serving = {node["name"] for node in nodes_to_json(shown) if node["serving"]}
+    names = tuple(
+        one.name for one in picture.goal.resources if not (one.nodes_if_more_than_two and one.as_found)
+    )  # the others are only looked at
+    for about in assess_resources(picture.goal, picture.facts, names, shown.config.nodes_with_fence_agent):
+        if about.split and about.known:
+            here = [
+                side.node
+                for side in about.sides
+                if side.node in serving and (side.serves or picture.goal.stack is None)
+            ]
+            found.append(
+                _split_brain_to_json(
+                    about, picture, now.to_wall_time, lambda text: command_with_config_path(text, shown.config)
+                )
+                | {"serving": here}
+            )
+    return found
+
+
+def _split_brain_to_json(
+    about: SplitBrainAssessment, picture: ClusterSnapshot, at: Callable[[float], float], whole: Callable[[str], str]
+) -> Document:
+    nodes = tuple(side.node for side in about.sides)
+    idle = [
+        side.node for side in about.sides if side.role != Role.PRIMARY.value
+    ]  # a Primary may have written since it was seen
+    return {
+        "resource": about.resource,
+        "since": _last_disconnect_time(picture.facts, about.resource, nodes, at)
+        or picture.last_state_change_time(about.resource),
+        "ancestor": about.ancestor,
+        "sides": [_side_to_json(side) for side in about.sides],
+        "harmless": about.harmless if about.harmless in idle else None,
+        "agreed": about.agreed.consent.victim if about.agreed is not None else None,
+        "command": whole(about.recovery_command),
+        "look": whole(f"orchestrate recover-splitbrain {about.resource} --plan"),
+        "beside": list(about.beside),
+        "choices": [
+            _victim_choice_to_json(about, choice, next(node for node in nodes if node != choice.victim), whole)
+            for choice in about.choices
+        ],
+    }
+
+
+def _side_to_json(side: SideSummary) -> Document:
+    return {
+        "node": side.node,
+        "role": side.role,
+        "disk": side.disk,
+        "changed": side.changed,
+        "remark": side.crash_overcount_note.strip(" ()"),
+        "volumes": [
+            {"number": one.number, "changed": one.changed, "remark": one.crash_overcount_note.strip(" ()")}
+            for one in side.volumes
+        ],
+    }
+
+
+def _victim_choice_to_json(
+    about: SplitBrainAssessment, choice: VictimOption, keep: str, whole: Callable[[str], str]
+) -> Document:
+    """Keep one side, and lose what the other one changed."""
+    refused = choice.refusal if not choice.needs_manual_power_cycle else None
+    return {
+        "keep": keep,
+        "victim": choice.victim,
+        "loses": choice.loses,
+        "hangs": list(choice.hangs),
+        "refused": "" if refused is None else refused.evidence,
+        "remedy": []
+        if refused is None
+        else remedy_text_and_commands(refused.remedy.replace(RUN_AGAIN_TEXT, "its command appears here"), whole),
+        "command": whole(about.command_for_choice(choice)),
+    }
+
+
+def _last_disconnect_time(
+    facts: ClusterFacts, resource: str, nodes: tuple[str, ...], at: Callable[[float], float]
+) -> float | None:
+    """When the two were last seen to part, by the kernel log of a node that still has it."""
+    for node in map(facts.node, nodes):
+        link = node.side(resource).link
+        when = link.parted_at if link is not None else None
+        if when is not None:
+            return round(at(node.seen_at - (node.uptime - when)))
+    return None

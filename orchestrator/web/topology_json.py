@@ -1,0 +1,229 @@
+"""The picture on the page: nodes with what they serve, and for each resource its disks and the links between them."""
+
+from __future__ import annotations
+
+from enum import Enum
+from itertools import combinations
+from typing import Any
+
+from attrs import evolve
+
+from orchestrator.config import Config
+from orchestrator.supervisor.listeners.metrics import PublishedPicture
+from states.advice.data_safety import CopiesState, DataSafety, resource_data_safety
+from states.advice.service_status import ServiceStatus, service_statuses
+from states.advice.three_copies import diagnose_worst_link
+from states.diagnosis import Cause
+from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
+from states.machines.resource import target_state_for_goal
+from states.machines.resource_pair import crash_overcount_note
+from states.model.facts import NodeFacts, Side
+from states.model.goal import WantedResource
+from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState
+from states.watch.alarms import is_lowest_faulty_layer
+from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.dns_node_choice import is_node_serving, nodes_meant_to_serve
+from states.watch.state_colours import health_colour_of_state
+
+Document = dict[str, Any]
+NO_LINK = {ConnectionState.MISSING: "not connected", ConnectionState.UNKNOWN: "not seen"}
+"""What people read where DRBD has no word of its own."""
+
+
+def _state_machine_to_json(picture: ClusterSnapshot, name: str, state: Enum) -> Document:
+    """A machine that can be clicked on. `since` is None if it was in this state when the watch began."""
+    state = picture.state_of_machine(name) or state
+    return {
+        "machine": name,
+        "kind": type(state).__name__.lower(),
+        "state": state.value,
+        "tone": health_colour_of_state(state).value,
+        "since": picture.last_state_change_time(name),
+    }
+
+
+# -- nodes -------------------------------------------------------------------------------------------------------------
+
+
+def nodes_to_json(shown: PublishedPicture) -> list[Document]:
+    """Every node, those with storage first."""
+    config, facts = shown.config, shown.picture.facts
+    return [_node_to_json(shown, facts.node(name)) for name in (*config.storage_nodes, *config.quorum_only_nodes)]
+
+
+def _node_to_json(shown: PublishedPicture, node: NodeFacts) -> Document:
+    picture, config = shown.picture, shown.config
+    load = next((load for load in picture.loads if load.node == node.name), None)
+    mark = dict(picture.marks).get(node.name, "") or node.maintenance
+    here = (
+        [one for one in service_statuses(picture.goal, picture.facts) if one.node == node.name]
+        if config.service
+        else []
+    )
+    meant = node.name in nodes_meant_to_serve(picture.goal)
+    good = (
+        all(one.runs for one in here)
+        if config.service
+        else meant and is_node_serving(picture.goal, picture.facts, node.name)
+    )
+    return {
+        **_state_machine_to_json(picture, node.name, node.state),
+        "name": node.name,
+        "storage": node.name in config.storage_nodes,
+        "why": node.why,
+        "off": node.name in picture.facts.nodes_known_off,
+        "seen": node.reachable,
+        "followed": node.name in picture.followed,
+        "maintenance": mark or ("in maintenance" if node.name in picture.maintenance else ""),
+        "load": round(load.averages[0], 1) if load else None,
+        "cores": load.cores if load else None,
+        "sessions": load.sessions if load else None,
+        "serves": [_service_to_json(config, one) for one in here]
+        or (exports_of_node(config, node.name) if meant else []),
+        "serving": good,
+        "serving_since": shown.times.serving.get(node.name),
+        "layers": [_layer_to_json(picture, node, name) for name in picture.expected_layer_names(node.name)]
+        if node.reachable
+        else [],
+    }
+
+
+def _layer_to_json(picture: ClusterSnapshot, node: NodeFacts, name: str) -> Document:
+    """`lowest`: if it is not up, the reason is not below it."""
+    fact, stack = node.layer(name), stack_with_services_placed(picture.goal, picture.facts)
+    placed = next((one for one in stack.layers if one.name == name), None)
+    shared = (
+        placed is not None and placed.spec.once
+    )  # a standby cannot read the file system that the other node has mounted
+    fact = effective_layer_fact(stack, picture.facts, placed, node.name) if placed is not None and shared else fact
+    wrong = fact.state is not Layer.UP
+    lowest = wrong and (placed is None or is_lowest_faulty_layer(picture.goal, stack, picture.facts, placed, node))
+    return _state_machine_to_json(picture, f"{name} on {node.name}", fact.state) | {
+        "name": name,
+        "detail": fact.detail if wrong else "",
+        "lowest": lowest,
+        **({"state": fact.state.value, "tone": health_colour_of_state(fact.state).value} if shared else {}),
+    }
+
+
+def _service_to_json(config: Config, one: ServiceStatus) -> Document:
+    section = config.service[one.name]
+    return {
+        "how": "service",
+        "name": one.name,
+        "place": " ".join(filter(None, (section.address.partition("/")[0], section.mount))),
+    }
+
+
+def exports_of_node(config: Config, node: str) -> list[Document]:
+    """What clients get from a node: shares, exports, or mounts where nothing hands them on."""
+    found = []
+    if config.share and node in (config.samba.serve_on or config.storage_nodes):
+        found += [
+            {"how": "SMB", "name": name, "place": f"{config.filesystem[one.filesystem].mount}/{one.path}".rstrip("/")}
+            for name, one in config.share.items()
+        ]
+    if config.nfs.node == node:
+        found += [{"how": "NFS", "name": one.mount, "place": one.mount} for one in config.filesystem.values()]
+    return found or [{"how": "mount", "name": name, "place": one.mount} for name, one in config.filesystem.items()]
+
+
+# -- resources ---------------------------------------------------------------------------------------------------------
+
+
+def resources_to_json(shown: PublishedPicture) -> list[Document]:
+    """Every resource, with a disk for each node that has a copy."""
+    return [_resource_to_json(shown.picture, wanted) for wanted in shown.picture.goal.resources]
+
+
+def _resource_to_json(picture: ClusterSnapshot, wanted: WantedResource) -> Document:
+    found = diagnose_worst_link(picture.facts, wanted)
+    data, progress = resource_data_safety(picture.facts, wanted), dict(picture.progress).get(wanted.name)
+    copy = (
+        None
+        if progress is None
+        else {
+            "percent": round(progress.percent, 1),
+            "left": progress.left,
+            "rate": progress.rate and round(progress.rate),
+            "eta": None if progress.eta is None else round(progress.eta),
+        }
+    )
+    goal = target_state_for_goal(picture.goal, wanted)
+    names = wanted.nodes
+    return {
+        **_state_machine_to_json(picture, wanted.name, goal),
+        "name": wanted.name,
+        "goal": goal.value,
+        "copies": data.copies.value,
+        "trouble": "" if found.kind is Cause.HEALTHY else found.summary,
+        "copy": copy,
+        "disks": [_disk_to_json(picture.facts.node(name).side(wanted.name), data) for name in names],
+        "links": [_link_to_json(picture, wanted, names, pair) for pair in combinations(range(len(names)), 2)],
+    }
+
+
+def _disk_to_json(side: Side, data: DataSafety) -> Document:
+    """A disk, and what it holds: "newest" data, an "older" version, "own" changes, a copy that is being made
+    ("target"), or "none"."""
+    if side.configured is None:
+        holds = "unknown"
+    elif side.disk in (DiskState.DISKLESS, DiskState.FAILED) and side.identifiers is None:
+        holds = "none"
+    elif data.copies is CopiesState.DIFFER:
+        holds = "own"
+    elif side.node in data.newest:
+        holds = "newest"
+    else:
+        holds = (
+            "target"
+            if side.node == data.target
+            else "none"
+            if data.copies is CopiesState.NONE
+            else "older"
+            if data.newest
+            else "unknown"
+        )
+    return {
+        "node": side.node,
+        "role": side.role.value,
+        "disk": side.disk.value,
+        "holds": holds,
+        "dirty": side.out_of_sync,
+        "remark": crash_overcount_note(side),
+        "up": side.configured is True,
+        "frozen": side.suspended,
+        "volumes": [{"number": one.volume, "disk": one.disk.value, "dirty": one.out_of_sync} for one in side.volumes],
+    }
+
+
+def _link_to_json(
+    picture: ClusterSnapshot, wanted: WantedResource, names: tuple[str, ...], ends: tuple[int, int]
+) -> Document:
+    """The link between two nodes, by its ends' places in `names`. `sign`: "equal", "copying" (`to`: the end that gets
+    the copy), "differ", "one" or "none" (connected, and so many have the data), "trying", "apart" or "unknown"."""
+    one, other = (
+        picture.facts.node(names[end]).side(wanted.name).towards([names[peer]]) for end, peer in (ends, ends[::-1])
+    )
+    pair = resource_data_safety(
+        picture.facts, wanted if len(names) == 2 else evolve(wanted, nodes=(names[ends[0]], names[ends[1]]))
+    )
+    seen = one if one.configured is not None else other
+    to = None
+    if pair.copies is CopiesState.DIFFER:
+        sign = "differ"
+    elif seen.configured is None:
+        sign = "unknown"
+    elif one.connected or other.connected:
+        to = next((end for end in ends if names[end] == pair.target), None)
+        sign = {
+            CopiesState.COPYING: "copying",
+            CopiesState.EQUAL: "equal",
+            CopiesState.ONE: "one",
+            CopiesState.APART: "trying",
+        }.get(pair.copies, "none")
+    else:
+        sign = "trying" if one.trying and other.trying else "apart"
+    copying = seen.connected and seen.replication not in (ReplicationState.ESTABLISHED, ReplicationState.UNKNOWN)
+    state = seen.replication.value if copying else NO_LINK.get(seen.connection, seen.connection.value)
+    return {"ends": list(ends), "sign": sign, "to": to, "state": state}

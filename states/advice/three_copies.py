@@ -1,0 +1,33 @@
+"""A resource with more than two copies: each two of its nodes are a pair, with a link of their own."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.diagnosis import Diagnosis, diagnose
+from states.machines.resource import link_severity_rank
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts
+from states.model.goal import RunLedger, WantedResource
+from states.model.link_views import facts_for_link
+
+
+def pairs_worst_first(facts: ClusterFacts, wanted: WantedResource) -> tuple[Pair, ...]:
+    """Every two nodes that have a copy, the worst first. With two copies that is the pair itself."""
+    if not wanted.node_pair_links:
+        return (Pair.from_facts(facts, wanted, RunLedger()),)
+    return tuple(
+        sorted(
+            (Pair.from_facts(facts_for_link(facts, link), link, RunLedger()) for link in wanted.node_pair_links),
+            key=link_severity_rank,
+        )
+    )
+
+
+def diagnose_worst_link(facts: ClusterFacts, wanted: WantedResource) -> Diagnosis:
+    """What is wrong with the worst link."""
+    pair = pairs_worst_first(facts, wanted)[0]
+    found = diagnose(pair, facts)
+    if not wanted.node_pair_links or not found.advice_text:
+        return found
+    return evolve(found, summary=f"{' and '.join(side.node for side in pair.sides)}: {found.summary}")

@@ -1,0 +1,288 @@
+"""What is said in the states from which no row leads on: the rule, the evidence, and what to type next."""
+
+from __future__ import annotations
+
+from states.diagnosis import Cause, diagnose_without_evidence
+from states.diagnosis.formatting import describe_awaited_event
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair, crash_overcount_note
+from states.model.facts import ClusterFacts, Side
+from states.model.goal import Decision, Goal, RefusalKind, Refused, RunLedger, Step, Waiting, WantedResource
+from states.model.remedy import (
+    STATUS,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    as_advice,
+    orchestrate_command,
+    task_then_retry_advice,
+)
+from states.model.size_format import format_size
+from states.model.state_enums import MetadataState, Resource
+from states.rules.node_reachability import advice_while_awaiting_fencing, fencing_mode
+
+S = Resource
+
+
+def _manual_decision_advice(words: str, page: str) -> Advice:
+    return Advice("to read how", orchestrate_command("explain", page), first=ManualTask(ManualTaskKind.DECIDE, words))
+
+
+WAY_OUT: dict[Resource, tuple[str, Advice]] = {
+    # state          rule                            the next step, if the diagnosis does not say it
+    S.SPLIT_BRAIN: (
+        "no-discard-without-consent",
+        _manual_decision_advice("decide whose changes to keep", "split-brain"),
+    ),
+    S.DIVERGED: (
+        "look-before-connect",
+        _manual_decision_advice("decide what becomes of the older Primary", "diverged"),
+    ),
+    S.UNRELATED: (
+        "look-before-connect",
+        _manual_decision_advice("check `disk` in cluster.toml: these two disks never belonged together", "unrelated"),
+    ),
+    S.SUSPECT: (
+        "suspect-is-not-healthy",
+        _manual_decision_advice("serve from the side with the newer data only", "suspect"),
+    ),
+    S.FROZEN: (
+        "no-steps-while-frozen",
+        Advice(first=ManualTask(ManualTaskKind.DECIDE, "find out what suspended its IO")),
+    ),
+    S.STAND_ALONE: (
+        "connect-refused",
+        task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "correct what the kernel reports")),
+    ),
+    S.UNKNOWN: ("unknown-is-not-down", Advice("to see which node could not be read", STATUS)),
+    S.DEGRADED: (
+        "unknown-is-not-down",
+        task_then_retry_advice(
+            ManualTask(ManualTaskKind.MAKE_REACHABLE, "switch the other node on, or make it reachable")
+        ),
+    ),
+    S.INCONSISTENT: (
+        "no-force-primary",
+        _manual_decision_advice("neither side has good data: decide which one to start from", "both inconsistent"),
+    ),
+}
+
+
+INFORMATIVE_CAUSES = frozenset(
+    {
+        Cause.SPLIT_BRAIN,
+        Cause.SPLIT_BRAIN_HISTORY,
+        Cause.WRONG_WAY,
+        Cause.DIVERGED,
+        Cause.UNRELATED,
+        Cause.SUSPECT,
+        Cause.WRONG_SECRET,
+        Cause.SETTINGS,
+        Cause.PROTOCOL,
+        Cause.LIVELOCK,
+        Cause.STALLED,
+        Cause.PORT_BLOCKED,
+        Cause.FROZEN,
+        Cause.NO_DISK,
+        Cause.REFUSED,
+        Cause.MARKED,
+        Cause.UNKNOWN,
+        Cause.HANDLER,
+    }
+)
+"""Diagnoses that say what the state alone does not."""
+
+
+def _describe_side(side: Side) -> str:
+    words = f"{side.node} is {side.role.value}/{side.disk.value}"
+    if side.out_of_sync:
+        words += f", {format_size(side.out_of_sync)} out of sync{crash_overcount_note(side)}"
+    unread = (
+        f", {side.signature}" if side.signature and side.metadata is MetadataState.UNKNOWN and not side.attached else ""
+    )
+    return words + unread + (f", and its kernel reports: {side.trouble.text}" if side.trouble else "")
+
+
+NO_ROW = ("no-row", Advice("this case is missing in the program: please report it"))
+
+
+def refusal_for_stuck_state(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> Refused:
+    """The refusal for a state that no step leads out of."""
+    rule, _ = WAY_OUT.get(state, NO_ROW)
+    return Refused(rule, f"{goal.direction.value} {pair.wanted.name}", *evidence_and_advice(goal, facts, pair, state))
+
+
+def rule_and_advice_for_state(
+    goal: Goal, facts: ClusterFacts, wanted: WantedResource, state: Resource
+) -> tuple[str, Advice]:
+    """The rule and what to type next."""
+    return WAY_OUT.get(state, NO_ROW)[0], evidence_and_advice(
+        goal, facts, Pair.from_facts(facts, wanted, RunLedger()), state
+    )[1]
+
+
+def evidence_and_advice(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
+    """What was seen of a resource, and what to type."""
+    dark = next((name for name in pair.wanted.nodes if not facts.node(name).reachable), None)
+    if state is S.FROZEN and dark is not None:
+        waiting = next(name for name in pair.wanted.nodes if name != dark)
+        return _describe_state_and_sides(state, pair), _resume_frozen_io_advice(goal, waiting, dark, pair.wanted.name)
+    return _diagnosed_evidence_and_advice(facts, pair, state)
+
+
+def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
+    """The same in the words of the diagnosis, if it says more than the state."""
+    said, advice = _diagnosis_if_informative(pair, facts)
+    if advice is None:
+        return _describe_state_and_sides(state, pair), WAY_OUT.get(state, NO_ROW)[1]
+    return f"{state.value}: {said}", advice
+
+
+def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, victim: str) -> Advice:
+    """What to do about a node that waits until another one is off. If that one answers, it is the same as for the IO
+    that waits with it."""
+    for wanted in goal.resources if facts.node(victim).reachable else ():
+        pair = Pair.from_facts(facts, wanted, RunLedger())
+        if {waiting, victim} <= set(wanted.nodes) and classify_pair(pair) is S.FROZEN:
+            return evidence_and_advice(goal, facts, pair, S.FROZEN)[1]
+    words = advice_while_awaiting_fencing(goal, facts, waiting, victim)
+    if not facts.node(victim).reachable:
+        return as_advice(words)
+    if not all(side.connected for name in (waiting, victim) for _, side in facts.node(name).sides):
+        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, str(words)))
+    last = [node.name for node in facts.nodes if node.name in (waiting, victim)][-1]
+    waited = ManualTask(
+        ManualTaskKind.WAIT,
+        "both nodes answer and are connected again, but the cluster's locks still wait. Wait for one minute",
+    )
+    return Advice("if they still wait then", ("reboot",), last, f"Clients of {last} are interrupted", waited)
+
+
+def _describe_state_and_sides(state: Resource, pair: Pair) -> str:
+    return f"{state.value}: {'; '.join(map(_describe_side, pair.sides))}"
+
+
+def _resume_frozen_io_advice(goal: Goal, waiting: str, dark: str, resource: str) -> Advice:
+    """What to do about IO that waits for a node that does not answer. Without fencing only the operator can decide that
+    IO may continue."""
+    if fencing_mode(goal) == "none":
+        return Advice(
+            "when it has no power",
+            ("drbdadm", "resume-io", resource),
+            waiting,
+            first=ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {dark} off", dark),
+        )
+    waits = f"IO waits until {dark} is known to be off"
+    if fencing_mode(goal) == "agent":
+        return Advice(f"{waits}. To switch {dark} off", orchestrate_command("fence", dark))
+    return Advice(
+        "when it has no power",
+        orchestrate_command("fence-ack", dark),
+        first=ManualTask(ManualTaskKind.SWITCH_OFF, f"{waits}. Switch {dark} off by hand", dark),
+    )
+
+
+def _diagnosis_if_informative(pair: Pair, facts: ClusterFacts) -> tuple[str, Advice | None]:
+    """What the diagnosis adds to evidence and remedy; "" and None where it adds nothing."""
+    kind, summary, advice = diagnose_without_evidence(pair, facts)
+    return (summary, advice) if kind in INFORMATIVE_CAUSES else ("", None)
+
+
+def refusal_for_layer_timeout(waiting: Waiting, waited: float) -> Refused:
+    """The refusal for a layer that took longer than it may."""
+    return Refused(
+        "deadline",
+        f"{waiting.layer} on {' and '.join(waiting.nodes)}",
+        f"it was not finished after {waited:.0f} s: {waiting.why}",
+        task_then_retry_advice(
+            ManualTask(
+                ManualTaskKind.REPAIR_NODE, f"remove the cause that `journalctl` shows on {' and '.join(waiting.nodes)}"
+            )
+        ),
+        RefusalKind.DEADLINE,
+    )
+
+
+def refusal_for_wait_timeout(
+    waiting: Waiting, facts: ClusterFacts, pair: Pair, state: Resource, waited: float
+) -> Refused:
+    """The refusal for a wait that lasted longer than it may."""
+    if state is S.SUSPECT:
+        return Refused(WAY_OUT[state][0], f"up {pair.wanted.name}", *_diagnosed_evidence_and_advice(facts, pair, state))
+    if waiting.event == "claim_ends":
+        return Refused(
+            "one-destructive-in-flight",
+            f"every step on {pair.wanted.name}",
+            f"{waiting.why}, after {waited:.0f} s",
+            task_then_retry_advice(
+                ManualTask(
+                    ManualTaskKind.WAIT, f"wait until that process on {waiting.nodes[0]} has ended", waiting.nodes[0]
+                )
+            ),
+            RefusalKind.DEADLINE,
+        )
+    if state is S.SYNC_STALLED:
+        said, advice = _diagnosis_if_informative(pair, facts)
+        words = f"nothing was copied for another {waited:.0f} s: {said or '; '.join(map(_describe_side, pair.sides))}"
+        return Refused(
+            "deadline",
+            f"copying {pair.wanted.name}",
+            words,
+            advice or Advice("to see its state", STATUS),
+            RefusalKind.DEADLINE,
+        )
+    sides = "; ".join(f"{side.node} is {side.connection.value}" for side in pair.sides)
+    ports = "; ".join(
+        f"firewall of {name}: {facts.node(name).layer('port').detail}"
+        for name in pair.wanted.nodes
+        if facts.node(name).layer("port").detail
+    )
+    said, advice = _diagnosis_if_informative(pair, facts)
+    remedy = advice or task_then_retry_advice(
+        ManualTask(ManualTaskKind.REPAIR_NETWORK, "check the replication network and every firewall between the nodes")
+    )
+    return Refused(
+        "deadline",
+        f"wait until {describe_awaited_event(waiting.event)} ({pair.wanted.name})",
+        "; ".join(filter(None, (f"not done after {waited:.0f} s", said, sides, ports))),
+        remedy,
+        RefusalKind.DEADLINE,
+    )
+
+
+def wait_or_refuse_unknown_version(
+    goal: Goal, wanted: WantedResource, unread: tuple[str, ...], moves: tuple[Step, ...]
+) -> Decision:
+    """Refuse while the version of DRBD is not known, unless a step that loads its module is under way."""
+    if moves:
+        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    return Refused(
+        "fresh-facts",
+        f"{goal.direction.value} {wanted.name}",
+        f"the version of DRBD on {' and '.join(unread)} cannot be read",
+        task_then_retry_advice(
+            ManualTask(
+                ManualTaskKind.REPAIR_NODE,
+                f"on {unread[0]}, install DRBD 8.3, 8.4 or 9: see `modinfo drbd` and /proc/drbd",
+                unread[0],
+            )
+        ),
+        RefusalKind.FAILED,
+    )
+
+
+def accepted_risk_warnings(pair: Pair) -> tuple[str, ...]:
+    """What was accepted, or is not used, of a pair that has reached its goal."""
+    wanted, texts = pair.wanted, []
+    if wanted.fencing == "dont-care" and wanted.accept_no_fencing and wanted.primaries == 2:
+        texts.append(
+            f"{wanted.name} has two Primaries and no fencing (accept_no_fencing), so a lost link becomes split brain"
+        )
+    if wanted.unused_fence:
+        texts.append(
+            "the [node.NAME.fence] in cluster.toml is not used: fencing works only in a cluster with a "
+            "[filesystem.NAME]"
+        )
+    if wanted.accept_auto_discard:
+        texts.append(f"{wanted.name} may discard data without asking after a split brain (accept_auto_discard)")
+    return tuple(texts)

@@ -1,0 +1,106 @@
+"""How a layer of the stack is on a node, and what stands on a DRBD resource there."""
+
+from __future__ import annotations
+
+from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum, writes_failed_without_quorum
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, LayerFact, Side
+from states.model.goal import Direction, Goal, RunLedger, WantedResource
+from states.model.profiles import NO_STACK, LayerStack, PlacedLayer
+from states.model.state_enums import DiskState, Layer, Resource, Role
+
+SERVABLE_STATES = (Resource.PRIMARY, Resource.DUAL_PRIMARY, Resource.SYNCING, Resource.SYNC_STALLED)
+"""States of a pair on whose Primary, UpToDate side the upper layers may be started."""
+
+
+def node_to_run_service(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> str:
+    """The node that serves what moves with a resource, or is to: the one that was asked for, else the Primary, unless it is outvoted. A
+    node that cannot be seen may be the Primary."""
+    there = goal.participating_nodes(wanted.nodes, facts) or wanted.nodes
+    primary = next((name for name in there if facts.node(name).side(wanted.name).role is Role.PRIMARY), "")
+    dark = next((name for name in there if not facts.node(name).reachable), "")
+    return wanted.to or quorum_takeover_node(facts, wanted) or primary or dark or there[0]
+
+
+def quorum_takeover_node(facts: ClusterFacts, wanted: WantedResource) -> str:
+    """The node that has the quorum which a Primary has lost; "" if there is none."""
+    sides = facts.resource_sides(wanted.name, wanted.nodes) if wanted.tie_breaker else ()
+    return (
+        next((side.node for side in sides if has_quorum_and_peer_io_fails(side)), "")
+        if any(map(writes_failed_without_quorum, sides))
+        else ""
+    )
+
+
+def stack_with_services_placed(goal: Goal, facts: ClusterFacts) -> LayerStack:
+    """The stack with the layers of each service on the one node where they are to be now."""
+    stack = goal.stack or NO_STACK
+    if stack.profile != "service" or goal.direction is Direction.DOWN:
+        return stack
+    return stack.pinned_to_serving_nodes(
+        tuple([(one.name, node_to_run_service(goal, facts, one)) for one in goal.resources])
+    )
+
+
+def effective_layer_fact(stack: LayerStack, facts: ClusterFacts, placed: PlacedLayer, node: str) -> LayerFact:
+    """One layer on one node; what one node does for all is Up everywhere when it is seen anywhere.
+
+    Unless this node's own look shows something else under that name, as a volume group on a foreign disk.
+    """
+    own = facts.node(node).layer(placed.name)
+    if not (placed.spec.once or placed.spec.joint) or own.state is Layer.FAILED:
+        return own
+    seen = (facts.node(other).layer(placed.name) for other in placed.nodes)
+    return next((fact for fact in seen if fact.state is Layer.UP), own)
+
+
+def can_side_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
+    """The node's own side of the layer's resource is Primary and UpToDate, and the pair is in a state to be served from."""
+    wanted = goal.resources.find(placed.resource)
+    if wanted is None:
+        return placed.resource == ""
+    side = facts.node(node).side(placed.resource)
+    if placed.spec.single:  # it served before the other node went away, or was promoted when that was allowed
+        sides = [facts.node(name).side(placed.resource) for name in wanted.nodes]
+        writers = [
+            one.node
+            for one in sides
+            if one.role is Role.PRIMARY
+            and not (writes_failed_without_quorum(one) and has_quorum_and_peer_io_fails(side))
+        ]
+        return (
+            writers == [node]
+            and not is_primary_without_quorum(side)
+            and (side.disk is DiskState.UP_TO_DATE or _is_diskless_using_peer_disk(side))
+        )
+    if any(one in goal.skipped_off_nodes(facts) for one in wanted.nodes):  # alone: nobody else can have written
+        return side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE
+    return (
+        side.role is Role.PRIMARY
+        and side.disk is DiskState.UP_TO_DATE
+        and classify_pair(Pair.from_facts(facts, wanted, RunLedger())) in SERVABLE_STATES
+    )
+
+
+def _is_diskless_using_peer_disk(side: Side) -> bool:
+    """It has lost its disk, and uses that of the other node."""
+    return side.disk is DiskState.DISKLESS and side.connected and side.peer_disk is DiskState.UP_TO_DATE
+
+
+def describe_layer_using_resource(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> str:
+    """What of the stack stands on this resource on a node that is to go down, in words; "" if nothing does."""
+    if goal.stack is None:
+        return ""
+    for placed in goal.stack.layers_on_resource(wanted.name):
+        if not placed.spec.stop:
+            continue
+        for node in goal.participating_nodes(placed.nodes, facts):
+            if node in wanted.nodes and not is_layer_down(facts.node(node).layer(placed.name)):
+                return f"{placed.name} on {node} is {facts.node(node).layer(placed.name).state.value}"
+    return ""
+
+
+def is_layer_down(fact: LayerFact) -> bool:
+    """Nothing of the layer runs there: only a fresh Down says so."""
+    return fact.state is Layer.DOWN

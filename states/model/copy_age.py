@@ -1,0 +1,96 @@
+"""What a node's own disk and records tell about the age of its copy. No journal is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from states.model.facts import ClusterFacts, Side
+from states.model.fast_evolve import evolve
+from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
+from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.state_enums import DiskState, Role
+
+WAS_PRIMARY = frozenset({MetadataFlag.PRIMARY, MetadataFlag.CRASHED_PRIMARY, MetadataFlag.UNCLEAN_PRIMARY})
+
+
+def has_served_alone(side: Side) -> bool:
+    """It served while the other node was off, and has not given its data to that node since: no other copy can be
+    newer.
+
+    The record names the generation at which the two parted. DRBD keeps that one as the bitmap identifier until it
+    copies, so the record ends by itself.
+    """
+    return all(
+        one.identifiers is not None
+        and one.alone_since is not None
+        and one.identifiers.bitmap != 0
+        and same_generation(one.identifiers.bitmap, one.alone_since)
+        and not is_outdated_or_inconsistent(one)
+        for one in side.each
+    )
+
+
+def last_shared_generation(identifiers: Identifiers) -> int:
+    """The last generation that a side without its peer shares with it. DRBD 9 begins a new one only with the first
+    write."""
+    return identifiers.bitmap or identifiers.current
+
+
+def attached_since_last_connection(side: Side, wanted: WantedResource) -> bool:
+    """DRBD has had this disk without a break since the two sides were last connected.
+
+    With fencing, DRBD attaches a disk as Consistent, and only a connection makes it UpToDate. The exception is a disk
+    that remembers an Outdated peer, and that memory can be older than the end of a resync.
+    """
+    if not side.attached:
+        return False
+    if side.link is not None and side.link.saw_parting:
+        return True
+    remembers = side.identifiers is None or MetadataFlag.PEER_OUTDATED in side.identifiers.flags
+    return wanted.fencing != "dont-care" and side.disk is DiskState.UP_TO_DATE and not remembers
+
+
+def is_outdated_or_inconsistent(side: Side) -> bool:
+    """DRBD's metadata says that this copy is Outdated or Inconsistent, whether or not DRBD runs."""
+    if side.attached:
+        return side.disk in (DiskState.OUTDATED, DiskState.INCONSISTENT)
+    return (
+        side.identifiers is not None
+        and not {MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE} <= side.identifiers.flags
+    )
+
+
+def is_older_generation(own: Identifiers, other: Identifiers) -> bool:
+    """The other data has grown out of this data, and this side has nothing of its own. That stays true, however long
+    ago it was seen."""
+    before = (other.bitmap, *other.history)
+    return (
+        not own.just_created
+        and not same_generation(own.current, other.current)
+        and any(same_generation(own.current, one) for one in before)
+    )
+
+
+def last_primary_nodes(sides: Iterable[Side]) -> tuple[str, ...]:
+    """The nodes that are Primary, or else were when they lost their power. DRBD forgets that with the next resync."""
+    sides = tuple(sides)
+    now = tuple(side.node for side in sides if side.role is Role.PRIMARY)
+    crashed = [
+        (side.node, side.identifiers)
+        for side in sides
+        if side.identifiers is not None and side.identifiers.flags & WAS_PRIMARY
+    ]
+    known = [side.identifiers for side in sides if side.identifiers is not None]
+    return now or tuple(node for node, own in crashed if not any(is_older_generation(own, other) for other in known))
+
+
+def ledger_preferring_last_primary(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> RunLedger:
+    """The ledger with the node that was Primary last as the one to promote. The resync that comes before that erases
+    the evidence."""
+    last = {
+        one.name: last_primary_nodes(facts.resource_sides(one.name, one.nodes))
+        for one in goal.resources
+        if not (one.to or one.prefers_first)
+    }
+    chosen = {name: nodes[0] for name, nodes in last.items() if len(nodes) == 1}
+    return evolve(ledger, chosen=tuple({**chosen, **dict(ledger.chosen)}.items()))

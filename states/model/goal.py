@@ -1,0 +1,406 @@
+"""What is wanted, what the run has already tried, and one step of the way: the values `decide` works on."""
+
+from __future__ import annotations
+
+from enum import Enum
+from functools import lru_cache
+from itertools import combinations
+
+from attrs import Factory, evolve, field, frozen
+
+from states.model.by_name import TupleByName
+from states.model.discard_consent import Consent
+from states.model.facts import ClusterFacts, Settings
+from states.model.generation_identifiers import Identifiers
+from states.model.profiles import LayerStack, layer_spec_by_name
+from states.model.remedy import Advice, as_advice
+from states.model.running_config import ServiceRecord
+
+
+class Direction(Enum):
+    """Which way the stack is to move."""
+
+    __hash__ = object.__hash__  # as in `Word`
+
+    UP = "up"
+    DOWN = "down"
+
+
+class Action(Enum):
+    """Kinds of steps. How each is said to a node is `orchestrator/drbd`'s knowledge, not ours."""
+
+    __hash__ = object.__hash__
+
+    START_LAYER = "start-layer"
+    STOP_LAYER = "stop-layer"
+    CREATE_METADATA = "create-metadata"
+    ATTACH = "attach"
+    CONNECT = "connect"
+    FORCE_PRIMARY = "force-primary"
+    CLEAR_BITMAP = "clear-bitmap"
+    PROMOTE = "promote"
+    DEMOTE = "demote"
+    TAKE_DOWN = "take-down"
+    PROMOTE_ALONE = "promote-alone"
+    RELEASE = "release-backing"
+    NOTE_USE = "note-use"
+    DISTRUST = "distrust"
+    RECORD_CONSENT = "record-consent"
+    SAVE = "save-changes"
+    RECORD_ARCHIVE = "record-archive"
+    DISCARD = "discard-changes"
+    FORGET = "forget-recovery"
+    PAUSE_MANAGER = "pause-manager"
+    RESUME_MANAGER = "resume-manager"
+    VERIFY = "verify"
+    POWER_CYCLE = "power-cycle"
+    TIE = "connect-tie-breaker"
+    UNTIE = "stop-tie-breaker"
+    ADJUST = "adjust-settings"
+    LEAVE_ADDRESS = "leave-old-address"
+    COPY_GROWTH = "copy-new-part"
+    NOTE_GUARDS = "note-guards"
+    RECORD_SERVICE = "record-service"
+    RETIRE = "stop-leftovers"
+    FENCE_PEER = "fence-peer"
+    OUTDATE = "outdate"
+    NOTE_ALONE = "note-alone"
+
+
+DESTRUCTIVE = frozenset(
+    {Action.CREATE_METADATA, Action.FORCE_PRIMARY, Action.CLEAR_BITMAP, Action.DISTRUST, Action.DISCARD}
+)
+"""Steps that end something for ever if they are wrong: claimed on the node, at most once per operation id."""
+PER_VOLUME_STEPS = frozenset(
+    {Action.CREATE_METADATA, Action.ATTACH, Action.CLEAR_BITMAP, Action.NOTE_USE, Action.RELEASE, Action.DISTRUST}
+)
+"""Steps that act on one volume. All others act on the resource, whatever its number of volumes."""
+
+
+@frozen
+class WantedResource:
+    """One DRBD resource as the configuration wants it. `nodes` have a copy of the data each; the first is promoted
+    first.
+
+    `net`: connection settings both sides must run. Deadlines and the stall limit are seconds.
+    """
+
+    name: str
+    nodes: tuple[str, ...]
+    primaries: int = 2
+    skip_initial_sync: bool = False
+    net: Settings = ()
+    fencing: str = "dont-care"
+    accept_no_fencing: bool = False
+    accept_auto_discard: bool = False
+    connect_deadline: float = 60.0
+    stall_after: float = 60.0
+    layers: tuple[str, ...] = ()
+    repairs: bool = False  # a backing disk that was in use behind DRBD's back is mended where nothing is lost by it
+    as_found: bool = False  # DRBD's own configuration on the nodes says what it is, and cluster.toml leaves it so
+    is_link: bool = False  # its two nodes are a link of a resource with more than two copies
+    unused_fence: bool = False  # a [node.NAME.fence] is written, and DRBD alone has no use for it
+    volume: int | None = None  # the one of several volumes that a question is about
+    tie_breaker: str = ""  # the node that has no disk and votes in DRBD's quorum
+    on_no_quorum: str = ""  # what becomes of writes without quorum; "": no quorum is asked for
+    to: str = ""  # the node that has to be its Primary, where somebody asked for one
+    prefers_first: bool = (
+        False  # cluster.toml says that the first node is promoted, even if the other one was Primary last
+    )
+    forced: bool = False  # nothing that uses its service may keep it from leaving a node
+    restart: str = ""  # a layer of its service that is stopped once, with all above it, and started again
+    deserted: bool = (
+        False  # the node that serves cannot be looked at, and the other one has found the service's address silent
+    )
+
+    def for_volume(self, number: int) -> WantedResource:
+        """The same, as a question about one of its volumes."""
+        return _cached_wanted_for_volume(self, number)
+
+    @property
+    def drbdadm_name(self) -> str:
+        """Its name, or that of the volume that a question is about, as drbdadm knows them."""
+        return self.name if self.volume is None else f"{self.name}/{self.volume}"
+
+    @property
+    def nodes_if_more_than_two(self) -> tuple[str, ...]:
+        """All its nodes, if there are more than two."""
+        return self.nodes if len(self.nodes) > 2 else ()
+
+    @property
+    def node_pair_links(self) -> tuple[WantedResource, ...]:
+        """Each two of more than two nodes: DRBD compares and connects two nodes at a time."""
+        return _cached_node_pair_links(self) if self.nodes_if_more_than_two else ()
+
+    def peer_of(self, node: str) -> str:
+        """The other node, where a connection has to be named because the node has several; else ""."""
+        return next(name for name in self.nodes if name != node) if self.is_link else ""
+
+    def net_setting(self, name: str, default: str = "") -> str:
+        """One connection setting as wanted."""
+        return dict(self.net).get(name, default)
+
+
+@lru_cache(1024)
+def _cached_wanted_for_volume(wanted: WantedResource, number: int) -> WantedResource:
+    return evolve(wanted, volume=number)  # one value, for whoever keeps what follows from it
+
+
+@lru_cache(1024)
+def _cached_node_pair_links(wanted: WantedResource) -> tuple[WantedResource, ...]:
+    return tuple(evolve(wanted, nodes=nodes, is_link=True) for nodes in combinations(wanted.nodes, 2))
+
+
+class WantedResources(TupleByName[WantedResource]):
+    """What is wanted of each resource."""
+
+
+@frozen
+class Goal:
+    """What one run is to reach.
+
+    `stack`: the layers above DRBD, None where DRBD is all there is. `only`: nodes that take part, all if empty.
+    `degraded`: nodes that were confirmed to be off need not be seen, and their peers may serve alone. `consents`: whose
+    changes may go. `unasked`: no human asked for this run (rule nobody-asked). `leave`: machines that are left as they
+    are, by their names: a resource, or "LAYER on NODE". `fences`: a node that served and is lost may be switched off,
+    so that the other one takes over. `still`: every layer is left as it is.
+    """
+
+    direction: Direction
+    resources: WantedResources = field(converter=WantedResources)
+    apply_config: bool = False
+    stack: LayerStack | None = None
+    only: frozenset[str] = field(default=frozenset())
+    degraded: bool = False
+    consents: tuple[Consent, ...] = ()
+    unasked: bool = False
+    leave: frozenset[str] = field(default=frozenset())
+    fences: bool = False
+    still: bool = False
+    risks_old_data: bool = (
+        False  # a person has decided that a node may start alone although nobody can know how old its copy is
+    )
+    cluster: str = ""  # its name; "" for a goal that is about a part of it, and says nothing about the rest
+    named: tuple[ServiceRecord, ...] = ()  # the parts of every service in cluster.toml
+
+    def leaves_layer_alone(self, layer: str, node: str) -> bool:
+        """That layer is not started there."""
+        return self.still or f"{layer} on {node}" in self.leave
+
+    def for_stopping_victim(self, node: str) -> Goal:
+        """What is wanted of a node whose changes are to be saved and discarded: that it stands still, by itself."""
+        return evolve(self, direction=Direction.DOWN, only=frozenset({node}))
+
+    def for_step(self, step: Step) -> Goal:
+        """The goal this step serves: a split brain's victim is taken down on the way up, and an older Primary is made
+        Secondary."""
+        victims = {one.victim for one in self.consents}
+        stops = step.do in (Action.DEMOTE, Action.TAKE_DOWN, Action.STOP_LAYER)
+        if self.direction is Direction.DOWN or not stops:
+            return self
+        if step.node in victims:
+            return self.for_stopping_victim(step.node)
+        return (
+            evolve(self, only=frozenset({step.node})) if step.do is Action.DEMOTE else self
+        )  # what the other side carries goes on
+
+    def participating_nodes(self, nodes: tuple[str, ...], facts: ClusterFacts) -> tuple[str, ...]:
+        """Those of these nodes that this run moves."""
+        gone = self.skipped_off_nodes(facts)
+        return tuple(node for node in nodes if node not in gone and (not self.only or node in self.only))
+
+    def skipped_off_nodes(self, facts: ClusterFacts) -> frozenset[str]:
+        """Nodes this run does without: confirmed to be off, and that was allowed."""
+        return facts.nodes_known_off if self.degraded else frozenset()
+
+
+@frozen
+class Step:
+    """One thing for one node to do."""
+
+    do: Action
+    node: str
+    resource: str
+    layer: str = ""
+    because: str = ""
+    expect: str = ""  # identifiers this side must still have when the step runs; "" where the step brings its own proof
+    event: str = ""  # the table row this step is
+    replaces: bool = False  # the kernel knows the resource already: only what is missing is added
+    says: str = ""  # what is written down on the node, or names the consent this step stands on
+    volume: int | None = None  # the one of several volumes that it acts on
+    follows: str = ""  # the lane of an earlier step that it is sent together with
+    peer: str = ""  # the other end of the connection that it is about, where the node has several
+    service: ServiceRecord | None = None  # the parts of a service that it stops, in this order
+    record: ServiceRecord | None = None  # what the node has on record of that service afterwards
+    forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
+
+    @property
+    def key(self) -> str:
+        """Names the step within one plan: the same facts give the same key."""
+        part = f"to-{self.peer}" if self.peer else self.layer if self.volume is None else f"volume-{self.volume}"
+        return _build_step_key(self.do, part, self.resource, self.node)
+
+    @property
+    def description(self) -> str:
+        """What it does, for people."""
+        if not self.layer:
+            to = f" to {self.peer}" if self.peer and self.do is Action.CONNECT else ""
+            return f"{self.do.value.replace('-', ' ')} {self.resource} on {self.node}{to}"
+        what = (
+            layer_spec_by_name(self.layer).start
+            if self.do is Action.START_LAYER
+            else layer_spec_by_name(self.layer).stop
+        )
+        about = self.resource or self.layer.partition(" ")[2]
+        return f"{what}{f' ({about})' if about else ''} on {self.node}"
+
+    @property
+    def claim_subject(self) -> str:
+        """What a claim of this step on a node is about: the resource, or the layer."""
+        return self.resource or self.layer.replace(" ", "-")
+
+    @property
+    def execution_lane(self) -> str:
+        """Steps of one lane of one node are carried out one after the other; lanes run at the same time."""
+        return self.follows or self.resource or self.layer.partition(" ")[2] or "stack"
+
+    @property
+    def destructive(self) -> bool:
+        """Claimed on the node before it runs."""
+        return self.do in DESTRUCTIVE or (
+            self.resource == "" and layer_spec_by_name(self.layer).once and self.do is Action.START_LAYER
+        )
+
+
+@lru_cache(1024)
+def _build_step_key(do: Action, layer: str, resource: str, node: str) -> str:
+    return ":".join(part.replace(" ", "-") for part in (do.value, layer, resource, node) if part)
+
+
+def is_destructive_key(key: str) -> bool:
+    """A step's key names a DESTRUCTIVE one."""
+    do, _, rest = key.partition(":")
+    made_once = (
+        do == Action.START_LAYER.value
+        and rest.count(":") == 1
+        and layer_spec_by_name(rest.partition(":")[0].replace("-", " ", 1)).once
+    )
+    return made_once or any(do == one.value for one in DESTRUCTIVE)
+
+
+@frozen
+class RunLedger:
+    """What the journal remembers that no look can show.
+
+    `sent`: keys of steps sent in this run, with the node's uptime (s) when they began. `in_flight`: keys not yet
+    answered. `failed`: key and what was seen. `chosen`: per resource, the node picked where one had to be.
+    """
+
+    sent: tuple[tuple[str, float], ...] = ()
+    in_flight: frozenset[str] = field(default=frozenset())
+    failed: tuple[tuple[str, str], ...] = ()
+    chosen: tuple[tuple[str, str], ...] = ()
+    newest: tuple[
+        tuple[str, str, Identifiers], ...
+    ] = ()  # resource, node, identifiers: the last that any run saw there
+    stalled: frozenset[str] = field(default=frozenset())
+    archives: tuple[
+        tuple[str, str], ...
+    ] = ()  # resource, and where this run has saved and verified its victim's changes
+    ended: frozenset[str] = field(default=frozenset())  # those in flight of which only the look is still to come
+
+    def archives_valid_after(self, steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
+        """The archives that these steps leave valid: a side that has to be demoted was writing again since it was
+        saved."""
+        written = {step.resource for step in steps if step.do is Action.DEMOTE}
+        return tuple((resource, place) for resource, place in self.archives if resource not in written)
+
+    def uptime_when_sent(self, key: str) -> float | None:
+        """The node's uptime when that step was last sent, seconds."""
+        return dict(self.sent).get(key)
+
+
+@frozen
+class RunState:
+    """A run as `decide` sees it: what it is to reach, what was seen last, and what it has tried."""
+
+    goal: Goal
+    facts: ClusterFacts
+    ledger: RunLedger = Factory(RunLedger)
+
+    def for_stopping_victim(self, node: str) -> RunState:
+        """See Goal.for_victim."""
+        return evolve(self, goal=self.goal.for_stopping_victim(node))
+
+
+@frozen
+class GoalReached:
+    """The goal is what is seen. `warnings` are for people."""
+
+    warnings: tuple[str, ...] = ()
+
+
+@frozen
+class ReadySteps:
+    """Steps that may be sent now, all at once. `later`: as ready, but a node carries out one destructive step at a
+    time."""
+
+    steps: tuple[Step, ...]
+    later: tuple[Step, ...] = field(default=(), eq=False)
+
+
+@frozen
+class Waiting:
+    """The world has to move. `deadline`: seconds this may take; None where progress is the measure. `beside`: the same
+    event of other resources."""
+
+    event: str
+    why: str
+    deadline: float | None
+    resource: str = ""
+    nodes: tuple[str, ...] = ()
+    layer: str = ""  # of the stack, where that is what has to move
+    beside: tuple[Waiting, ...] = field(default=(), eq=False)
+
+
+@frozen
+class FreshFactsNeeded:
+    """Something has to be looked at (again) before anything may be decided. `urgent`: clients wait, so a supervisor
+    begins the repair, which looks first."""
+
+    nodes: tuple[str, ...]
+    why: str
+    urgent: bool = False
+
+
+class RefusalKind(Enum):
+    """Why a run was refused. Its value is the exit code of the command."""
+
+    RULE = 3
+    FAILED = 4
+    DEADLINE = 5
+    UNREACHABLE = 6
+
+
+@frozen
+class Refused:
+    """No step may be taken. What was seen, which rule, what to type next. `machine`: the layer that is refused ("samba
+    on NODE"), if it is about one."""
+
+    rule: str
+    what: str
+    evidence: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
+    kind: RefusalKind = RefusalKind.RULE
+    machine: str = ""
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
+
+    def __str__(self) -> str:
+        return f"refused: {self.what}: {self.evidence} (rule {self.rule}); {self.remedy}"
+
+
+Decision = GoalReached | ReadySteps | Waiting | FreshFactsNeeded | Refused

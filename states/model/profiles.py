@@ -1,0 +1,344 @@
+"""Stack profiles as data: the layers of a node, in the order they start, and what each of them needs.
+
+Adding a layer is adding a line here, a probe that says its state, and the commands that start and stop it (docs/layers.md
+shows it with NFS). DRBD's own roles are no layer: they are the pair's machine (`resource`), and lines here name them with
+`data`: the node's own side must be Primary and UpToDate.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import cache, lru_cache
+
+from attrs import evolve, field, frozen
+
+from states.model.by_name import TupleByName
+
+
+@frozen
+class LayerSpec:
+    """One layer. `needs`: layers of the same node that must be Up before it is started.
+
+    `stop`: what stopping it does; "" where it stays when the stack goes down (files, created things). `volume`: there is one
+    for each file system. `data`: needs the node's own side of DRBD Primary and UpToDate. `once`: made by one node for all,
+    never twice and never unmade. `copied`: made by the first node, the others get a copy. `joint`: done by one
+    node for all, once all are ready; doing it again is no harm. `grows`: only where cluster.toml has a size in bytes. `votes`: a node without storage has it, too.
+    `holds_role`: no Primary without it, so it is stopped after the last demotion. `file`: its Failed means "differs from cluster.toml", which `--apply-config` may replace. `renews`: its Failed means "runs with older files", and starting it anew cures that. `parts`: its Failed means that a part of it has stopped, and starting it starts that part. `single`: on one node at a time, the one that serves. `together`: started on all nodes at once or on none, for who starts alone harms the others. `deadline`: seconds.
+    """
+
+    name: str
+    needs: tuple[str, ...]
+    start: str  # what starting it does, for the plan
+    because: str
+    stop: str = ""
+    volume: bool = False
+    data: bool = False
+    once: bool = False
+    holds_role: bool = False
+    file: bool = False
+    copied: bool = False
+    joint: bool = False
+    votes: bool = False
+    grows: bool = False
+    renews: bool = False
+    parts: bool = False
+    single: bool = False
+    together: bool = False
+    deadline: float = 60.0
+
+
+# fmt: off
+DRBD: tuple[LayerSpec, ...] = (
+    #         layer     needs  starting it                                       why
+    LayerSpec("config", (), "write the resource file", "DRBD reads its resource from a file", file=True),
+    LayerSpec("module", (), "load the kernel module", "nothing works without it", file=True),
+    LayerSpec("boot",   (), "take DRBD's own units out of the boot", "a boot-time `drbdadm up` can discard data before anyone looked", file=True),
+    LayerSpec("port",   (), "let the peer in through the firewall", "a firewall is active and keeps it out", file=True),
+)
+# fmt: on
+
+# fmt: off
+MODERN: tuple[LayerSpec, ...] = (
+    LayerSpec("packages",  (), "", "the programs of the stack have to be there", votes=True),
+    LayerSpec("files",     ("packages",), "write the cluster's files", "corosync, dlm, LVM and Samba read what they do from files", file=True, votes=True),
+    LayerSpec("authkey",   ("packages",), "write the cluster's key", "only who has the key may be a member", file=True, copied=True, votes=True),
+    LayerSpec("corosync",  ("files", "authkey"), "start corosync and wait for quorum", "membership: without quorum nobody may lock", "stop corosync", renews=True, holds_role=True, votes=True),
+    LayerSpec("dlm",       ("corosync",), "start the lock manager", "GFS2 and LVM lock through it", "stop the lock manager", holds_role=True),
+    LayerSpec("lvmlockd",  ("dlm",), "start LVM's lock daemon", "a shared volume group is locked through it", "stop LVM's lock daemon"),
+    LayerSpec("vg",        ("lvmlockd",), "create the shared volume group", "the disk is blank, and will hold the file system", volume=True, data=True, once=True),
+    LayerSpec("lockspace", ("lvmlockd", "vg"), "start the volume group's locks", "the group is shared", "stop the volume group's locks", volume=True, data=True),
+    LayerSpec("lv",        ("lockspace",), "create the logical volume", "the group has none of that name", volume=True, data=True, once=True),
+    LayerSpec("active",    ("lockspace", "lv"), "activate the logical volume, shared", "both nodes use it", "deactivate the logical volume", volume=True, data=True),
+    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0),
+    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0),
+    LayerSpec("extended",  ("active",), "make the logical volume larger, on this node too", "cluster.toml wants it larger", volume=True, data=True, copied=True, grows=True),
+    LayerSpec("grown",     ("mount", "extended"), "grow the file system", "its volume has room that it does not use", volume=True, data=True, joint=True, grows=True, deadline=300.0),
+)
+# fmt: on
+"""What carries the shares. What serves them follows: one of SERVERS, all needing the mounts."""
+
+# fmt: off
+SAMBA_LAYERS: dict[str, tuple[LayerSpec, ...]] = {
+    "none": (),
+    "plain": (
+        LayerSpec("samba", ("mount",), "start smbd", "the shares are served", "stop smbd"),
+    ),
+    "ctdb": (
+        LayerSpec("ctdb", ("mount",), "start ctdb and wait until it is healthy", "the nodes' smbd share their locks through it", "stop ctdb",
+                  deadline=120.0),
+        LayerSpec("samba", ("ctdb",), "start smbd", "the shares are served", "stop smbd"),
+    ),
+}
+# fmt: on
+NFS = LayerSpec("nfs", ("mount",), "start the NFS server", "the exports are served", "stop the NFS server")
+
+# fmt: off
+RHCS: tuple[LayerSpec, ...] = (
+    LayerSpec("packages",  (), "", "the programs of the stack have to be there"),
+    LayerSpec("hosts",     (), "", "cman finds its addresses by the nodes' names"),
+    LayerSpec("files",     ("packages",), "write the cluster's files", "cman, clvmd and Samba read what they do from files", file=True),
+    LayerSpec("lvmconf",   ("packages",), "have LVM lock through the cluster, and hide DRBD's disks from it", "an LVM without the cluster's locks, or one that uses the disk below DRBD, damages the shared data", file=True),
+    LayerSpec("cman",      ("hosts", "files"), "start cman and wait for quorum", "all nodes start together, because a node that starts alone would switch the other one off", "stop cman", holds_role=True, together=True, deadline=180.0),
+    LayerSpec("version",   ("cman",), "tell the running cluster of its new cluster.conf", "it uses the old one until it is told", together=True),
+    LayerSpec("fenced",    ("cman",), "join the fence domain", "if a node is lost, the other one waits until it has been switched off", "leave the fence domain", holds_role=True, deadline=120.0),
+    LayerSpec("clvmd",     ("fenced", "lvmconf"), "start clvmd", "both nodes' LVM lock through it", "stop clvmd"),
+    LayerSpec("vg",        ("clvmd",), "create the shared volume group", "the disk is blank, and will hold the file system", volume=True, data=True, once=True),
+    LayerSpec("lv",        ("clvmd", "vg"), "create the logical volume", "the group has none of that name", volume=True, data=True, once=True),
+    LayerSpec("active",    ("clvmd", "lv"), "activate the logical volume, shared", "both nodes use it", "deactivate the logical volume", volume=True, data=True),
+    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0),
+    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0),
+    LayerSpec("rgmanager", ("mount",), "start rgmanager", "it looks after the cluster's services", "stop rgmanager"),
+)
+# fmt: on
+"""Fedora 14 and RHEL 6: cman carries corosync, fenced and dlm_controld; clvmd locks for LVM. A volume group's locks are clvmd's, so
+there is no lockspace to start for each."""
+
+# fmt: off
+SERVICE: tuple[LayerSpec, ...] = (
+    LayerSpec("packages",  (), "", "the service's units and its network have to be there", volume=True, single=True),
+    LayerSpec("sealed",    (), "protect the empty mount point", "what is written there while nothing is mounted would be on one node only", volume=True),
+    LayerSpec("formatted", ("packages",), "make the file system", "the disk is blank", volume=True, data=True, once=True, deadline=300.0),
+    LayerSpec("group",     ("formatted",), "activate the volume group", "it lies on DRBD's device", "deactivate the volume group", volume=True, data=True, single=True, parts=True),
+    LayerSpec("mount",     ("group",), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, single=True, deadline=240.0),
+    LayerSpec("units",     ("mount",), "start the service's units", "they serve what is mounted", "stop the service's units", volume=True, data=True, single=True, parts=True, deadline=300.0),
+    LayerSpec("address",   ("units",), "add the service's address", "clients find the service there", "remove the service's address", volume=True, data=True, single=True, parts=True),
+)
+# fmt: on
+"""What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait instead of being refused."""
+NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
+"""Of `LayerFact.used`. Neither is a reason to move, because the other node has the same file system."""
+FENCE_FILES_LAYER = LayerSpec(
+    "files", (), "write the cluster's files", "a take-over needs them to make sure that the lost node is off", file=True
+)
+"""Beside services, on both nodes."""
+
+STACKS: dict[str, tuple[LayerSpec, ...]] = {"modern": MODERN, "rhcs": RHCS}
+"""What `profile` in cluster.toml chooses from."""
+PROFILES: dict[str, tuple[LayerSpec, ...]] = {
+    "drbd": DRBD,
+    "modern": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS),
+    "rhcs": (*RHCS, *SAMBA_LAYERS["plain"]),
+    "service": (FENCE_FILES_LAYER, *SERVICE),
+}
+MEMBERSHIP_LAYERS = ("corosync", "cman")
+"""The layer that knows who is a member and whether they may go on: a stack has one of them."""
+LAYERS_BEFORE_PROMOTE = {"modern": ("corosync", "dlm"), "rhcs": ("cman", "fenced")}
+"""What has to be Up before anybody becomes Primary."""
+
+
+@cache
+def layer_spec_by_name(name: str) -> LayerSpec:
+    """The layer of that name; `mount opt` is the layer `mount` of file system opt. Raises KeyError for a layer no profile has."""
+    kind = name.partition(" ")[0]
+    for profile in PROFILES.values():
+        for layer in profile:
+            if layer.name == kind:
+                return layer
+    raise KeyError(name)
+
+
+@frozen
+class PlacedLayer:
+    """One layer as it stands in one cluster: `needs` name other placed layers; `nodes` are those that have it.
+
+    `resource` is the DRBD resource below a file system's layers, "" for the cluster's own.
+    """
+
+    name: str
+    spec: LayerSpec
+    needs: tuple[str, ...]
+    nodes: tuple[str, ...]
+    resource: str = ""
+
+
+class PlacedLayersByName(TupleByName[PlacedLayer]):
+    """Placed layers by their names."""
+
+
+@frozen
+class FileSystemSpec:
+    """A file system to be: its name, the DRBD resource it lives on, and the nodes that have a copy of that.
+
+    `sized`: cluster.toml says how large it is to be, so it may have to grow.
+    """
+
+    name: str
+    resource: str
+    nodes: tuple[str, ...]
+    sized: bool = False
+
+
+@frozen(cache_hash=True)  # what is worked out for a stack is kept by it
+class LayerStack:
+    """Every layer above (and beside) DRBD in one cluster, lowest first. `fencing`: agent, manual or none.
+
+    `voters`: those of the nodes that have no storage: they count for the quorum, and never lock, mount or write. `profile`: which of
+    STACKS it is made of.
+    """
+
+    layers: PlacedLayersByName = field(default=PlacedLayersByName(), converter=PlacedLayersByName)
+    nodes: tuple[str, ...] = ()
+    fencing: str = "none"
+    accept_no_fencing: bool = False
+    voters: tuple[str, ...] = ()
+    profile: str = "modern"
+    _needed_by: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
+    _based_on: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
+    _below: dict[str, tuple[PlacedLayer, ...]] = field(init=False, eq=False, repr=False, factory=dict)
+    _above: dict[str, tuple[PlacedLayer, ...]] = field(init=False, eq=False, repr=False, factory=dict)
+
+    def __attrs_post_init__(self) -> None:
+        for placed in self.layers:
+            self._based_on.setdefault(placed.resource, []).append(placed.name)
+            for need in placed.needs:
+                self._needed_by.setdefault(need, []).append(placed.name)
+
+    def layer_by_name(self, name: str) -> PlacedLayer:
+        """The layer of that name. Raises KeyError."""
+        return self.layers[self.layers.index_by_name[name]]
+
+    def layers_below(self, name: str) -> tuple[PlacedLayer, ...]:
+        """Every layer this one needs, directly or not, lowest first."""
+        if name not in self._below:  # asked many times at every event
+            self._below[name] = self._transitive_layers(
+                self.layer_by_name(name).needs, lambda one: self.layer_by_name(one).needs
+            )
+        return self._below[name]
+
+    def layers_above(self, name: str) -> tuple[PlacedLayer, ...]:
+        """Every layer that needs this one, directly or not, lowest first."""
+        if name not in self._above:
+            self._above[name] = self._transitive_layers(
+                self._needed_by.get(name, ()), lambda one: self._needed_by.get(one, ())
+            )
+        return self._above[name]
+
+    def _transitive_layers(
+        self, first: Iterable[str], following: Callable[[str], Iterable[str]]
+    ) -> tuple[PlacedLayer, ...]:
+        """These layers, and all that follow from them, lowest first."""
+        found: set[str] = set()
+        left = list(first)
+        while left:
+            name = left.pop()
+            if name not in found:
+                found.add(name)
+                left += following(name)
+        return tuple(self.layers[at] for at in sorted(self.layers.index_by_name[name] for name in found))
+
+    def pinned_to_serving_nodes(self, homes: tuple[tuple[str, str], ...]) -> LayerStack:
+        """The same, with the `single` layers of each resource on the one node that `homes` names for it."""
+        return _pin_layers_to_serving_nodes(self, homes)
+
+    def layers_on_resource(self, resource: str) -> tuple[PlacedLayer, ...]:
+        """Every layer that stands on a DRBD resource, itself or through what it needs, lowest first."""
+        return self._transitive_layers(self._based_on.get(resource, ()), lambda one: self._needed_by.get(one, ()))
+
+
+@lru_cache(64)  # asked at every event
+def _pin_layers_to_serving_nodes(stack: LayerStack, homes: tuple[tuple[str, str], ...]) -> LayerStack:
+    nodes = dict(homes)
+    layers = tuple(
+        evolve(one, nodes=(nodes[one.resource],)) if one.spec.single and one.resource in nodes else one
+        for one in stack.layers
+    )
+    return evolve(stack, layers=layers)
+
+
+NO_STACK = LayerStack()
+"""Of a cluster with DRBD alone."""
+
+
+def place_layers(
+    specs: tuple[LayerSpec, ...],
+    volumes: tuple[FileSystemSpec, ...],
+    nodes: tuple[str, ...],
+    voters: tuple[str, ...] = (),
+) -> tuple[PlacedLayer, ...]:
+    """The profile's layers for these file systems: a layer with `volume` once for each; the others once for the cluster.
+
+    A cluster's layer that needs a volume's layer needs all of them, and is on the nodes that have one. Of `voters`, who are none
+    of `nodes`, it is on all or on none, as it says itself.
+    """
+    placed: list[PlacedLayer] = []
+    for layer in specs:
+        if layer.volume:
+            placed += [
+                _place_layer_for_volume(layer, volume, specs) for volume in volumes if volume.sized or not layer.grows
+            ]
+        else:
+            needs = tuple(name for need in layer.needs for name in _layer_instance_names(need, volumes, specs))
+            home = tuple(
+                node
+                for node in nodes
+                if not _depends_on_volume_layer(layer, specs) or any(node in volume.nodes for volume in volumes)
+            )
+            placed.append(PlacedLayer(layer.name, layer, needs, (*home, *(voters if layer.votes else ()))))
+    return tuple(placed)
+
+
+def _is_per_volume_layer(name: str, specs: tuple[LayerSpec, ...]) -> bool:
+    return next(layer.volume for layer in specs if layer.name == name)
+
+
+def _depends_on_volume_layer(layer: LayerSpec, specs: tuple[LayerSpec, ...]) -> bool:
+    """It needs a file system, directly or not."""
+    return any(
+        _is_per_volume_layer(need, specs)
+        or _depends_on_volume_layer(next(one for one in specs if one.name == need), specs)
+        for need in layer.needs
+    )
+
+
+def _layer_instance_names(
+    need: str, volumes: tuple[FileSystemSpec, ...], specs: tuple[LayerSpec, ...]
+) -> tuple[str, ...]:
+    return tuple(f"{need} {volume.name}" for volume in volumes) if _is_per_volume_layer(need, specs) else (need,)
+
+
+def _place_layer_for_volume(layer: LayerSpec, volume: FileSystemSpec, specs: tuple[LayerSpec, ...]) -> PlacedLayer:
+    needs = tuple(f"{need} {volume.name}" if _is_per_volume_layer(need, specs) else need for need in layer.needs)
+    return PlacedLayer(f"{layer.name} {volume.name}", layer, needs, volume.nodes, volume.resource)
+
+
+def specs_without_layer(specs: tuple[LayerSpec, ...], name: str) -> tuple[LayerSpec, ...]:
+    """The profile without one layer; who needed it needs what it needed."""
+    gone = next(layer for layer in specs if layer.name == name)
+    return tuple(
+        evolve(
+            layer,
+            needs=tuple(
+                dict.fromkeys(one for need in layer.needs for one in (gone.needs if need == name else (need,)))
+            ),
+        )
+        for layer in specs
+        if layer.name != name
+    )
+
+
+def unclustered_samba_warning(stack: LayerStack | None) -> str:
+    """What is wrong with two smbd that know nothing of each other; "" where there are not two."""
+    samba = None if stack is None else stack.layers.find("samba")
+    if stack is None or samba is None or "ctdb" in stack.layers.index_by_name or len(samba.nodes) < 2:
+        return ""
+    return "two plain smbd serve one file system without sharing locks, so two users can write to one file and overwrite each other's work"

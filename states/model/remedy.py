@@ -1,0 +1,111 @@
+"""What to do next, as a value: the machine, the command, the reason, and what it may cost."""
+
+from __future__ import annotations
+
+import shlex
+from enum import Enum
+
+from attrs import evolve, frozen
+
+PROGRAM = "orchestrate"
+
+
+class ManualTaskKind(Enum):
+    """Kinds of work that no command of ours can do."""
+
+    __hash__ = object.__hash__  # as in `Word`
+
+    SWITCH_OFF = "switch-off"
+    SWITCH_ON = "switch-on"
+    MAKE_REACHABLE = "make-reachable"
+    REPAIR_NETWORK = "repair-network"
+    REPLACE_DISK = "replace-disk"
+    REPAIR_NODE = "repair-node"
+    EDIT_CONFIG = "edit-config"
+    DECIDE = "decide"
+    WAIT = "wait"
+
+
+@frozen
+class ManualTask:
+    """Work for a person. `words`: an instruction without its full stop. `node`: the one that it is about, "" if there
+    is none."""
+
+    kind: ManualTaskKind
+    words: str
+    node: str = ""
+
+
+@frozen
+class Advice:
+    """One next step.
+
+    `reason`: what the command is for ("to serve without nas01"). `command`: its words, without `-c FILE`, which whoever
+    prints it adds. `machine`: the node to type it on; "" for the machine that has cluster.toml. `cost`: a sentence
+    about what may be lost or interrupted, "" if nothing can. `first`: what a person has to do before the command, or in
+    place of one.
+    """
+
+    reason: str = ""
+    command: tuple[str, ...] = ()
+    machine: str = ""
+    cost: str = ""
+    first: ManualTask | None = None
+
+    def __str__(self) -> str:
+        """The sentences for people. The command is last, so that it can be copied."""
+        lead = self.reason or ("then" if self.first is not None and self.command else "")
+        if self.command and self.machine:
+            lead = f"{lead}, type on {self.machine}" if lead else f"type on {self.machine}"
+        typed = ": ".join(part for part in (lead, shlex.join(self.command)) if part)
+        first, *later = [
+            part for part in (self.first.words if self.first is not None else "", self.cost, typed) if part
+        ] or [""]
+        return ". ".join([first, *(_capitalize_sentence(part, self) for part in later)])
+
+
+def _capitalize_sentence(words: str, advice: Advice) -> str:
+    """Words that follow a full stop. A name or a command keeps its small letter."""
+    if words == shlex.join(advice.command):
+        return f"Type: {words}"
+    opening = words.split(maxsplit=1)[0].rstrip(":,")
+    return words[0].upper() + words[1:] if opening in ("to", "then", "type", "if", "when") else words
+
+
+def orchestrate_command(*words: str) -> tuple[str, ...]:
+    """The words of a command of this program."""
+    return (PROGRAM, *words)
+
+
+def as_advice(remedy: str | Advice) -> Advice:
+    """Plain words are advice that has no command for a script."""
+    return remedy if isinstance(remedy, Advice) else Advice(remedy)
+
+
+UP, STATUS = orchestrate_command("up"), orchestrate_command("status")
+RUN_AGAIN_TEXT = "run the same command again"
+"""What a refusal says to somebody who has just typed a command."""
+
+
+def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:
+    """Advice of `then_again` with the command that is to be repeated. Any other advice stays as it is."""
+    return (
+        evolve(advice, reason="", command=command)
+        if command and advice.reason == f"then {RUN_AGAIN_TEXT}" and not advice.command
+        else advice
+    )
+
+
+def advice_for_status_or_alarm(remedy: str | Advice) -> Advice:
+    """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
+    advice = with_command_to_repeat(as_advice(remedy), UP)
+    return (
+        evolve(advice, reason=advice.reason.replace(RUN_AGAIN_TEXT, shlex.join(UP)))
+        if RUN_AGAIN_TEXT in advice.reason
+        else advice
+    )
+
+
+def task_then_retry_advice(task: ManualTask, cost: str = "") -> Advice:
+    """Work for a person, after which the command that was refused can be repeated."""
+    return Advice(f"then {RUN_AGAIN_TEXT}", cost=cost, first=task)

@@ -1,0 +1,258 @@
+"""Whether clients are served: what the other node hears at a service's address, and what follows from that.
+
+One answer proves little. The node that asks may be cut off itself, the service may be starting, and a check may be
+wrong. So a fault is acted on only if it lasts, the asking node hears a third machine, and the check is known to work.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from enum import Enum
+
+from attrs import evolve, field, frozen
+
+from states.model.facts import ClusterFacts, LayerFact
+from states.model.goal import Goal, WantedResource
+from states.model.profiles import NO_STACK, PlacedLayer
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import Layer, Role
+
+FAILED_ROUNDS_LIMIT = 3
+"""Rounds in a row that have to fail before a supervisor believes them."""
+ADDRESS_CHECK = "address"
+"""Stands among the checks that have passed, once anything has answered at the address."""
+
+
+class CheckOutcome(Enum):
+    """What came of one check."""
+
+    PASSED = "passed"
+    REFUSED = "refused"  # the node answered, and nothing listens or the answer is wrong
+    HUNG = "hung"  # the node accepted the connection, and the program said nothing
+    SILENT = "silent"  # no connection
+    FAILED = "failed"  # a command ended with an error
+    NOT_ASKED = "not-asked"  # the asking node lacks a program
+
+
+@frozen
+class CheckReply:
+    """`check`: its name for people. `said`: what is wrong, as the rest of a sentence. `automatic`: cluster.toml does
+    not name it."""
+
+    check: str
+    heard: CheckOutcome
+    said: str = ""
+    automatic: bool = False
+
+
+@frozen
+class CheckRoute:
+    """The node that serves a service, and the one that asks it."""
+
+    service: str
+    resource: str
+    server: str
+    asker: str
+
+
+@frozen
+class CheckRound:
+    """All checks of a service, asked once. `pinged`: the address answered a ping. `unresolved`: no machine claims it on
+    the link, which no firewall explains. `witness`: a third machine answered on the same interface. `age`: seconds
+    since the youngest unit started."""
+
+    route: CheckRoute
+    address: str
+    replies: tuple[CheckReply, ...] = ()
+    pinged: bool = False
+    unresolved: bool = False
+    witness: bool = False
+    age: float = math.inf
+
+    @property
+    def address_answered(self) -> bool:
+        """Something answered at the address."""
+        return self.pinged or any(
+            one.heard in (CheckOutcome.PASSED, CheckOutcome.REFUSED, CheckOutcome.HUNG) for one in self.replies
+        )
+
+
+class RepairAction(Enum):
+    """What a supervisor may do about failing checks."""
+
+    NONE = "none"
+    RESTART = "restart"  # and move, if that does not help
+    MOVE = "move"
+
+
+@frozen
+class ServiceFault:
+    """A service that clients cannot use. `state`: Failed; Starting; or Unknown, if the checks cannot be asked. `at`:
+    when the last round began, seconds."""
+
+    route: CheckRoute
+    state: Layer
+    words: str
+    cure: RepairAction = RepairAction.NONE
+    at: float = 0.0
+
+
+def single_node_layers(goal: Goal, resource: str) -> tuple[PlacedLayer, ...]:
+    """The layers of a service that run on one node, lowest first."""
+    return tuple(
+        one for one in (goal.stack or NO_STACK).layers_on_resource(resource) if one.spec.single and one.spec.stop
+    )
+
+
+def choose_check_route(goal: Goal, facts: ClusterFacts, service: str, wanted: WantedResource) -> CheckRoute | None:
+    """Who asks whom. None unless one node runs all of the service, or cannot be looked at and is the Primary of the
+    other one's DRBD."""
+    for server, asker in (wanted.nodes[:2], wanted.nodes[1::-1]):
+        there, here = facts.node(server), facts.node(asker)
+        side = here.side(wanted.name)
+        runs = all(there.layer(one.name).state is Layer.UP for one in single_node_layers(goal, wanted.name))
+        behind = not there.reachable and side.connected and side.peer_role is Role.PRIMARY
+        if here.reachable and side.role is not Role.PRIMARY and (runs or behind):
+            return CheckRoute(service, wanted.name, server, asker)
+    return None
+
+
+@frozen
+class CheckHistory:
+    """The rounds of one service so far. `passed`: each check that has worked, with the node that asked. `well_at`: when
+    all of them last passed. `failures`: rounds in a row that failed."""
+
+    passed: frozenset[tuple[str, str]] = frozenset()
+    well_at: float = -math.inf
+    failures: int = 0
+    last: ServiceFault | None = None
+
+    @property
+    def lasting_fault(self) -> ServiceFault | None:
+        """The fault, once it has lasted."""
+        return self.last if self.failures >= FAILED_ROUNDS_LIMIT else None
+
+    def with_failures_reset(self) -> CheckHistory:
+        """The service does not run, or somebody works on it: the rounds before do not count any more."""
+        return evolve(self, failures=0, last=None)
+
+    def with_round(self, found: CheckRound, grace: float, at: float, *, dark: bool) -> CheckHistory:
+        """With one more round, which began at `at`. `dark`: the server cannot be looked at."""
+        asker = found.route.asker
+        good = [one.check for one in found.replies if one.heard is CheckOutcome.PASSED] + [
+            ADDRESS_CHECK
+        ] * found.address_answered
+        known = evolve(self, passed=self.passed | {(asker, check) for check in good})
+        starting = found.age < grace and self.well_at < at - found.age
+        fault = (
+            self._fault_from_replies(found, starting=starting)
+            if found.address_answered
+            else self._fault_from_no_answer(found, dark=dark)
+        )
+        if fault is None:
+            return evolve(known.with_failures_reset(), well_at=at)
+        last = self.last
+        same = (
+            last is not None
+            and last.route == found.route
+            and (last.state is Layer.UNKNOWN) is (fault.state is Layer.UNKNOWN)
+        )
+        return evolve(known, failures=self.failures + 1 if same else 1, last=evolve(fault, at=at))
+
+    def _fault_from_replies(self, found: CheckRound, *, starting: bool) -> ServiceFault | None:
+        route = found.route
+        bad = [one for one in found.replies if one.heard not in (CheckOutcome.PASSED, CheckOutcome.NOT_ASKED)]
+        proved = [one for one in bad if one.heard is CheckOutcome.HUNG or (route.asker, one.check) in self.passed]
+        shown = proved or [one for one in bad if not one.automatic]
+        if not shown:
+            lacking = next(
+                (one for one in found.replies if one.heard is CheckOutcome.NOT_ASKED and not one.automatic), None
+            )
+            return None if lacking is None else ServiceFault(route, Layer.UNKNOWN, f"{lacking.check} {lacking.said}")
+        words = f"{'; '.join(f'{one.check} {one.said}' for one in shown)} (asked from {route.asker})"
+        if starting:
+            return ServiceFault(route, Layer.STARTING, words)
+        return ServiceFault(route, Layer.FAILED, words, RepairAction.RESTART if proved else RepairAction.NONE)
+
+    def _fault_from_no_answer(self, found: CheckRound, *, dark: bool) -> ServiceFault | None:
+        route = found.route
+        words = f"{route.asker} gets no answer from {found.address}"
+        proved = found.unresolved or (route.asker, ADDRESS_CHECK) in self.passed
+        written = any(not one.automatic for one in found.replies)
+        if found.witness and proved:
+            return ServiceFault(route, Layer.FAILED, f"{words}, although it reaches other machines", RepairAction.MOVE)
+        if (dark and (proved or found.replies)) or (found.witness and written):
+            return ServiceFault(route, Layer.FAILED, words)
+        return (
+            ServiceFault(route, Layer.UNKNOWN, f"{words}, nor from another machine in that network")
+            if written or proved
+            else None
+        )
+
+
+def layer_to_blame(goal: Goal, facts: ClusterFacts, one: ServiceFault) -> str:
+    """The layer that shows the fault: the units, unless it is the address that is silent."""
+    layers = {placed.spec.name: placed.name for placed in single_node_layers(goal, one.route.resource)}
+    silent = one.cure is RepairAction.MOVE or not facts.node(one.route.server).reachable
+    return layers["address"] if silent else layers.get("units", layers["address"])
+
+
+@frozen
+class LayerWithFailedCheck(LayerFact):
+    """A layer that a look sees Up, or cannot see, and whose checks fail. `up` would find nothing to do, so it brings
+    its own advice."""
+
+    advice: Advice = field(factory=Advice)
+
+
+def _advice_for_fault(goal: Goal, one: ServiceFault, *, dark: bool) -> Advice:
+    service, server, asker = one.route.service, one.route.server, one.route.asker
+    if one.state is Layer.STARTING:
+        return Advice(
+            command=STATUS, first=ManualTask(ManualTaskKind.WAIT, f"wait until {service} has started", server)
+        )
+    if dark and one.cure is RepairAction.MOVE and (goal.stack or NO_STACK).fencing == "agent":
+        return Advice(f"to switch {server} off, so that {asker} can serve", orchestrate_command("fence", server))
+    if dark:
+        words = f"repair the network of {server}. If that takes long, switch {server} off, so that {asker} can serve"
+        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words, server))
+    if one.cure is RepairAction.NONE:
+        return Advice(
+            command=STATUS,
+            first=ManualTask(
+                ManualTaskKind.REPAIR_NODE,
+                f"repair {service} on {server}, or correct [service.{service}.check] in cluster.toml",
+                server,
+            ),
+        )
+    return Advice(f"to start {service} on {asker}", orchestrate_command("move", service, "--to", asker))
+
+
+def failed_check_advice(facts: ClusterFacts, about: str = "") -> Advice | None:
+    """The next step for a service whose checks fail; None if none does. `about`: only of this "LAYER on NODE"."""
+    found = (fact for node in facts.nodes for fact in node.layers if about in ("", f"{fact.name} on {node.name}"))
+    return next((fact.advice for fact in found if isinstance(fact, LayerWithFailedCheck)), None)
+
+
+def facts_with_failed_checks(goal: Goal, facts: ClusterFacts, failing: Iterable[ServiceFault]) -> ClusterFacts:
+    """The facts as people are to see them: a service that runs and serves nobody is not Up."""
+    for one in failing:
+        node, name = facts.node(one.route.server), layer_to_blame(goal, facts, one)
+        fact = node.layer(name)
+        if node.reachable and fact.state is not Layer.UP:
+            continue
+        if one.state is not Layer.UNKNOWN:
+            advice = _advice_for_fault(goal, one, dark=not node.reachable)
+            facts = facts.with_node(node.with_layer(LayerWithFailedCheck(name, one.state, one.words, advice=advice)))
+        elif node.reachable:
+            facts = facts.with_node(node.with_layer(evolve(fact, detail=f"{fact.detail}; not checked: {one.words}")))
+    return facts
+
+
+def why_lost_node_serves_nobody(facts: ClusterFacts, node: str, service: str) -> str:
+    """Why no client is served by a node that cannot be looked at; "" if nothing shows that. The facts are those of
+    `with_checks`."""
+    seen = facts.node(node)
+    fact = seen.layer(f"address {service}")
+    return fact.detail if not seen.reachable and isinstance(fact, LayerWithFailedCheck) else ""

@@ -1,0 +1,140 @@
+"""Says where what runs differs from what is wished, for `status`, `check` and the alarms."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import Enum
+
+from attrs import frozen
+
+from states.model.config_drift import (
+    cluster_service_records,
+    kernel_setting_differences,
+    nodes_missing_guards,
+    removed_parts_still_running,
+)
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, WantedResource
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.model.running_config import WRITE_GUARD_SETTINGS
+from states.rules.other_cluster_managers import find_resource_manager
+
+
+class DriftKind(Enum):
+    """Kinds of remarks."""
+
+    GUARD = "unguarded"
+    SETTING = "setting"
+    LEFTOVER = "leftover"
+    RESOURCE = "dropped-resource"
+
+
+@frozen
+class DriftRemark:
+    """One difference on one node. `words`: a sentence without its full stop."""
+
+    kind: DriftKind
+    resource: str
+    node: str
+    words: str
+    advice: Advice
+
+
+def all_drift_remarks(goal: Goal, facts: ClusterFacts) -> tuple[DriftRemark, ...]:
+    """Every difference, the gravest first."""
+    return (
+        *(one for wanted in goal.resources for one in missing_safeguard_remarks(facts, wanted)),
+        *(one for wanted in goal.resources for one in _differing_settings_remarks(facts, wanted)),
+        *_leftover_service_remarks(goal, facts),
+        *dropped_resource_remarks(goal, facts),
+    )
+
+
+def missing_safeguard_remarks(facts: ClusterFacts, wanted: WantedResource) -> Iterator[DriftRemark]:
+    """Nodes that could go on writing if they were cut off."""
+    for node, words in nodes_missing_guards(facts, wanted):
+        seen = facts.node(node).reachable
+        said = (
+            f"{wanted.name} on {node} {'runs' if seen else 'was last seen'} with {words}, so {node} could write while "
+            "it is cut off"
+        )
+        away = Advice(first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {node} reachable", node))
+        yield DriftRemark(
+            DriftKind.GUARD, wanted.name, node, said, _restore_settings_advice(facts, wanted, node) if seen else away
+        )
+
+
+def why_takeover_is_disabled(goal: Goal, facts: ClusterFacts) -> str:
+    """The sentence that replaces a promise about a lost node, if the kernels do not keep it; else ""."""
+    for wanted in goal.resources:
+        for node, words in nodes_missing_guards(facts, wanted):
+            runs = "runs" if facts.node(node).reachable else "may run"
+            return f"Nothing is taken over while {wanted.name} on {node} {runs} with {words}."
+        for side in facts.resource_sides(wanted.name, wanted.nodes) if wanted.on_no_quorum else ():
+            if side.configured and side.in_force is not None and not side.on_no_quorum:
+                return f"Nothing is taken over, because DRBD on {side.node} has no quorum."
+            if side.in_force is not None and wanted.tie_breaker in side.in_force.voteless:
+                return (
+                    f"Nothing is taken over, because DRBD on {side.node} does not count the vote of "
+                    f"{wanted.tie_breaker}."
+                )
+    return ""
+
+
+def _restore_settings_advice(facts: ClusterFacts, wanted: WantedResource, node: str) -> Advice:
+    if find_resource_manager(facts, wanted.name) is not None:
+        return Advice("to load the settings of its file", ("drbdadm", "adjust", wanted.name), node)
+    return Advice("to put the wished settings into force", UP)
+
+
+def _differing_settings_remarks(facts: ClusterFacts, wanted: WantedResource) -> Iterator[DriftRemark]:
+    told = dict(nodes_missing_guards(facts, wanted))
+    for node in facts.nodes:
+        found = [
+            str(one)
+            for one in kernel_setting_differences(node.side(wanted.name))
+            if one.name not in WRITE_GUARD_SETTINGS or node.name not in told
+        ]
+        if found:
+            yield DriftRemark(
+                DriftKind.SETTING,
+                wanted.name,
+                node.name,
+                f"{wanted.name} on {node.name} runs with {', '.join(dict.fromkeys(found))}",
+                _restore_settings_advice(facts, wanted, node.name),
+            )
+
+
+def _leftover_service_remarks(goal: Goal, facts: ClusterFacts) -> Iterator[DriftRemark]:
+    for node in facts.nodes:
+        for record in cluster_service_records(goal, node):
+            if left := removed_parts_still_running(goal, record):
+                said = (
+                    f"{record.service}: {node.name} still has {', '.join(map(str, left))}, which cluster.toml no "
+                    "longer names"
+                )
+                yield DriftRemark(
+                    DriftKind.LEFTOVER,
+                    record.resource,
+                    node.name,
+                    said,
+                    Advice(f"to stop {'them' if left[1:] else 'it'}", UP),
+                )
+
+
+def dropped_resource_remarks(goal: Goal, facts: ClusterFacts) -> Iterator[DriftRemark]:
+    """Resources that had a service, are gone from cluster.toml, and that DRBD still has."""
+    for node in facts.nodes:
+        for record in cluster_service_records(goal, node):
+            if (
+                record.device
+                and goal.resources.find(record.resource) is None
+                and not any(one.to for one in goal.resources)
+            ):
+                yield DriftRemark(
+                    DriftKind.RESOURCE,
+                    record.resource,
+                    node.name,
+                    f"DRBD on {node.name} still runs {record.resource}, which cluster.toml no longer names",
+                    Advice("to stop it", ("drbdadm", "down", record.resource), node.name),
+                )

@@ -1,0 +1,555 @@
+"""What each step and each awaited event is expected to change. Only plans believe this; the engine believes looks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from itertools import groupby
+
+from states.handshake import HandshakeVerdict
+from states.machines.quorum import is_primary_without_quorum
+from states.machines.resource_pair import Pair, only_activity_log_is_dirty
+from states.model.connection_log import ConnectionLog
+from states.model.copy_age import last_shared_generation
+from states.model.discard_consent import RecoveryRecord
+from states.model.facts import (
+    ClusterFacts,
+    LayerFact,
+    NodeFacts,
+    OperationClaimFact,
+    Settings,
+    Side,
+    merge_volume_sides,
+)
+from states.model.fast_evolve import evolve
+from states.model.generation_identifiers import JUST_CREATED, Identifiers, MetadataFlag
+from states.model.goal import Action, RunLedger, Step, Waiting, WantedResource
+from states.model.link_views import facts_for_link, merge_link_view
+from states.model.profiles import LayerStack, layer_spec_by_name
+from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, ReplicationState, Role
+from states.model.volume_views import facts_per_volume, map_volumes, merge_volume_views, volume_numbers
+from states.planning.running_settings import facts_after_settings_step
+from states.planning.service_leftovers import facts_after_service_record
+from states.planning.tie_breaker import TIE_BREAKER_FOUND_EVENT, side_after_tie_breaker_step, side_with_links_connected
+
+RESYNC_VERDICTS = frozenset(
+    {HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED, HandshakeVerdict.SPLIT_AUTO}
+)
+UP_TO_DATE_FLAGS = frozenset({MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE})
+PLACEHOLDER_UUID = 0x1111_1111_1111_1110
+"""Stands for "a new identifier" in expectations: only its being equal or not to another matters."""
+SIZE_LAYER_REVEALED_BY = {"active": "extended", "mount": "grown"}
+"""A layer of a file system that, once it is up, lets another be seen."""
+
+
+def _after_create_metadata(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    fresh = Identifiers(JUST_CREATED, 0, (0, 0), frozenset())
+    return evolve(side, metadata=MetadataState.VALID, identifiers=fresh), peer
+
+
+def _after_attach(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    flags = side.identifiers.flags if side.identifiers is not None else frozenset()
+    return evolve(
+        side,
+        configured=True,
+        role=side.role if side.configured else Role.SECONDARY,
+        disk=DiskState.UP_TO_DATE
+        if MetadataFlag.WAS_UP_TO_DATE in flags
+        else DiskState.OUTDATED
+        if MetadataFlag.CONSISTENT in flags
+        else DiskState.INCONSISTENT,
+        connection=ConnectionState.MISSING if not side.trying else side.connection,
+        replication=ReplicationState.OFF,
+        out_of_sync=side.out_of_sync or 0,
+        metadata=MetadataState.VALID,
+    ), peer
+
+
+def _after_connect(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    link = ConnectionLog(parted_at=side.link.parted_at) if side.link is not None else None
+    return evolve(
+        side,
+        connection=ConnectionState.CONNECTING,
+        running=_expected_net_settings(side, wanted),
+        trouble=None,
+        link=link,
+    ), peer
+
+
+def _after_force_primary(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    if side.disk is DiskState.UP_TO_DATE:  # another volume of the resource is the new one
+        return _after_promote(side, peer, wanted) if wanted.primaries else (side, peer)
+    ids = Identifiers(PLACEHOLDER_UUID | 1, JUST_CREATED, (0, 0), UP_TO_DATE_FLAGS)
+    role = Role.PRIMARY if wanted.primaries else Role.SECONDARY
+    left = side.size if side.size is not None else side.backing_size
+    return (
+        evolve(
+            side,
+            role=role,
+            disk=DiskState.UP_TO_DATE,
+            peer_disk=DiskState.INCONSISTENT,
+            replication=ReplicationState.SYNC_SOURCE,
+            identifiers=ids,
+            out_of_sync=left,
+        ),
+        evolve(
+            peer,
+            replication=ReplicationState.SYNC_TARGET,
+            peer_role=role,
+            peer_disk=DiskState.UP_TO_DATE,
+            identifiers=evolve(ids, bitmap=0, flags=frozenset()),
+            out_of_sync=left,
+        ),
+    )
+
+
+def _after_clear_bitmap(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    ids = Identifiers(PLACEHOLDER_UUID, 0, (0, 0), frozenset({MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE}))
+    return _as_up_to_date(side, ids), _as_up_to_date(peer, ids)
+
+
+def _as_up_to_date(side: Side, ids: Identifiers | None) -> Side:
+    good = ids if ids is None else evolve(ids, flags=ids.flags | UP_TO_DATE_FLAGS)
+    return evolve(side, disk=DiskState.UP_TO_DATE, peer_disk=DiskState.UP_TO_DATE, identifiers=good, out_of_sync=0)
+
+
+def _with_peer_role(peer: Side, role: Role) -> Side:
+    """Tell the connected peer of the change."""
+    return evolve(peer, peer_role=role) if peer.connected else peer
+
+
+def _after_promote(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return evolve(side, role=Role.PRIMARY), _with_peer_role(peer, Role.PRIMARY)
+
+
+def _after_recording_disk_use(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return evolve(side, touched=True, mounted_behind=any(holder.startswith("mount:") for holder in side.holders)), peer
+
+
+def _after_backing_disk_release(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return evolve(side, holders=(), touched=True), peer
+
+
+def _after_invalidate(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    ids = side.identifiers
+    full = ids if ids is None else evolve(ids, flags=frozenset({MetadataFlag.FULL_SYNC}))
+    return evolve(side, touched=False, mounted_behind=False, identifiers=full), peer
+
+
+def _after_promote_alone(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return _after_recording_lone_primary(evolve(side, role=Role.PRIMARY, disk=DiskState.UP_TO_DATE), peer, wanted)
+
+
+def _after_recording_lone_primary(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return evolve(side, alone_since=last_shared_generation(side.identifiers) if side.identifiers else None), peer
+
+
+def _after_outdate(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    ids = side.identifiers and evolve(side.identifiers, flags=side.identifiers.flags - {MetadataFlag.WAS_UP_TO_DATE})
+    return evolve(side, disk=DiskState.OUTDATED if side.attached else side.disk, identifiers=ids), peer
+
+
+def _after_demote(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    ids = side.identifiers  # the mark of a Primary goes with the role: what is left of it would be that of a crash
+    calm = (
+        ids
+        if ids is None
+        else evolve(
+            ids, current=ids.current & ~1, flags=ids.flags - {MetadataFlag.PRIMARY, MetadataFlag.UNCLEAN_PRIMARY}
+        )
+    )
+    return evolve(side, role=Role.SECONDARY, identifiers=calm), _with_peer_role(peer, Role.SECONDARY)
+
+
+def _after_take_down(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    alone = (
+        evolve(peer, connection=ConnectionState.CONNECTING, replication=ReplicationState.OFF)
+        if peer.connected
+        else peer
+    )
+    return _as_unconfigured(side), alone
+
+
+def _as_unconfigured(side: Side) -> Side:
+    """DRBD does not know the resource; its disk is as it was."""
+    return Side(
+        side.node,
+        configured=False,
+        disk=DiskState.DISKLESS,
+        role=Role.SECONDARY,
+        connection=ConnectionState.MISSING,
+        replication=ReplicationState.OFF,
+        metadata=MetadataState.VALID,
+        identifiers=side.identifiers,
+        contents=side.contents,
+        backing_size=side.backing_size,
+        filed=side.filed,
+        due=side.due,
+        defined=side.defined,
+        volume=side.volume,
+        alone_since=side.alone_since,
+    )
+
+
+def _after_discard_connect(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    return evolve(
+        side, connection=ConnectionState.CONNECTING, running=_expected_net_settings(side, wanted), trouble=None
+    ), peer
+
+
+def _leave_sides_unchanged(side: Side, peer: Side, wanted: WantedResource) -> tuple[Side, Side]:
+    """Something was written down, or saved elsewhere."""
+    return side, peer
+
+
+EFFECTS: dict[Action, Callable[[Side, Side, WantedResource], tuple[Side, Side]]] = {
+    Action.CREATE_METADATA: _after_create_metadata,
+    Action.ATTACH: _after_attach,
+    Action.CONNECT: _after_connect,
+    Action.FORCE_PRIMARY: _after_force_primary,
+    Action.CLEAR_BITMAP: _after_clear_bitmap,
+    Action.PROMOTE: _after_promote,
+    Action.PROMOTE_ALONE: _after_promote_alone,
+    Action.NOTE_USE: _after_recording_disk_use,
+    Action.RELEASE: _after_backing_disk_release,
+    Action.DISTRUST: _after_invalidate,
+    Action.DEMOTE: _after_demote,
+    Action.TAKE_DOWN: _after_take_down,
+    Action.RECORD_CONSENT: _leave_sides_unchanged,
+    Action.SAVE: _leave_sides_unchanged,
+    Action.RECORD_ARCHIVE: _leave_sides_unchanged,
+    Action.DISCARD: _after_discard_connect,
+    Action.FORGET: _leave_sides_unchanged,
+    Action.VERIFY: _leave_sides_unchanged,
+    Action.FENCE_PEER: _leave_sides_unchanged,
+    Action.OUTDATE: _after_outdate,
+    Action.NOTE_ALONE: _after_recording_lone_primary,
+    # of the survivor, who has it done; the victim is looked at when it is back
+    Action.POWER_CYCLE: _leave_sides_unchanged,
+}
+
+
+def facts_after_step(
+    facts: ClusterFacts, step: Step, wanted: WantedResource | None, stack: LayerStack | None = None
+) -> ClusterFacts:
+    """The facts one step is expected to leave behind. `wanted`: the step's resource, None for the stack's own."""
+    if step.record is not None:
+        return facts_after_service_record(facts, step)
+    if step.do in (Action.ADJUST, Action.LEAVE_ADDRESS, Action.NOTE_GUARDS, Action.COPY_GROWTH) and wanted is not None:
+        return facts_after_settings_step(facts, step, wanted)
+    return _apply_layer_or_drbd_step(facts, step, wanted, stack)
+
+
+def _apply_layer_or_drbd_step(
+    facts: ClusterFacts, step: Step, wanted: WantedResource | None, stack: LayerStack | None
+) -> ClusterFacts:
+    node = facts.node(step.node)
+    if step.do in (Action.START_LAYER, Action.STOP_LAYER):
+        state = Layer.UP if step.do is Action.START_LAYER else Layer.DOWN
+        facts = _infer_size_layer_state(_infer_gfs2_layer_state(facts, step), step)
+        lacking = [
+            node.name
+            for node in facts.nodes
+            if layer_spec_by_name(step.layer).joint and node.layer(step.layer).state is Layer.DOWN
+        ]
+        for name in (step.node, *lacking):  # what one does for all is seen by all
+            facts = facts.with_node(facts.node(name).with_layer(LayerFact(step.layer, state, "as expected")))
+        return _after_config_written(facts, step, wanted) if step.layer == "config" and wanted is not None else facts
+    if wanted is None:
+        raise ValueError(f"{step.key}: no resource is wanted for it")
+    if step.do in (Action.PROMOTE, Action.PROMOTE_ALONE, Action.FORCE_PRIMARY) and stack is not None:
+        node = _reveal_layers_after_promote(node, step, stack)
+    if step.do is Action.RELEASE and stack is not None:
+        for placed in stack.layers_on_resource(step.resource):
+            if placed.resource == step.resource and placed.spec.name == "active":
+                node = node.with_layer(LayerFact(placed.name, Layer.DOWN, "as expected"))
+    if step.do in (Action.RECORD_CONSENT, Action.RECORD_ARCHIVE, Action.FORGET, Action.FENCE_PEER):
+        node = _after_node_record_update(node, step)
+    if step.do in (Action.PAUSE_MANAGER, Action.RESUME_MANAGER):
+        return ClusterFacts(tuple([_after_manager_pause_or_resume(one, step) for one in facts.nodes]))
+    if step.do in (Action.TIE, Action.UNTIE):
+        return facts.with_node(
+            node.with_side(
+                wanted.name,
+                map_volumes(node.side(wanted.name), lambda one: side_after_tie_breaker_step(one, step, wanted)),
+            )
+        )
+    if step.do is Action.DISCARD:
+        node = evolve(
+            node,
+            claims=(
+                *node.claims,
+                OperationClaimFact(f"expected-{step.says}", step.do.value, step.resource, 0, running=False),
+            ),
+        )
+    return (
+        _apply_step_to_links(facts.with_node(node), step, wanted)
+        if wanted.node_pair_links
+        else _apply_steps_to_volumes(facts.with_node(node), [step], wanted)
+    )
+
+
+def facts_after_steps(
+    facts: ClusterFacts, steps: Iterable[Step], wanted: Mapping[str, WantedResource], stack: LayerStack | None
+) -> ClusterFacts:
+    """The facts after one step and the next. Steps of single volumes share the work of taking their resource apart."""
+
+    def resource_if_volume_step(step: Step) -> str:
+        return (
+            step.resource
+            if step.volume is not None and step.do is not Action.RELEASE and not wanted[step.resource].node_pair_links
+            else ""
+        )
+
+    for resource, some in groupby(steps, resource_if_volume_step):
+        if resource:
+            facts = _apply_steps_to_volumes(facts, some, wanted[resource])
+            continue
+        for step in some:
+            facts = facts_after_step(facts, step, wanted.get(step.resource), stack)
+    return facts
+
+
+def _apply_steps_to_volumes(facts: ClusterFacts, steps: Iterable[Step], wanted: WantedResource) -> ClusterFacts:
+    """Each step changes every volume, or the one that it is about."""
+    views = dict(zip(volume_numbers(facts, wanted.name) or (None,), facts_per_volume(facts, wanted.name), strict=True))
+    for step in steps:
+        for number in views.keys() if step.volume is None else views.keys() & {step.volume}:
+            views[number] = _apply_step_to_pair(views[number], step, wanted)
+    return merge_volume_views(tuple(views.values()), wanted.name)
+
+
+def _apply_step_to_pair(facts: ClusterFacts, step: Step, wanted: WantedResource) -> ClusterFacts:
+    """The two sides of one volume after a step."""
+    node, peer_node = facts.node(step.node), facts.node(next(name for name in wanted.nodes if name != step.node))
+    side, peer = EFFECTS[step.do](node.side(wanted.name), peer_node.side(wanted.name), wanted)
+    facts = facts.with_node(node.with_side(wanted.name, side))
+    return (
+        facts.with_node(peer_node.with_side(wanted.name, peer)) if peer_node.has_resource(wanted.name) else facts
+    )  # it may be off
+
+
+def _apply_step_to_links(facts: ClusterFacts, step: Step, wanted: WantedResource) -> ClusterFacts:
+    """The step changes every link of its node, or the one that it is about."""
+    before = facts
+    for link in wanted.node_pair_links:
+        if step.node in link.nodes and step.peer in ("", link.peer_of(step.node)):
+            facts = merge_link_view(facts, _apply_step_to_pair(facts_for_link(before, link), step, link), link)
+    return facts
+
+
+def _after_config_written(facts: ClusterFacts, step: Step, wanted: WantedResource) -> ClusterFacts:
+    """What is written into its file, a connection that is there runs at once."""
+    node = facts.node(step.node)
+    side = node.side(wanted.name)
+    running = _expected_net_settings(side, wanted) if side.running else ()
+    written = merge_volume_sides(tuple([evolve(one, defined=None, running=running) for one in side.each]))
+    return facts.with_node(node.with_side(wanted.name, written))
+
+
+def _expected_net_settings(side: Side, wanted: WantedResource) -> Settings:
+    """What its connection will run: its definition, as far as cluster.toml does not say otherwise."""
+    return side.due or wanted.net
+
+
+def facts_after_power_cycle(facts: ClusterFacts, name: str) -> ClusterFacts:
+    """The facts a node leaves behind that was switched off and on: what ran is down, DRBD is not loaded, its disks and
+    files are there."""
+    node = facts.node(name)
+    for fact in node.layers:
+        node = node.with_layer(LayerFact(fact.name, _layer_state_after_boot(fact), "as expected after a boot"))
+    facts = facts.with_node(evolve(node, boot_id="another", fencing=()))
+    for resource, side in facts.node(name).sides:
+        facts = facts.with_node(
+            facts.node(name).with_side(
+                resource, merge_volume_sides(tuple([_as_unconfigured(one) for one in side.each]))
+            )
+        )
+    return facts
+
+
+def _layer_state_after_boot(fact: LayerFact) -> Layer:
+    """Files are kept; what was made once cannot be read before DRBD is up."""
+    layer = layer_spec_by_name(fact.name)
+    if layer.name == "module" or layer.stop:
+        return Layer.DOWN
+    return Layer.UNKNOWN if layer.once or layer.grows else fact.state
+
+
+def _after_manager_pause_or_resume(node: NodeFacts, step: Step) -> NodeFacts:
+    """What one node tells the resource's manager, the others know. Each has its own record of that."""
+    paused = step.do is Action.PAUSE_MANAGER
+    return evolve(
+        node,
+        managers=tuple(
+            [
+                evolve(fact, paused=paused, ours=paused if node.name == step.node else fact.ours)
+                if fact.resource == step.resource
+                else fact
+                for fact in node.managers
+            ]
+        ),
+    )
+
+
+def _after_node_record_update(node: NodeFacts, step: Step) -> NodeFacts:
+    """What is written down on the node: of a recovery, or no longer; or that another one is off."""
+    if step.do is Action.FENCE_PEER:
+        return evolve(node, off=(*node.off, step.says))
+    others = tuple(record for record in node.recoveries if record.consent.resource != step.resource)
+    return evolve(
+        node,
+        recoveries=others if step.do is Action.FORGET else (*others, RecoveryRecord.parse(step.resource, step.says)),
+    )
+
+
+def _infer_gfs2_layer_state(facts: ClusterFacts, step: Step) -> ClusterFacts:
+    """A new volume is blank, for everybody; one that was there is expected to hold its file system, and can be read
+    once active."""
+    kind, _, name = step.layer.partition(" ")
+    seen = {"lv": Layer.DOWN, "active": Layer.UP}.get(kind)
+    layer = f"gfs2 {name}"
+    if (
+        seen is None
+        or step.do is not Action.START_LAYER
+        or any(node.layer(layer).state is Layer.DOWN for node in facts.nodes)
+    ):
+        return facts
+    for node in facts.nodes if seen is Layer.DOWN else (facts.node(step.node),):
+        if layer in node.layers.index_by_name and node.layer(layer).state is Layer.UNKNOWN:
+            facts = facts.with_node(node.with_layer(LayerFact(layer, seen, "expected")))
+    return facts
+
+
+def _infer_size_layer_state(facts: ClusterFacts, step: Step) -> ClusterFacts:
+    """What is active, or mounted, shows its size; it is expected to be the one another node shows, and else the one
+    that is wanted."""
+    kind, _, name = step.layer.partition(" ")
+    layer = f"{SIZE_LAYER_REVEALED_BY.get(kind, '')} {name}"
+    node = facts.node(step.node)
+    if (
+        step.do is not Action.START_LAYER
+        or node.layer(layer).state is not Layer.UNKNOWN
+        or layer not in node.layers.index_by_name
+    ):
+        return facts
+    shown = {one.layer(layer).state for one in facts.nodes}
+    state = Layer.DOWN if Layer.DOWN in shown and Layer.UP not in shown else Layer.UP
+    return facts.with_node(node.with_layer(LayerFact(layer, state, "as expected")))
+
+
+def _reveal_layers_after_promote(node: NodeFacts, step: Step, stack: LayerStack) -> NodeFacts:
+    """A device that becomes Primary can be read. What is made once and was not blank before is expected to be there."""
+    for placed in stack.layers_on_resource(step.resource):
+        if placed.resource == step.resource and placed.spec.once and node.layer(placed.name).state is Layer.UNKNOWN:
+            node = node.with_layer(LayerFact(placed.name, Layer.UP, "expected: the device is not blank"))
+    return node
+
+
+def _side_after_handshake(side: Side, peer: Side, pair: Pair, at: int) -> Side:
+    source = pair.predicted_handshake.source
+    if source is None and pair.predicted_handshake.verdict in RESYNC_VERDICTS:
+        source = 0  # chance decides, and it does not matter
+    replication = {None: ReplicationState.ESTABLISHED, at: ReplicationState.SYNC_SOURCE}.get(
+        source, ReplicationState.SYNC_TARGET
+    )
+    left = 0 if source is None and side.out_of_sync and only_activity_log_is_dirty(pair.sides) else side.out_of_sync
+    return evolve(
+        side,
+        connection=ConnectionState.CONNECTED,
+        replication=replication,
+        peer_role=peer.role,
+        link=None,
+        out_of_sync=left,
+        running=_expected_net_settings(side, pair.wanted),
+        quorum=True,
+        suspended=side.suspended and not is_primary_without_quorum(side),
+        disk=_disk_state_after_handshake(side, source, at),
+        peer_disk=_disk_state_after_handshake(peer, source, 1 - at),
+    )
+
+
+def _disk_state_after_handshake(side: Side, source: int | None, at: int) -> DiskState:
+    """The disk of the side at index `at` once the two have met and `source` is copied from."""
+    if source is not None and source != at:
+        return DiskState.INCONSISTENT
+    return DiskState.UP_TO_DATE if side.disk is DiskState.CONSISTENT else side.disk
+
+
+def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResource | None) -> ClusterFacts:
+    """The facts an awaited event is expected to leave behind."""
+    event = waiting.event
+    if event == "claim_ends":
+        return _after_running_steps_end(facts, waiting.nodes)
+    if wanted is None:
+        return _after_layer_start_or_stop(facts, waiting)
+    if event == TIE_BREAKER_FOUND_EVENT:
+        for node in [facts.node(name) for name in waiting.nodes]:
+            facts = facts.with_node(
+                node.with_side(wanted.name, map_volumes(node.side(wanted.name), side_with_links_connected))
+            )
+        return facts
+    link = next((one for one in wanted.node_pair_links if set(one.nodes) == set(waiting.nodes)), None)
+    if link is not None:
+        return merge_link_view(facts, _apply_event_to_pair(facts_for_link(facts, link), event, link), link)
+    return merge_volume_views(
+        tuple([_apply_event_to_pair(view, event, wanted) for view in facts_per_volume(facts, wanted.name)]), wanted.name
+    )
+
+
+def _apply_event_to_pair(facts: ClusterFacts, event: str, wanted: WantedResource) -> ClusterFacts:
+    """The two sides of one volume after it."""
+    pair = Pair.from_facts(facts, wanted, RunLedger())
+    one, other = pair.sides
+    if event == "solved":
+        sides = _after_split_brain_resolved(facts, pair)
+    elif event.startswith(("peer_found", "peer_back")):
+        sides = (_side_after_handshake(one, other, pair, 0), _side_after_handshake(other, one, pair, 1))
+    else:
+        good = one if one.disk is DiskState.UP_TO_DATE else other
+        sides = (
+            evolve(_as_up_to_date(one, good.identifiers), replication=ReplicationState.ESTABLISHED),
+            evolve(_as_up_to_date(other, good.identifiers), replication=ReplicationState.ESTABLISHED),
+        )
+    for side in sides:
+        facts = facts.with_node(facts.node(side.node).with_side(wanted.name, side))
+    return facts
+
+
+def _after_split_brain_resolved(facts: ClusterFacts, pair: Pair) -> tuple[Side, Side]:
+    """The side with the record's name on it becomes the target of a resync, and takes the other's identifiers with
+    it."""
+    name = pair.wanted.name
+    records = (facts.node(side.node).recovery_record(name) for side in pair.sides)
+    victim = next(record.consent.victim for record in records if record is not None)
+    found = []
+    for side, peer in (pair.sides, pair.sides[::-1]):
+        lost = side.node == victim
+        found.append(
+            evolve(
+                side,
+                connection=ConnectionState.CONNECTED,
+                peer_role=peer.role,
+                running=_expected_net_settings(side, pair.wanted),
+                replication=ReplicationState.SYNC_TARGET if lost else ReplicationState.SYNC_SOURCE,
+                disk=DiskState.INCONSISTENT if lost else side.disk,
+                peer_disk=peer.disk if lost else DiskState.INCONSISTENT,
+                identifiers=peer.identifiers if lost else side.identifiers,
+            )
+        )
+    return found[0], found[1]
+
+
+def _after_layer_start_or_stop(facts: ClusterFacts, waiting: Waiting) -> ClusterFacts:
+    """What starts is up, what stops is down."""
+    state = Layer.DOWN if waiting.event == "stopped" else Layer.UP
+    for node in waiting.nodes:
+        facts = facts.with_node(facts.node(node).with_layer(LayerFact(waiting.layer, state, "as expected")))
+    return facts
+
+
+def _after_running_steps_end(facts: ClusterFacts, nodes: tuple[str, ...]) -> ClusterFacts:
+    """Nothing is running there any more; what it did is for the next look to say."""
+    for name in nodes:
+        node = facts.node(name)
+        facts = facts.with_node(evolve(node, claims=tuple(evolve(claim, running=False) for claim in node.claims)))
+    return facts

@@ -1,0 +1,164 @@
+"""What to do next while a node that has a copy of the data cannot be reached.
+
+A node is switched off, or declared to be off, only if the other one could then serve. Otherwise the way leads through
+the lost node.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.machines.quorum import is_primary_without_quorum
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Action, Goal, RunLedger
+from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import Layer, Role
+from states.planning.plan import Plan, build_plan
+from states.planning.plan_summary import describe_plan_purpose
+from states.rules.node_reachability import evidence_node_is_running, fencing_mode
+from states.rules.other_cluster_managers import find_resource_manager
+from states.rules.stale_copy import RULE as UNSURE
+from states.rules.stale_copy import advise_manual_promotion
+
+
+def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice:
+    """The next step. At least one node of a resource is not reachable."""
+    storage = list(dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes))
+    dark = [name for name in storage if not facts.node(name).reachable]
+    lost = dark[0]
+    heard = evidence_node_is_running(facts, lost)
+    if heard:
+        return Advice(
+            command=STATUS,
+            first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"repair SSH to {lost}, which is running: {heard}", lost),
+        )
+    if len(dark) == len(storage):
+        return _advise_restoring_lost_node(facts, lost)
+    now = build_plan(goal, facts, ledger)
+    if _plan_has_steps(now):
+        return Advice(describe_plan_purpose(now), UP)
+    if lost in facts.nodes_known_off:
+        alone = build_plan(evolve(goal, degraded=True), facts, ledger)
+        if _plan_has_steps(alone):
+            return _advise_degraded_start(alone, lost)
+        return (
+            alone.refused.advice
+            if alone.refused is not None and alone.refused.rule == UNSURE
+            else _advise_restoring_lost_node(facts, lost, alone)
+        )
+    if goal.stack is None:
+        return _advice_without_fencing(goal, facts, lost, ledger)
+    if fencing_mode(goal) == "none" or not _are_fence_scripts_installed(facts):
+        return _advise_restoring_lost_node(facts, lost)
+    alone = build_plan(evolve(goal, degraded=True), _facts_as_if_fenced(facts, lost), ledger)
+    if _any_node_awaits_fencing(facts) or (_plan_has_steps(alone) and alone.refused is None):
+        return advise_fencing(goal, facts, lost)
+    if alone.refused is not None and alone.refused.rule == UNSURE:
+        return _as_risky_alternative(advise_fencing(goal, facts, lost), lost, alone.refused.advice.cost)
+    return _advise_restoring_lost_node(facts, lost, alone)
+
+
+def _advice_without_fencing(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger) -> Advice:
+    """Nothing kept the lost node from writing alone, so only a person can choose to go on without it."""
+    ours_to_promote = (
+        one
+        for one in goal.resources
+        if lost in one.nodes and not one.tie_breaker and find_resource_manager(facts, one.name) is None
+    )
+    found = next(
+        (
+            advice
+            for one in ours_to_promote
+            if (advice := advise_manual_promotion(facts, one, lost, ledger)) is not None
+        ),
+        None,
+    )
+    if found is None:
+        return _advise_restoring_lost_node(facts, lost)
+    return (
+        _as_risky_alternative(found, lost, found.cost)
+        if found.first is not None and found.first.kind is ManualTaskKind.SWITCH_OFF
+        else found
+    )
+
+
+def _as_risky_alternative(advice: Advice, lost: str, cost: str) -> Advice:
+    """The same advice as a choice beside the way that loses nothing."""
+    words = (
+        f"if you can, switch {lost} on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} "
+        "has no power"
+    )
+    return evolve(
+        advice, reason=f"to go on without {lost}", cost=cost, first=ManualTask(ManualTaskKind.DECIDE, words, lost)
+    )
+
+
+def _plan_has_steps(found: Plan) -> bool:
+    return any(item.step is not None for item in found.items)
+
+
+def _are_fence_scripts_installed(facts: ClusterFacts) -> bool:
+    """`fence` and `fence-ack` run a script on the other node, which `up` writes there."""
+    return not any(
+        node.layer("files").state is Layer.DOWN and not _has_configured_drbd(node) for node in facts.nodes if node.sides
+    )
+
+
+def _has_configured_drbd(node: NodeFacts) -> bool:
+    """Its files are then only older than ours, and do their work."""
+    return any(side.configured for _, side in node.sides)
+
+
+def _any_node_awaits_fencing(facts: ClusterFacts) -> bool:
+    return any(
+        node.fencing or any(side.suspended and not is_primary_without_quorum(side) for _, side in node.sides)
+        for node in facts.nodes
+    )
+
+
+def _facts_as_if_fenced(facts: ClusterFacts, lost: str) -> ClusterFacts:
+    """What the other nodes would show after `fence` or `fence-ack`."""
+
+    def with_lost_node_marked_off(node: NodeFacts) -> NodeFacts:
+        return evolve(node, off=(*node.off, lost), fencing=()) if node.reachable else node
+
+    return ClusterFacts(tuple(map(with_lost_node_marked_off, facts.nodes)))
+
+
+def advise_fencing(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
+    """Have a node switched off by its agent, or by a person if there is no agent that works."""
+    agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
+    if fencing_mode(goal) == "agent" and not agent_failed:
+        cost = (
+            ""
+            if _any_node_awaits_fencing(facts)
+            else f"If clients still reach {lost}, the other node lacks their newest writes"
+        )
+        return Advice(
+            f"to switch {lost} off, so that the other node can continue", orchestrate_command("fence", lost), cost=cost
+        )
+    return Advice(
+        command=orchestrate_command("fence-ack", lost),
+        cost=f"If {lost} is still running, both nodes will write, and data will be lost",
+        first=ManualTask(ManualTaskKind.SWITCH_OFF, f"make sure that {lost} has no power", lost),
+    )
+
+
+def _advise_degraded_start(alone: Plan, lost: str) -> Advice:
+    promotes = any(item.step is not None and item.step.do is Action.PROMOTE_ALONE for item in alone.items)
+    cost = f"If the link broke before {lost} stopped, what {lost} wrote in between is missing" if promotes else ""
+    return Advice(describe_plan_purpose(alone), orchestrate_command("up", "--degraded"), cost=cost)
+
+
+def _advise_restoring_lost_node(facts: ClusterFacts, lost: str, alone: Plan | None = None) -> Advice:
+    """`alone`: the plan without that node, if there can be one."""
+    if lost in facts.nodes_known_off:
+        task = ManualTask(
+            ManualTaskKind.SWITCH_ON, f"switch {lost} on. If it is on already, repair the network to it", lost
+        )
+    else:
+        task = ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {lost} on, or repair the network to it", lost)
+    serves = any(side.role is Role.PRIMARY for node in facts.nodes for _, side in node.sides)
+    if alone is not None and alone.refused is not None and not serves:
+        task = evolve(task, words=f"{task.words}. The other node cannot serve alone: {alone.refused.evidence}")
+    return Advice(command=UP, first=task)

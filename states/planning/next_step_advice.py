@@ -1,0 +1,114 @@
+"""The one thing to do next. It is read off the plan of `up`, so it cannot promise what `up` will not do."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.diagnosis import Cause, Diagnosis, diagnose
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, Refused, RunLedger, WantedResource
+from states.model.link_views import facts_for_link
+from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, advice_for_status_or_alarm
+from states.model.service_checks import failed_check_advice
+from states.model.state_enums import Role
+from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
+from states.planning.lost_node_advice import advice_for_lost_node
+from states.planning.plan import build_plan
+from states.planning.plan_summary import describe_plan_purpose
+from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
+
+CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
+"""`up` would wait for an event that these causes keep from coming."""
+CAUSES_THAT_FAIL_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER, Cause.NO_DEVICE})
+"""`up` would try a step that these causes make fail."""
+SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
+"""`recover-splitbrain` also works on a resource that another program manages."""
+
+
+def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Advice | None:
+    """What to do next; None if everything runs. `goal`: that of a plain `up`."""
+    ledger = ledger or RunLedger()
+    if (unserved := failed_check_advice(facts)) is not None:
+        return unserved
+    if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
+        return advice_for_status_or_alarm(advice_for_lost_node(goal, facts, ledger))
+    return advice_while_io_frozen(goal, facts) or _advice_from_up_plan(goal, facts, ledger)
+
+
+def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:
+    found = build_plan(goal, facts, ledger)
+    troubles = _diagnose_unhealthy_links(goal, facts)
+    hindrance = next((one for one in troubles if one.kind in CAUSES_THAT_FAIL_UP), None)
+    if hindrance is not None:
+        return hindrance.advice
+    stuck = _advice_if_wait_cannot_end(goal, facts, troubles) if found.items and found.items[0].step is None else None
+    if stuck is not None:
+        return advice_for_status_or_alarm(stuck)
+    if any(item.step is not None for item in found.items):
+        return Advice(describe_plan_purpose(found), UP)
+    if found.items:
+        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, found.items[0].what))
+    if (
+        found.refused is not None
+        and found.refused.rule == OTHER_MANAGER
+        and any(one.kind in SPLIT_BRAIN_CAUSES for one in troubles)
+    ):
+        return next(one.advice for one in troubles if one.kind in SPLIT_BRAIN_CAUSES)
+    if found.refused is not None and not _is_healthy_under_other_manager(found.refused, troubles, goal, facts):
+        return advice_for_status_or_alarm(found.refused.advice)
+    return advice_for_status_or_alarm(troubles[0].advice) if troubles else _advice_if_no_primary_wanted(goal, facts)
+
+
+def _diagnose_unhealthy_links(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
+    """What is wrong between any two copies."""
+    links = [
+        link
+        for wanted in goal.resources
+        if wanted.name not in goal.leave
+        for link in wanted.node_pair_links or (wanted,)
+    ]
+    found = (
+        diagnose(Pair.from_facts(facts_for_link(facts, link) if link.is_link else facts, link, RunLedger()), facts)
+        for link in links
+    )
+    return [one for one in found if one.kind is not Cause.HEALTHY]
+
+
+def _is_healthy_under_other_manager(
+    refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts
+) -> bool:
+    """Another program is in charge, or the owner of a resource with three copies is, and nothing is wrong."""
+    only_watched = refused.rule == "cannot-describe" and any(
+        one.nodes_if_more_than_two and one.as_found for one in goal.resources
+    )
+    return (
+        (refused.rule == OTHER_MANAGER or only_watched)
+        and not troubles
+        and not any(_has_no_primary(one, facts) for one in goal.resources)
+    )
+
+
+def _advice_if_wait_cannot_end(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
+    """`up` would begin with a wait. What to do if that wait cannot end by itself, else None."""
+    stuck = next((one for one in troubles if one.kind in CAUSES_THAT_BLOCK_WAITING), None)
+    return advice_while_locks_await_fencing(goal, facts) if stuck is None else stuck.advice
+
+
+def _advice_if_no_primary_wanted(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    """`up` has nothing to do, because cluster.toml asks for no Primary, and so the data cannot be used."""
+    wanted = next((one for one in goal.resources if not one.primaries and _has_no_primary(one, facts)), None)
+    if wanted is None:
+        return None
+    task = ManualTask(ManualTaskKind.EDIT_CONFIG, f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml")
+    promoted = build_plan(
+        evolve(goal, resources=tuple(evolve(one, primaries=1) if one is wanted else one for one in goal.resources)),
+        facts,
+    )
+    if not promoted.items and promoted.refused is not None:
+        return None if promoted.refused.rule == OTHER_MANAGER else advice_for_status_or_alarm(promoted.refused.advice)
+    return Advice(f"then, {describe_plan_purpose(promoted)}", UP, first=task)
+
+
+def _has_no_primary(wanted: WantedResource, facts: ClusterFacts) -> bool:
+    return all(side.role is not Role.PRIMARY for side in facts.resource_sides(wanted.name, wanted.nodes))

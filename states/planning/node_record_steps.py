@@ -1,0 +1,150 @@
+"""Steps that only write down on a node what is known about its copy, so that no later command needs this one's
+journal."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import permutations
+
+from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum
+from states.model.copy_age import is_older_generation, is_outdated_or_inconsistent, last_shared_generation
+from states.model.facts import ClusterFacts, Side
+from states.model.generation_identifiers import SERVED_ALONE, same_generation
+from states.model.goal import Action, ReadySteps, RunState, Step, WantedResource
+from states.model.state_enums import DiskState, Role
+from states.model.volume_views import facts_per_volume, volume_numbers
+from states.rules.backing_disk_repair import NOTE_DISK_USE_ROW, is_disk_use_unrecorded
+from states.rules.invariants import find_step_violation
+
+
+def pending_record_steps(run: RunState) -> ReadySteps | None:
+    """What the nodes have not written down yet, of all resources; None if there is nothing."""
+    found = (
+        record_steps_for_resource(run, wanted) for wanted in run.goal.resources if wanted.name not in run.goal.leave
+    )
+    steps = tuple(step for one in found if one is not None for step in one.steps)
+    return ReadySteps(steps) if steps else None
+
+
+def record_steps_for_resource(run: RunState, wanted: WantedResource) -> ReadySteps | None:
+    """The same for one resource. A run tries each record once. With more than two copies, DRBD's quorum keeps an old
+    one from serving."""
+    facts, ledger = run.facts, run.ledger
+    nodes = [facts.node(name) for name in wanted.nodes]
+    if (
+        wanted.node_pair_links
+        or ledger.in_flight
+        or run.goal.consents
+        or any(node.recovery_record(wanted.name) for node in nodes)
+    ):
+        return None
+    strange = {node.name for node in nodes if not node.reachable or node.user or node.hostname not in ("", node.name)}
+    steps: dict[str, Step] = {}
+    for step in _steps_for_missing_records(run, wanted):
+        tried = ledger.uptime_when_sent(step.key) is not None
+        if (
+            step.node not in strange
+            and not tried
+            and find_step_violation(facts, step, wanted, run.goal, ledger=ledger) is None
+        ):
+            steps.setdefault(step.node, step)
+    return ReadySteps(tuple(steps.values())) if steps else None
+
+
+def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterator[Step]:
+    facts = run.facts
+    views = facts_per_volume(facts, wanted.name)
+    for number, view in zip(volume_numbers(facts, wanted.name) if len(views) > 1 else (None,), views, strict=True):
+        for side, peer in permutations(view.resource_sides(wanted.name, wanted.nodes)):
+            if is_disk_use_unrecorded(side):
+                yield Step(
+                    Action.NOTE_USE,
+                    side.node,
+                    wanted.name,
+                    because=NOTE_DISK_USE_ROW.because,
+                    event=NOTE_DISK_USE_ROW.event,
+                    volume=number,
+                )
+            about = wanted.for_volume(number) if number is not None else wanted
+            others = [one.node(side.node).side(wanted.name) for one in views if one is not view]
+            markable = _may_be_marked_outdated(side, peer) and not any(
+                map(_may_have_own_changes, others)
+            )  # the step marks all volumes
+            if markable and (
+                _peer_serves_without_this_side(run, side, peer) or _peer_seen_with_newer_data(run, about, side, peer)
+            ):
+                yield Step(
+                    Action.OUTDATE,
+                    side.node,
+                    wanted.name,
+                    because=f"{peer.node} has newer data",
+                    event="outdate",
+                    expect=str(side.identifiers or ""),
+                )
+            if _is_lone_primary_unrecorded(facts, side, peer):
+                yield Step(
+                    Action.NOTE_ALONE,
+                    side.node,
+                    wanted.name,
+                    because=f"it serves while {peer.node} is off",
+                    event="note_alone",
+                )
+
+
+def _may_have_own_changes(side: Side) -> bool:
+    """DRBD keeps a bitmap identifier for as long as the peer lacks writes of this volume."""
+    return side.identifiers is None or side.identifiers.bitmap != 0
+
+
+def _may_be_marked_outdated(side: Side, peer: Side) -> bool:
+    """It claims to have good data, and nothing uses that."""
+    if (
+        has_quorum_and_peer_io_fails(side) and peer.role is Role.PRIMARY
+    ):  # that one may be about to lose its quorum. If it keeps it, DRBD marks this side
+        return False
+    if side.configured is None or side.connected or side.role is Role.PRIMARY or is_outdated_or_inconsistent(side):
+        return False
+    if side.attached:
+        return side.disk in (DiskState.UP_TO_DATE, DiskState.CONSISTENT)
+    return side.identifiers is not None and not (side.holders or side.grown or side.elsewhere or side.trying)
+
+
+def _peer_serves_without_this_side(run: RunState, side: Side, peer: Side) -> bool:
+    """A service goes on without this side. DRBD 9's identifiers would show that only after the next write."""
+    goal = run.goal
+    alone = peer.role is Role.PRIMARY and peer.trying and not peer.connected and not is_primary_without_quorum(peer)
+    watched = goal.unasked and goal.stack is not None and goal.stack.profile == "service"
+    return watched and alone and side.disk is DiskState.UP_TO_DATE and side.trying
+
+
+def _peer_seen_with_newer_data(run: RunState, wanted: WantedResource, side: Side, peer: Side) -> bool:
+    """The other node shows newer data now, or did when it was last seen. A journal that is merely old proves
+    nothing."""
+    own = side.identifiers
+    if own is None:
+        return False
+    if run.facts.node(peer.node).reachable:  # a run that can connect the two makes the record needless
+        stuck = not run.goal.unasked or (side.trying and peer.trying)
+        return (
+            stuck
+            and peer.identifiers is not None
+            and not is_outdated_or_inconsistent(peer)
+            and is_older_generation(own, peer.identifiers)
+        )
+    known = {node: found for label, node, found in run.ledger.newest if label == wanted.drbdadm_name}
+    theirs = known.get(peer.node)
+    if (
+        theirs is not None and theirs.current == SERVED_ALONE
+    ):  # what it wrote then has not come here: this side would have no such past
+        return own.bitmap == 0 and side.node in known and same_generation(known[side.node].current, own.current)
+    return theirs is not None and is_older_generation(own, theirs)
+
+
+def _is_lone_primary_unrecorded(facts: ClusterFacts, side: Side, peer: Side) -> bool:
+    """It is Primary while the other node is known to be off, and its record is missing or of an earlier time."""
+    serves = (
+        side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE and not side.connected and not side.suspended
+    )
+    if not serves or peer.node not in facts.nodes_known_off or side.identifiers is None:
+        return False
+    return side.alone_since is None or not same_generation(side.alone_since, last_shared_generation(side.identifiers))

@@ -1,0 +1,70 @@
+"""What a plan is for, in the few words that stand before `orchestrate up` in a piece of advice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from states.diagnosis.formatting import join_with_and
+from states.model.goal import Action, Step
+from states.planning.plan import Plan
+
+PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})
+PURPOSE_BY_STEP_KIND = {
+    Action.RETIRE: "stop what cluster.toml no longer names",
+    Action.ADJUST: "put the wished settings into force",
+    Action.RECORD_SERVICE: "record on the nodes what each service is made of",
+}
+MAX_NAMES_SHOWN = 3
+"""Names in one list. More are counted."""
+
+
+def describe_plan_purpose(found: Plan) -> str:
+    """The furthest that a plan with steps gets. One that ends before its goal says so."""
+    steps = [item.step for item in found.items if item.step is not None]
+    said = _describe_main_outcome(steps)
+    return f"to {said}" if found.refused is None else f"to {said}, and to learn what is needed after that"
+
+
+def _describe_main_outcome(steps: list[Step]) -> str:
+    promoted = [step for step in steps if step.do in PROMOTES]
+    started = [step for step in steps if step.do is Action.START_LAYER and not step.resource]
+    connected = [step for step in steps if step.do is Action.CONNECT]
+    if promoted:
+        nodes = dict.fromkeys(step.node for step in promoted)
+        each = (
+            f"{_join_names_abbreviated([step for step in promoted if step.node == node], _resource_of_step)} Primary "
+            f"on {node}"
+            for node in nodes
+        )
+        same = len({(step.resource, step.node) for step in promoted}) == len(nodes) * len(
+            {step.resource for step in promoted}
+        )
+        roles = (
+            f"{_join_names_abbreviated(promoted, _resource_of_step)} Primary on {join_with_and(nodes)}"
+            if same
+            else join_with_and(each)
+        )
+        return f"make {roles}{', and to start what uses it' if started else ''}"
+    if connected:
+        return f"connect {_join_names_abbreviated(connected, _resource_of_step)}"
+    kind = next((do for do in PURPOSE_BY_STEP_KIND if any(step.do is do for step in steps)), None)
+    if kind is not None and (kind is Action.RETIRE or not started):
+        return PURPOSE_BY_STEP_KIND[kind]
+    if len({step.layer for step in started}) > 1:
+        return f"start what is not running on {_join_names_abbreviated(started, lambda step: step.node)}"
+    if steps[-1].do is Action.NOTE_USE:
+        return f"record on {steps[-1].node} that its disk is in use below DRBD"
+    return (started or steps)[-1].description
+
+
+def _resource_of_step(step: Step) -> str:
+    return step.resource
+
+
+def _join_names_abbreviated(steps: list[Step], name: Callable[[Step], str]) -> str:
+    names = list(dict.fromkeys(map(name, steps)))
+    return join_with_and(
+        names
+        if len(names) <= MAX_NAMES_SHOWN
+        else [*names[: MAX_NAMES_SHOWN - 1], f"{len(names) - MAX_NAMES_SHOWN + 1} more"]
+    )

@@ -1,0 +1,323 @@
+"""A service runs on one node: what runs of it on another one is stopped, before and beside the way up.
+
+A move is the way up with another node as its goal (`Wanted.to`). Nothing is stopped for a node that could not take the
+service over.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.machines.layer_state import (
+    describe_layer_using_resource,
+    is_layer_down,
+    node_to_run_service,
+    quorum_takeover_node,
+)
+from states.machines.quorum import has_quorum_and_peer_io_fails
+from states.model.facts import LayerFact
+from states.model.goal import (
+    Action,
+    Decision,
+    Direction,
+    FreshFactsNeeded,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunState,
+    Step,
+    Waiting,
+    WantedResource,
+)
+from states.model.profiles import LayerStack, PlacedLayer
+from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import DiskState, Layer, Role
+from states.model.volume_views import facts_per_volume
+from states.planning.degraded import refuse_stop_of_last_good_copy
+from states.planning.expected_effects import facts_after_step
+from states.planning.stack_layers import decide_stack
+from states.planning.tie_breaker import promote_side_with_quorum
+from states.rules.invariants import RULES, find_step_violation
+from states.rules.rule import RuleContext, advise_install_or_repair, advise_repair_on_node
+
+MOVABLE_DISK_STATES = frozenset({DiskState.UP_TO_DATE, DiskState.DISKLESS})
+"""Disks of a pair whose role may move. Without a disk, a node uses that of the other one."""
+
+
+def stop_layers_above_resource(run: RunState, wanted: WantedResource) -> Decision | None:
+    """What has to stop above a resource before anything else is done to it; None if nothing has to."""
+    standing_on = (
+        describe_layer_using_resource(run.goal, run.facts, wanted) if run.goal.direction is Direction.DOWN else ""
+    )
+    if standing_on:
+        return refuse_stop_of_last_good_copy(run, wanted) or Waiting(
+            "stack_stops", standing_on, None, wanted.name, wanted.nodes
+        )
+    return stop_service_on_other_nodes(run, wanted)
+
+
+def fence_lost_service_node(run: RunState, wanted: WantedResource) -> Decision | None:
+    """Have the node switched off that served and is lost. None if that is not this run's business, or nothing is
+    lost."""
+    goal, facts = run.goal, run.facts
+    lost = [
+        name for name in wanted.nodes if not facts.node(name).reachable and name not in goal.skipped_off_nodes(facts)
+    ]
+    if (
+        not goal.fences
+        or goal.direction is Direction.DOWN
+        or len(lost) != 1
+        or node_to_run_service(goal, facts, wanted) != lost[0]
+    ):
+        return None
+    other = next(name for name in wanted.nodes if name != lost[0])
+    lacking = _find_failed_prerequisite(run, wanted, other)
+    if lacking is not None:  # the lost one may come back by itself, and serve
+        return _failed_prerequisite_refusal(run, f"take {wanted.name} over on {other}", lacking, other)
+    return _decide_fence_step(
+        run, wanted, other, lost[0], f"{lost[0]} is lost, and has to be off before {other} may serve"
+    )
+
+
+def _decide_fence_step(run: RunState, wanted: WantedResource, node: str, victim: str, because: str) -> Decision | None:
+    """Have one node switch the other one off. None if that has failed, and DRBD's quorum is enough."""
+    facts = run.facts
+    step = Step(
+        Action.FENCE_PEER,
+        node,
+        wanted.name,
+        because=because,
+        says=victim,
+        event="fence_peer",
+        forced=facts.node(victim).reachable,
+    )
+    if step.key in run.ledger.in_flight:
+        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    if facts.node(node).side(wanted.name).identifiers is None and not facts.node(node).fresh:
+        return FreshFactsNeeded(
+            (node,), "its generation identifiers have to be read before it may take over", urgent=True
+        )
+    said = dict(run.ledger.failed).get(step.key)
+    if said is not None and has_quorum_and_peer_io_fails(facts.node(node).side(wanted.name)):
+        return None  # its power switch may have failed with it
+    if said is not None:
+        by_hand = Advice(
+            command=orchestrate_command("fence-ack", victim),
+            first=ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {victim} off by hand", victim),
+        )
+        return Refused("step-failed", step.description, said, by_hand, RefusalKind.FAILED)
+    violation = find_step_violation(facts, step, wanted, run.goal, ledger=run.ledger)
+    return ReadySteps((step,)) if violation is None else violation.to_refusal(step)
+
+
+def batch_follow_up_steps(run: RunState, found: ReadySteps) -> ReadySteps:
+    """These steps, with those of the same service and node that follow once these have done their work: a node carries
+    them out without being asked in between, and clients wait for less time. Each of them looks for what it stands on
+    before it acts."""
+    from states.planning.decide import decide
+
+    stack = run.goal.stack
+    if (
+        stack is None
+        or stack.profile != "service"
+        or not all(_is_service_move_step(stack, step) for step in found.steps)
+    ):
+        return found
+    lanes = {(step.node, _resource_of_step(stack, step)): step.execution_lane for step in found.steps}
+    facts, todo, known = run.facts, found.steps, {step.key for step in found.steps}
+    steps = list(todo)
+    while todo:
+        for step in todo:
+            facts = facts_after_step(facts, step, run.goal.resources.find(step.resource), stack)
+        answer = decide(run.goal, facts, run.ledger)
+        more = [
+            step
+            for step in (answer.steps if isinstance(answer, ReadySteps) else ())
+            if step.key not in known and _is_service_move_step(stack, step)
+        ]
+        todo = tuple(
+            evolve(step, follows=lanes[step.node, _resource_of_step(stack, step)])
+            for step in more
+            if (step.node, _resource_of_step(stack, step)) in lanes
+        )
+        steps += todo
+        known |= {step.key for step in todo}
+    return ReadySteps(tuple(steps))
+
+
+ROLE_CHANGE_STEPS = frozenset({Action.FENCE_PEER, Action.PROMOTE, Action.PROMOTE_ALONE, Action.DEMOTE})
+
+
+def _is_service_move_step(stack: LayerStack, step: Step) -> bool:
+    """It is about the role of a resource, or a layer that moves with it, and can be repeated."""
+    return not step.destructive and (
+        step.do in ROLE_CHANGE_STEPS if step.resource else stack.layer_by_name(step.layer).spec.single
+    )
+
+
+def _resource_of_step(stack: LayerStack, step: Step) -> str:
+    return step.resource or stack.layer_by_name(step.layer).resource
+
+
+def restart_without_peer(run: RunState) -> Decision | None:
+    """What can be started again on a node that serves, while its peer cannot be seen; None if there is nothing."""
+    goal, facts = run.goal, run.facts
+    if goal.stack is None or goal.stack.profile != "service" or goal.direction is Direction.DOWN:
+        return None
+    dark = frozenset(
+        f"{one.name} on {node}" for one in goal.stack.layers for node in one.nodes if not facts.node(node).reachable
+    )
+    answer = decide_stack(evolve(run, goal=evolve(goal, leave=goal.leave | dark)))
+    return answer if isinstance(answer, ReadySteps) else None
+
+
+def stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decision | None:
+    """Stop what runs of a resource's service where it is not to run; None if nothing does."""
+    goal, facts = run.goal, run.facts
+    if goal.stack is None or goal.direction is Direction.DOWN:
+        return None
+    own = tuple(one for one in goal.stack.layers_on_resource(wanted.name) if one.spec.single)
+    to = node_to_run_service(goal, facts, wanted) if own else ""
+    outvoted = bool(own) and quorum_takeover_node(facts, wanted) == to
+    leaves = (
+        evolve(goal, still=False) if outvoted else goal
+    ).leaves_layer_alone  # the resource itself cannot go on before they have stopped
+    for node in goal.participating_nodes(wanted.nodes, facts) if own else ():
+        running = [one for one in own if one.spec.stop and not is_layer_down(facts.node(node).layer(one.name))]
+        side = facts.node(node).side(wanted.name)
+        serves = side.role is Role.PRIMARY and not outvoted
+        if node == to or (serves and not side.connected and not wanted.to):
+            continue  # two that served without each other are split: people decide what stays
+        held = _refuse_if_stop_failed(run, wanted, node, running)
+        if held is not None or (outvoted and any(leaves(one.name, node) for one in running)):
+            around = _take_over_by_fence_or_quorum(run, wanted, node, to, outvoted=outvoted)
+            if around is not None or held is not None:
+                return around or held
+        if not running or any(leaves(one.name, node) for one in running):
+            continue
+        if serves and not run.ledger.in_flight:
+            unfit = refuse_unfit_move_target(run, wanted, to)
+            if unfit is not None:
+                return unfit
+        answer = decide_stack(
+            evolve(run, goal=evolve(goal.for_stopping_victim(node), stack=evolve(goal.stack, layers=own)))
+        )
+        if isinstance(answer, ReadySteps):
+            forced = goal.unasked or outvoted or wanted.forced
+            return ReadySteps(tuple(evolve(step, because=f"{to} is to serve", forced=forced) for step in answer.steps))
+        hangs = (
+            outvoted and not run.ledger.in_flight and not isinstance(answer, FreshFactsNeeded)
+        )  # clients do not wait for a node that cannot write
+        return (_take_over_by_fence_or_quorum(run, wanted, node, to, outvoted=outvoted) if hangs else None) or answer
+    return None
+
+
+def _refuse_if_stop_failed(
+    run: RunState, wanted: WantedResource, node: str, running: list[PlacedLayer]
+) -> Refused | None:
+    """The stop or demotion that has failed on a node in this run, while what it was to end is still there."""
+    steps = [Step(Action.STOP_LAYER, node, "", one.name) for one in running]
+    steps += (
+        [Step(Action.DEMOTE, node, wanted.name)] if run.facts.node(node).side(wanted.name).role is Role.PRIMARY else []
+    )
+    failed = dict(run.ledger.failed)
+    step = next((step for step in steps if step.key in failed), None)
+    if step is None:
+        return None
+    return Refused(
+        "step-failed",
+        step.description,
+        failed[step.key],
+        advise_install_or_repair(run.facts.node(node)),
+        RefusalKind.FAILED,
+        f"{step.layer} on {node}" if step.layer else "",
+    )
+
+
+def _take_over_by_fence_or_quorum(
+    run: RunState, wanted: WantedResource, node: str, to: str, *, outvoted: bool
+) -> Decision | None:
+    """The way to serve although a node cannot stop the service: fence it, or go on by DRBD's quorum. None if there is
+    no such way."""
+    side = run.facts.node(to).side(wanted.name)
+    if (
+        node in run.facts.node(to).off
+        and run.ledger.uptime_when_sent(Step(Action.FENCE_PEER, to, wanted.name).key) is not None
+    ):
+        return Waiting("answers", f"{node} was switched off, and DRBD has to notice that", None, wanted.name)
+    if (
+        run.goal.fences
+        and side.role is not Role.PRIMARY
+        and run.facts.node(node).side(wanted.name).role is Role.PRIMARY
+    ):
+        fencing = _decide_fence_step(
+            run, wanted, to, node, f"{node} cannot stop the service, and has to be off before {to} may serve"
+        )
+        if fencing is not None and not isinstance(fencing, Refused):
+            return fencing
+    return promote_side_with_quorum(run, wanted, side) if outvoted else None
+
+
+def refuse_unfit_move_target(run: RunState, wanted: WantedResource, to: str) -> Refused | None:
+    """Why this node could not take over what moves with the resource, as far as it can be told before anything is
+    stopped."""
+    what, asked_for = f"move {wanted.name} to {to}", evolve(wanted, to=to)
+    for facts in facts_per_volume(run.facts, wanted.name):
+        found = RULES["promote-up-to-date"].check(
+            RuleContext(facts, Step(Action.PROMOTE, to, wanted.name), asked_for, run.goal, run.ledger)
+        )
+        if (
+            found is None
+            and facts.node(to).side(wanted.name).disk is DiskState.DISKLESS
+            and _is_service_up_on_other_node(run, wanted, to)
+        ):
+            found = (
+                f"its disk is {DiskState.DISKLESS.value}",
+                Advice(
+                    command=UP, first=ManualTask(ManualTaskKind.REPLACE_DISK, f"repair or replace the disk of {to}", to)
+                ),
+            )
+        if found is not None:
+            return Refused("promote-up-to-date", what, *found)
+        ill = next(
+            (name for name in wanted.nodes if facts.node(name).side(wanted.name).disk not in MOVABLE_DISK_STATES), ""
+        )
+        if ill:  # stopped, the service might start nowhere
+            return Refused(
+                "promote-up-to-date",
+                what,
+                f"the disk of {ill} is {facts.node(ill).side(wanted.name).disk.value}",
+                Advice(
+                    "to see its state",
+                    STATUS,
+                    first=ManualTask(ManualTaskKind.WAIT, f"wait until {ill} has all the data", ill),
+                ),
+            )
+    lacking = _find_failed_prerequisite(run, wanted, to)
+    return None if lacking is None else _failed_prerequisite_refusal(run, what, lacking, to)
+
+
+def _failed_prerequisite_refusal(run: RunState, what: str, lacking: LayerFact, node: str) -> Refused:
+    return Refused(
+        "layer-failed",
+        what,
+        f"{lacking.name} there is Failed: {lacking.detail}",
+        advise_install_or_repair(run.facts.node(node), advise_repair_on_node(node)),
+        RefusalKind.FAILED,
+    )
+
+
+def _is_service_up_on_other_node(run: RunState, wanted: WantedResource, to: str) -> bool:
+    """All of the service runs on the other node."""
+    layers = run.goal.stack.layers_on_resource(wanted.name) if run.goal.stack is not None else ()
+    others = [name for name in wanted.nodes if name != to]
+    return all(
+        run.facts.node(name).layer(one.name).state is Layer.UP for name in others for one in layers if one.spec.single
+    )
+
+
+def _find_failed_prerequisite(run: RunState, wanted: WantedResource, to: str) -> LayerFact | None:
+    """What a service needs on a node before it can run there, and does not find."""
+    layers = run.goal.stack.layers_on_resource(wanted.name) if run.goal.stack is not None else ()
+    seen = (run.facts.node(to).layer(one.name) for one in layers if one.spec.single and not one.spec.data)
+    return next((fact for fact in seen if fact.state is Layer.FAILED), None)

@@ -1,0 +1,205 @@
+"""What a recovery from split brain does next: the rows of its table, turned into steps and judged. None: the resource's
+own machine goes on from here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from states.machines import split_brain_recovery
+from states.machines.split_brain_recovery import SplitBrainCase, current_recovery_stage, recovery_case_for
+from states.model.discard_consent import RecoveryRecord
+from states.model.facts import Side
+from states.model.goal import (
+    PER_VOLUME_STEPS,
+    Action,
+    Decision,
+    FreshFactsNeeded,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunLedger,
+    RunState,
+    Step,
+    Waiting,
+    WantedResource,
+)
+from states.model.state_enums import Recovery, TransitionTrigger
+from states.model.state_table import OnNodes, Row, next_row_towards_goal
+from states.rules.invariants import find_step_violation
+from states.rules.rule import REPAIR
+
+R = Recovery
+REMEDY: dict[Recovery, tuple[str, str]] = {
+    # stage       rule                            what to type next
+    R.CONFIRMED: (
+        "no-discard-without-consent",
+        "orchestrate recover-splitbrain {} --plan; then name the victim with --victim",
+    ),
+    R.REFUSED: (
+        "look-before-connect",
+        "this is no split brain; to see what it is and what to type: orchestrate status",
+    ),
+    R.SUSPECTED: ("fresh-facts", "to see which node could not be read: orchestrate status"),
+}
+
+
+def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Step, ...]) -> Decision | None:
+    """The next step of this resource's recovery, after its layers' `moves`; None where there is none, or where the rest
+    is the ordinary way up."""
+    ledger = run.ledger
+    case = recovery_case_for(run, wanted)
+    if case is None:
+        return None
+    now = current_recovery_stage(case)
+    parted_again = now is R.REFUSED and any(
+        case.node_recovery_records
+    )  # the two had met: the ordinary way up looks before it connects
+    if now is R.RESTORED and case.running_cluster_managers:
+        return GoalReached()  # the rest is its manager's
+    if (
+        now in (R.RESYNCING, R.RESTORED, R.VICTIM_FENCED)
+        or (now is R.REFUSED and case.pair.has_unobserved_side)
+        or parted_again
+    ):
+        return None
+    if any(side.suspended for side in case.pair.sides):
+        return None  # said, and refused, in the resource's own words
+    if ledger.in_flight and any(f":{wanted.name}:" in key for key in ledger.in_flight):
+        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    stale = tuple(
+        side.node
+        for side in case.both_sides
+        if any(one.identifiers is None for one in side.each) and not run.facts.node(side.node).fresh
+    )
+    if stale:
+        return FreshFactsNeeded(stale, "the generation identifiers have to be read")
+    row = next_row_towards_goal(split_brain_recovery.TABLE, now, R.RESTORED, run.goal.direction, case)
+    if row is None:
+        return _refusal_for_stage(case, now)
+    if moves:  # a node that was switched off has not even its module
+        return ReadySteps(moves)
+    if row.by is TransitionTrigger.AWAITED:
+        return _wait_for_recovery_event(case, row)
+    return _check_and_issue_steps(case, row, ledger)
+
+
+def _refusal_for_stage(case: SplitBrainCase, now: Recovery) -> Decision:
+    rule, remedy = REMEDY[now]
+    name = case.pair.wanted.name
+    words = (f"{side.node} {side.role.value}/{side.disk.value}" for side in case.both_sides)
+    sides = "; ".join(words)
+    if now is R.CONFIRMED:
+        seen = (
+            f"the data has changed since {case.consent.victim} was chosen as the victim, so that choice is no longer "
+            f"valid: {sides}"
+        )
+    elif now is R.REFUSED:
+        ends = [f"{one.predicted_handshake.verdict.value}: {one.predicted_handshake.why}" for one in case.volume_pairs]
+        seen = f"{sides}; connecting would end in {'; '.join(dict.fromkeys(ends))}"
+    else:
+        seen = sides
+    return Refused(rule, f"recover {name}", seen, remedy.format(name))
+
+
+def _wait_for_recovery_event(case: SplitBrainCase, row: Row) -> Decision:
+    wanted = case.pair.wanted
+    if row.event == "evacuated":
+        return Waiting("stack_stops", case.layer_running_on_victim, None, wanted.name, (case.consent.victim,))
+    return Waiting(row.event, row.because, wanted.connect_deadline, wanted.name, wanted.nodes)
+
+
+def _check_and_issue_steps(case: SplitBrainCase, row: Row, ledger: RunLedger) -> Decision:
+    """Judge the row's steps and hand them out."""
+    steps = []
+    for step in _steps_for_row(case, row):
+        failed = dict(ledger.failed).get(step.key)
+        what = step.description
+        if failed is not None:
+            return Refused("step-failed", what, failed, REPAIR, RefusalKind.FAILED)
+        violation = find_step_violation(case.facts, step, case.pair.wanted, case.goal, row.rules, ledger)
+        if violation is not None:
+            return Refused(violation.rule, what, violation.evidence, violation.advice)
+        steps.append(step)
+    return ReadySteps(tuple(steps))
+
+
+def _steps_for_row(case: SplitBrainCase, row: Row) -> list[Step]:
+    if row.step is None:
+        raise ValueError(f"{row.event}: a row of ours without a step")
+    sides = {OnNodes.VICTIM: (case.victim_side,), OnNodes.SURVIVOR: (case.survivor_side,)}.get(row.on, case.both_sides)
+    common = Step(
+        row.step,
+        "",
+        case.pair.wanted.name,
+        because=row.because,
+        event=row.event,
+        says=_step_payload_text(case, row.step),
+    )
+    steps = [
+        step
+        for side in sides
+        if _node_still_needs_step(case, row.step, side.node)
+        for step in _steps_for_side(side, common)
+    ]
+    return [
+        evolve(step, peer=case.pair.wanted.peer_of(step.node)) if step.do in (Action.CONNECT, Action.DISCARD) else step
+        for step in steps
+    ]
+
+
+def _steps_for_side(side: Side, step: Step) -> Iterator[Step]:
+    """The step on one side: on each of several volumes that is without its disk, or on the resource."""
+    if not side.volumes or step.do not in PER_VOLUME_STEPS:
+        expect = " ".join(str(one.identifiers) for one in side.each if one.identifiers)
+        yield evolve(step, node=side.node, expect=expect, replaces=side.configured is True)
+        return
+    for one in side.volumes:
+        if not one.attached:
+            yield evolve(
+                step,
+                node=side.node,
+                expect=str(one.identifiers or ""),
+                replaces=one.configured is True,
+                volume=one.volume,
+            )
+
+
+def _node_still_needs_step(case: SplitBrainCase, do: Action, node: str) -> bool:
+    """The node has not written down yet what it is to write down."""
+    record = case.facts.node(node).recovery_record(case.pair.wanted.name)
+    if do is Action.RECORD_CONSENT:
+        return (
+            record is None or not record.consent.is_same_decision(case.consent) or record.consent.by != case.consent.by
+        )
+    if do is Action.RECORD_ARCHIVE:
+        return record is None or record.saved != case.verified_archive_path
+    if do is Action.PAUSE_MANAGER:
+        return any(name == node and not (fact.paused and fact.ours) for name, fact in case.running_cluster_managers)
+    if do is Action.RESUME_MANAGER:
+        return any(name == node and fact.ours for name, fact in case.running_cluster_managers)
+    return do is not Action.FORGET or record is not None
+
+
+def _step_payload_text(case: SplitBrainCase, do: Action) -> str:
+    """What is written down, or the name of the consent."""
+    record = RecoveryRecord(case.consent)
+    if do in (Action.PAUSE_MANAGER, Action.RESUME_MANAGER):
+        return next(fact.called for _, fact in case.running_cluster_managers)
+    if do is Action.RECORD_CONSENT:
+        known = next(
+            (
+                one
+                for one in case.node_recovery_records
+                if one is not None and one.consent.is_same_decision(case.consent)
+            ),
+            record,
+        )
+        return evolve(known, consent=case.consent).to_line()
+    return (
+        record.with_archive_path(case.verified_archive_path).to_line()
+        if do is Action.RECORD_ARCHIVE
+        else case.consent.identifiers_token
+    )

@@ -1,0 +1,490 @@
+"""What the stack does next: the layers above and beside DRBD, up from the lowest, down from the top, on all nodes at
+once.
+
+Which layers there are is `stacks`' data, how one layer moves is `layer`'s table, what may never be is in `stack_rules`.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+from attrs import evolve
+
+from states.machines import layer as layers
+from states.machines.layer_state import (
+    can_side_serve_layer,
+    effective_layer_fact,
+    is_layer_down,
+    node_to_run_service,
+    stack_with_services_placed,
+)
+from states.model.facts import ClusterFacts, LayerFact, NodeFacts
+from states.model.goal import (
+    Action,
+    Decision,
+    Direction,
+    FreshFactsNeeded,
+    Goal,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunLedger,
+    RunState,
+    Step,
+    Waiting,
+    WantedResource,
+)
+from states.model.profiles import LayerStack, PlacedLayer, unclustered_samba_warning
+from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advice
+from states.model.state_enums import Layer, Role, TransitionTrigger
+from states.model.state_table import Row, next_row_towards_goal
+from states.planning.one_destructive_step import CLAIM_DEADLINE_SECONDS
+from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
+from states.rules.rule import KEEP_DATA, advise_install_or_repair
+from states.rules.stack_layers import find_layer_step_violation, layer_running_on_other_node
+
+
+def decide_stack(run: RunState) -> Decision:
+    """The next steps of every layer on every node, or why there are none. Without a stack: Reached."""
+    goal, facts = run.goal, run.facts
+    stack = goal.stack
+    if stack is None:
+        return GoalReached()
+    strange = next(
+        (node for node in facts.nodes if node.name in stack.voters and node.hostname not in ("", node.name)), None
+    )
+    if strange is not None:
+        return hostname_mismatch_refusal(strange)
+    if goal.direction is Direction.UP:
+        return (
+            _stop_layers_for_restart(run, stack)
+            or _StackPlanner(goal, facts, run.ledger, stack_with_services_placed(goal, facts)).decide_start_steps()
+        )
+    return _StackPlanner(goal, facts, run.ledger, stack).decide_stop_steps()
+
+
+def _stop_layers_for_restart(run: RunState, stack: LayerStack) -> Decision | None:
+    """Stop the layers that are to be restarted, once in a run. The way up then starts them. None if none has to
+    stop."""
+    goal, facts = run.goal, run.facts
+    for wanted in goal.resources if stack.profile == "service" and not goal.still else ():
+        node = node_to_run_service(goal, facts, wanted)
+        lowest = wanted.restart or _failed_mount_to_remount(run, stack, wanted, node)
+        if not lowest or run.ledger.uptime_when_sent(Step(Action.STOP_LAYER, node, "", lowest).key) is not None:
+            continue
+        own = (stack.layer_by_name(lowest), *stack.layers_above(lowest))
+        if any(goal.leaves_layer_alone(one.name, node) for one in own) or is_layer_down(facts.node(node).layer(lowest)):
+            continue
+        answer = _StackPlanner(
+            goal.for_stopping_victim(node), facts, run.ledger, evolve(stack, layers=own)
+        ).decide_stop_steps()
+        if not isinstance(answer, ReadySteps):
+            return answer
+        because = f"{lowest} does not work, and is started again"
+        return ReadySteps(tuple(evolve(step, because=because, forced=goal.unasked) for step in answer.steps))
+    return None
+
+
+def _failed_mount_to_remount(run: RunState, stack: LayerStack, wanted: WantedResource, node: str) -> str:
+    """The mount of a service that takes no write, if a person's `up` can mount it anew; else "". A supervisor would
+    rather move it."""
+    goal, facts = run.goal, run.facts
+    known = all(facts.node(name).reachable for name in goal.participating_nodes(wanted.nodes, facts))
+    mounts = (
+        one for one in stack.layers_on_resource(wanted.name) if one.spec.name == "mount" and known and not goal.unasked
+    )
+    failed = (one for one in mounts if facts.node(node).layer(one.name).state is Layer.FAILED)
+    return next((one.name for one in failed if can_side_serve_layer(goal, facts, one, node)), "")
+
+
+class _StackPlanner:
+    """One decision about the whole stack."""
+
+    def __init__(self, goal: Goal, facts: ClusterFacts, ledger: RunLedger, stack: LayerStack) -> None:
+        self.goal, self.facts, self.ledger, self.stack = goal, facts, ledger, stack
+
+    @cached_property
+    def nodes_with_mounts(self) -> frozenset[str]:
+        """Nodes where a file system is mounted, or may be: nothing is taken away from who is served."""
+        mounts = [
+            (placed.name, node) for placed in self.stack.layers if placed.spec.name == "mount" for node in placed.nodes
+        ]
+        return frozenset(node for name, node in mounts if not is_layer_down(self.facts.node(node).layer(name)))
+
+    def decide_start_steps(self) -> Decision:
+        """Every layer whose needs are met is started; what is started already is waited for."""
+        steps: list[Step] = []
+        waiting: Waiting | None = None
+        missing: list[tuple[PlacedLayer, str]] = []
+        for placed, node in () if self.goal.still else self._layer_node_pairs(self.stack.layers):
+            if self._is_unreachable_quorum_node(node) or self.goal.leaves_layer_alone(placed.name, node):
+                continue
+            fact = effective_layer_fact(self.stack, self.facts, placed, node)
+            early = fact.state is Layer.UP and self._why_started_out_of_order(placed, node)
+            if fact.state is Layer.UP and not early:
+                continue
+            missing.append((placed, node))
+            if early:
+                answer = self._stop_layer_if_unused(placed, node, f"it was started before what it needs: {early}")
+                if isinstance(answer, Refused | Waiting):
+                    return answer
+                steps += answer
+                continue
+            if not self._is_ready_to_start(placed, node):
+                continue
+            made = self._wait_for_shared_layer_creation(placed)
+            if made is not None:
+                waiting = waiting or made
+                continue
+            row = next_row_towards_goal(layers.TABLE, fact.state, Layer.UP, Direction.UP, placed.spec)
+            if row is None:
+                return self._decide_for_stuck_layer(placed, node, fact)
+            if placed.spec.renews and fact.state is Layer.FAILED and not self._has_nothing_running_above(placed, node):
+                continue
+            if row.by is TransitionTrigger.AWAITED:
+                waiting = waiting or Waiting(
+                    row.event,
+                    f"{placed.name} on {node} is {fact.state.value}: {fact.detail}",
+                    placed.spec.deadline,
+                    "",
+                    (node,),
+                    placed.name,
+                )
+                continue
+            step = self._make_layer_step(Action.START_LAYER, placed, node, placed.spec.because, row.event)
+            answer = self._check_and_issue_step(step, row.rules)
+            if isinstance(answer, Refused | Waiting):
+                return answer
+            steps += answer
+        return self._final_decision(steps, waiting, missing)
+
+    def decide_stop_steps(self) -> Decision:
+        """Every layer nothing stands on any more is stopped."""
+        steps: list[Step] = []
+        waiting: Waiting | None = None
+        missing: list[tuple[PlacedLayer, str]] = []
+        for placed, node in self._layer_node_pairs(tuple(reversed(self.stack.layers))):
+            if self._is_unreachable_quorum_node(node):
+                continue
+            fact = self.facts.node(node).layer(placed.name)
+            if not placed.spec.stop or is_layer_down(fact):
+                continue
+            missing.append((placed, node))
+            if not self._has_nothing_running_above(placed, node):
+                continue
+            row = next_row_towards_goal(layers.TABLE, fact.state, Layer.DOWN, Direction.DOWN, placed.spec)
+            if row is None:
+                return self._decide_for_stuck_layer(placed, node, fact)
+            if row.by is TransitionTrigger.AWAITED:
+                waiting = waiting or Waiting(
+                    row.event,
+                    f"{placed.name} on {node} is {fact.state.value}: {fact.detail}",
+                    placed.spec.deadline,
+                    "",
+                    (node,),
+                    placed.name,
+                )
+                continue
+            answer = self._stop_layer_if_unused(placed, node, "nothing uses it any more", row)
+            if isinstance(answer, Refused | Waiting):
+                return answer
+            steps += answer
+        return self._final_decision(steps, waiting, missing)
+
+    def _layer_node_pairs(self, order: tuple[PlacedLayer, ...]) -> list[tuple[PlacedLayer, str]]:
+        acting = self.goal.participating_nodes(self.stack.nodes, self.facts)
+        return [(placed, node) for placed in order for node in placed.nodes if node in acting]
+
+    def _is_unreachable_quorum_node(self, node: str) -> bool:
+        """A node without storage that cannot be seen: nobody waits for it, and the goal is not reached without it."""
+        return node in self.stack.voters and not self.facts.node(node).reachable
+
+    def _make_layer_step(self, do: Action, placed: PlacedLayer, node: str, because: str, event: str) -> Step:
+        return Step(do, node, "", placed.name, because, event=event)
+
+    def _stop_layer_if_unused(
+        self, placed: PlacedLayer, node: str, because: str, row: Row | None = None
+    ) -> list[Step] | Refused | Waiting:
+        """Stop it, if nothing stands on it on this node."""
+        if not self._has_nothing_running_above(placed, node):
+            return []
+        step = self._make_layer_step(Action.STOP_LAYER, placed, node, because, row.event if row is not None else "stop")
+        return self._check_and_issue_step(step, row.rules if row is not None else ("stop-from-top",))
+
+    def _why_started_out_of_order(self, placed: PlacedLayer, node: str) -> str:
+        """What a running layer needs and has not, in words: a boot script or a hand started it out of order."""
+        if not placed.spec.stop or node in self.nodes_with_mounts:
+            return ""
+        if placed.spec.volume and any(
+            self._is_step_in_flight(Action.START_LAYER, self.stack.layer_by_name(need), node) for need in placed.needs
+        ):
+            return ""  # clvmd's script activates the volumes before it ends
+        below = [
+            need for need in self.stack.layers_below(placed.name) if not need.spec.once and not need.spec.file
+        ]  # who runs has read his files
+        states = [(need, self.facts.node(node).layer(need.name).state) for need in below]
+        return ", ".join(
+            f"{need.name} is {state.value}"
+            for need, state in states
+            if state is Layer.DOWN or (state is Layer.FAILED and not need.spec.parts)
+        )  # its other parts still serve
+
+    def _is_ready_to_start(self, placed: PlacedLayer, node: str) -> bool:
+        """What it needs on this node is there; what is made once is made by the first node that can."""
+        if placed.spec.data and not can_side_serve_layer(self.goal, self.facts, placed, node):
+            return False
+        if placed.spec.single and layer_running_on_other_node(self.goal, self.facts, placed, node):
+            return False
+        below = self.stack.layers_below(placed.name)
+        if any(effective_layer_fact(self.stack, self.facts, need, node).state is not Layer.UP for need in below):
+            return False
+        if any(self._is_step_in_flight(Action.STOP_LAYER, need, node) for need in below):
+            return False
+        if placed.spec.copied and not any(
+            self.facts.node(one).layer(placed.name).state is Layer.UP for one in placed.nodes
+        ):
+            return node == self._node_to_create_layer(placed)
+        if placed.spec.together and not all(self._could_start_on_node(placed, other) for other in placed.nodes):
+            return False
+        if placed.spec.joint:
+            return node == self._node_to_create_layer(placed) and self._is_ready_on_all_nodes(placed)
+        return not placed.spec.once or node == self._node_to_create_layer(placed)
+
+    def _is_step_in_flight(self, do: Action, placed: PlacedLayer, node: str) -> bool:
+        """Such a step is on its way, and how that layer was seen is not how it will be."""
+        return bool(self.ledger.in_flight) and Step(do, node, "", placed.name).key in self.ledger.in_flight
+
+    def _wait_for_shared_layer_creation(self, placed: PlacedLayer) -> Waiting | None:
+        """Wait until a shared layer (volume group, file system) is completely made, also on the other nodes.
+
+        It is seen before it is whole: a group's maker starts its locks last, and a file system's superblock may reach
+        the disk before the rest of it.
+        """
+        for need in self.stack.layers_below(placed.name):
+            for node in need.nodes if need.spec.once else ():
+                step = Step(Action.START_LAYER, node, "", need.name)
+                if step.key in self.ledger.in_flight:
+                    return Waiting("answers", "steps are being carried out", None)
+                if any(
+                    claim.running and claim.resource == step.claim_subject for claim in self.facts.node(node).claims
+                ):
+                    return self._wait_for_running_step(step, node)
+        return None
+
+    def _wait_for_running_step(self, step: Step, node: str) -> Waiting:
+        return Waiting(
+            "claim_ends", f"{step.layer} is still being made on {node}", CLAIM_DEADLINE_SECONDS, "", (node,), step.layer
+        )
+
+    def _could_start_on_node(self, placed: PlacedLayer, node: str) -> bool:
+        """It runs there, or all that it needs there is Up. Who cannot be seen could; the rule says what is wrong with
+        that."""
+        if node not in self.goal.participating_nodes(placed.nodes, self.facts) or not self.facts.node(node).reachable:
+            return True
+        if self.facts.node(node).layer(placed.name).state is not Layer.DOWN:
+            return True
+        return all(
+            effective_layer_fact(self.stack, self.facts, need, node).state is Layer.UP
+            for need in self.stack.layers_below(placed.name)
+        )
+
+    def _is_ready_on_all_nodes(self, placed: PlacedLayer) -> bool:
+        """Wherever the volume is active, this node's copy of what is below has been made."""
+        copies = [one for one in self.stack.layers_below(placed.name) if one.spec.copied and one.spec.data]
+        return all(
+            self.facts.node(node).layer(one.name).state is Layer.UP
+            for one in copies
+            for node in self.goal.participating_nodes(one.nodes, self.facts)
+            if self._may_lower_layers_be_up(one, node)
+        )
+
+    def _may_lower_layers_be_up(self, placed: PlacedLayer, node: str) -> bool:
+        """What it stands on directly is there, or may be: also while it is being started."""
+        starting = any(Step(Action.START_LAYER, node, "", need).key in self.ledger.in_flight for need in placed.needs)
+        return starting or not any(is_layer_down(self.facts.node(node).layer(need)) for need in placed.needs)
+
+    def _node_to_create_layer(self, placed: PlacedLayer) -> str | None:
+        """The first node, in the order of the file, that serves the data."""
+        able = (node for node in placed.nodes if node in self.goal.participating_nodes(self.stack.nodes, self.facts))
+        return next((node for node in able if can_side_serve_layer(self.goal, self.facts, placed, node)), None)
+
+    def _has_nothing_running_above(self, placed: PlacedLayer, node: str) -> bool:
+        """Nothing that needs it is running on this node; no Primary is left where it carries the role."""
+        stops = [one for one in self.stack.layers_above(placed.name) if one.spec.stop and node in one.nodes]
+        if any(
+            not is_layer_down(self.facts.node(node).layer(one.name))
+            or self._is_step_in_flight(Action.START_LAYER, one, node)
+            for one in stops
+        ):
+            return False
+        if self.goal.direction is Direction.UP:  # nothing has the device open yet
+            return True
+        return not is_layer_needed_by_primary(self.stack, placed) or node_has_no_primary(
+            self.goal, self.facts.node(node)
+        )
+
+    def _node_still_running_step(self, step: Step) -> str | None:
+        """A node on which an earlier run's command for this layer has not ended."""
+        for node in self.facts.nodes:
+            if any(claim.running and claim.resource == step.claim_subject for claim in node.claims):
+                return node.name
+        return None
+
+    def _check_and_issue_step(self, step: Step, rules: tuple[str, ...]) -> list[Step] | Refused | Waiting:
+        if step.key in self.ledger.in_flight:
+            return []
+        claim = self._node_still_running_step(step)
+        if claim is not None:
+            return self._wait_for_running_step(step, claim)
+        seen = dict(self.ledger.failed).get(step.key)
+        what = step.description
+        if seen is not None:
+            return Refused(
+                "step-failed",
+                what,
+                seen,
+                advise_install_or_repair(self.facts.node(step.node)),
+                RefusalKind.FAILED,
+                f"{step.layer} on {step.node}",
+            )
+        violation = find_layer_step_violation(self.facts, step, self.goal, rules)
+        if violation is not None:
+            return Refused(
+                violation.rule,
+                what,
+                violation.evidence,
+                violation.advice,
+                violation.kind,
+                f"{step.layer} on {step.node}",
+            )
+        return [step]
+
+    def _decide_for_stuck_layer(self, placed: PlacedLayer, node: str, fact: LayerFact) -> Decision:
+        """No row leads on from what was seen."""
+        if self.ledger.in_flight:
+            return Waiting("answers", "steps are being carried out", None)
+        if not self.facts.node(node).fresh:
+            return FreshFactsNeeded(
+                (node,), f"{placed.name} there is {fact.state.value}, and something has happened since"
+            )
+        machine = f"{placed.name} on {node}"
+        what, evidence = f"{self.goal.direction.value} {machine}", f"it is {fact.state.value}: {fact.detail}"
+        if placed.spec.once and fact.state is Layer.FAILED:
+            return Refused("no-mkfs-over-data", what, evidence, KEEP_DATA, machine=machine)
+        rule, remedy = REMEDY_BY_LAYER_STATE.get(fact.state, REMEDY_BY_LAYER_STATE[Layer.UNKNOWN])
+        advice = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, remedy.format(node), node))
+        advice = advise_install_or_repair(self.facts.node(node), advice) if placed.spec.name == "packages" else advice
+        return Refused(rule, what, evidence, advice, RefusalKind.FAILED, machine)
+
+    def _final_decision(
+        self, steps: list[Step], waiting: Waiting | None, missing: list[tuple[PlacedLayer, str]]
+    ) -> Decision:
+        if steps:
+            return ReadySteps(tuple(steps))
+        if not missing:
+            silent = next(
+                (
+                    node
+                    for node in self.goal.participating_nodes(self.stack.nodes, self.facts)
+                    if self._is_unreachable_quorum_node(node)
+                ),
+                None,
+            )
+            if silent is None or self.stack.profile == "service":  # a service has no layer on its tie-breaker
+                return GoalReached(self._safety_warnings())
+            return self._unreachable_node_refusal(silent)
+        if self.ledger.in_flight:
+            return Waiting("answers", "steps are being carried out", None)
+        if waiting is not None:
+            return waiting
+        placed, node = missing[0]
+        lacking = self._describe_what_blocks_layer(placed, node)
+        remedy = (
+            f"to restart it with all that uses it: {RESTART_ALL_ADVICE}"
+            if not lacking and self.goal.direction is Direction.UP
+            else REPAIR_LOWEST_LAYER_ADVICE
+        )
+        return Refused(
+            "layer-needs-lower",
+            f"{self.goal.direction.value} {placed.name} on {node}",
+            lacking or self._describe_blocked_restart(placed, node),
+            remedy,
+            RefusalKind.FAILED,
+            f"{placed.name} on {node}",
+        )
+
+    def _unreachable_node_refusal(self, node: str) -> Decision:
+        """All the others are there."""
+        remedy = (
+            f"the other nodes are done; make {node} reachable. "
+            f"{advice_for_unreachable_node(self.goal, self.facts, node)}"
+        )
+        return Refused(
+            "unknown-is-not-down",
+            f"{self.goal.direction.value} corosync on {node}",
+            f"{node} cannot be reached: {self.facts.node(node).why}",
+            remedy,
+            RefusalKind.UNREACHABLE,
+            f"corosync on {node}",
+        )
+
+    def _safety_warnings(self) -> tuple[str, ...]:
+        """What is up and yet not as safe as people may think."""
+        if self.goal.direction is Direction.DOWN or self.stack.profile == "service":
+            return ()
+        fencing = {
+            "none": "there is no fencing (accept_no_fencing): if the nodes lose each other, both go on writing",
+            "manual": (
+                "fencing is by hand: if the nodes lose each other, both stop until you type `orchestrate fence-ack "
+                "NODE`"
+            ),
+        }
+        return tuple(
+            text for text in (fencing.get(self.stack.fencing, ""), unclustered_samba_warning(self.stack)) if text
+        )
+
+    def _describe_what_blocks_layer(self, placed: PlacedLayer, node: str) -> str:
+        """What a layer that cannot move waits for, in words; "" if only its users keep it from being restarted."""
+        if self.goal.direction is Direction.DOWN:
+            return f"{', '.join(one.name for one in self.stack.layers_above(placed.name))} or a Primary still needs it"
+        if placed.spec.data and not can_side_serve_layer(self.goal, self.facts, placed, node):
+            side = self.facts.node(node).side(placed.resource)
+            return f"{placed.resource} there is {side.role.value} and {side.disk.value}"
+        lower = (self.stack.layer_by_name(need) for need in placed.needs)
+        facts = [(need.name, effective_layer_fact(self.stack, self.facts, need, node)) for need in lower]
+        return ", ".join(
+            f"{name} is {fact.state.value}: {fact.detail}" for name, fact in facts if fact.state is not Layer.UP
+        )
+
+    def _describe_blocked_restart(self, placed: PlacedLayer, node: str) -> str:
+        seen = self.facts.node(node)
+        user = next(
+            (one.name for one in self.stack.layers_above(placed.name) if seen.layer(one.name).state is Layer.UP),
+            "something",
+        )
+        return f"it has to be restarted ({seen.layer(placed.name).detail}), but {user} uses it"
+
+
+RESTART_ALL_ADVICE = "orchestrate down, then orchestrate up"
+REPAIR_LOWEST_LAYER_ADVICE = "repair the lowest layer that is not Up; to see it: orchestrate status"
+REMEDY_BY_LAYER_STATE: dict[Layer, tuple[str, str]] = {
+    # state         rule               what a person has to do; {} is the node
+    Layer.FAILED: ("layer-failed", "remove the cause on {}"),
+    Layer.HUNG: ("layer-hung", "remove the cause of the hang on {}, as `orchestrate explain 'a hung layer'` describes"),
+    Layer.UNKNOWN: ("fresh-facts", "on {}, remove the cause that `orchestrate status --why` shows"),
+}
+
+
+def is_layer_needed_by_primary(stack: LayerStack, placed: PlacedLayer) -> bool:
+    """A Primary needs it, or something it carries is needed by a Primary."""
+    return placed.spec.holds_role or any(one.spec.holds_role for one in stack.layers_above(placed.name))
+
+
+def node_has_no_primary(goal: Goal, node: NodeFacts) -> bool:
+    """Every wanted side on this node was seen not to be Primary."""
+    return all(
+        node.side(wanted.name).role is Role.SECONDARY or node.side(wanted.name).configured is False
+        for wanted in goal.resources
+        if node.name in wanted.nodes
+    )

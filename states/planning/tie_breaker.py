@@ -1,0 +1,220 @@
+"""The third node of a resource: it has no disk, and votes in DRBD's quorum.
+
+It is joined before a side becomes Primary, and stopped last. The pair does not wait for a tie-breaker that cannot be
+seen; with it, a side that has lost the other one may serve.
+"""
+
+from __future__ import annotations
+
+from states.machines.layer_state import quorum_takeover_node
+from states.machines.quorum import has_quorum_and_peer_io_fails, has_quorum_without_peer
+from states.machines.split_brain_recovery import STAGES_BEFORE_RECONNECT, current_recovery_stage, recovery_case_for
+from states.model.facts import PeerLink, Side
+from states.model.fast_evolve import evolve
+from states.model.goal import (
+    Action,
+    Decision,
+    Direction,
+    FreshFactsNeeded,
+    GoalReached,
+    ReadySteps,
+    RefusalKind,
+    Refused,
+    RunState,
+    Step,
+    Waiting,
+    WantedResource,
+)
+from states.model.state_enums import ConnectionState, Layer, Role
+from states.planning.drbd_prerequisites import prerequisite_start_steps, rules_for_layer_step
+from states.rules.config import UNUSABLE_DEFINITION_RULES
+from states.rules.invariants import find_step_violation
+from states.rules.node_reachability import hostname_mismatch_refusal
+from states.rules.rule import REPAIR
+
+LAYERS = ("config", "module", "port")
+"""What it needs of DRBD's layers. It may also start at boot: without data nothing can go wrong."""
+TIE_BREAKER_FOUND_EVENT = "tie_breaker_found"
+IDLE = (ConnectionState.MISSING, ConnectionState.STAND_ALONE, ConnectionState.UNKNOWN, ConnectionState.DISCONNECTING)
+_JOIN = "DRBD's quorum needs its vote when a node is lost"
+_LAST = "no other node needs its vote any more"
+_ALONE = "it has quorum and the other node cannot be seen, so the other node cannot write"
+
+
+def add_tie_breaker_steps(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
+    """The decision about a pair, with what its tie-breaker needs."""
+    goal, name = run.goal, wanted.tie_breaker
+    if isinstance(answer, Refused) and answer.kind is RefusalKind.UNREACHABLE:
+        answer = _promote_survivor_by_quorum(run, wanted) or answer
+    left = not name or (goal.unasked and run.facts.node(name).maintenance != "") or isinstance(answer, FreshFactsNeeded)
+    if left or (isinstance(answer, Refused) and answer.kind is RefusalKind.RULE):
+        return answer
+    case = recovery_case_for(run, wanted)
+    if case is not None and current_recovery_stage(case) in STAGES_BEFORE_RECONNECT:
+        return answer  # the victim is taken down, and DRBD would not let it in before it has the other side's data
+    lacks = (
+        _decide_tie_breaker_start(run, wanted)
+        if goal.direction is Direction.UP
+        else _decide_tie_breaker_stop(run, wanted, answer)
+    )
+    if not isinstance(lacks, ReadySteps):
+        return (
+            lacks
+            if isinstance(answer, GoalReached) and not isinstance(lacks, GoalReached)
+            else _merge_warnings(answer, lacks)
+        )
+    unsent = tuple(step for step in lacks.steps if step.key not in run.ledger.in_flight)
+    others = answer.steps if isinstance(answer, ReadySteps) else ()
+    steps = (
+        *(step for step in others if step.do is not Action.PROMOTE),
+        *unsent,
+    )  # its vote is there before it is needed
+    return ReadySteps(steps) if steps else Waiting("answers", "steps are being carried out", None, wanted.name)
+
+
+def _merge_warnings(answer: Decision, lacks: Decision) -> Decision:
+    """The pair has reached its goal, and something is to be said of its tie-breaker."""
+    if isinstance(answer, GoalReached) and isinstance(lacks, GoalReached) and lacks.warnings:
+        return GoalReached((*answer.warnings, *lacks.warnings))
+    return answer
+
+
+def _decide_tie_breaker_start(run: RunState, wanted: WantedResource) -> Decision:
+    """What is to be done until it votes."""
+    goal, facts, name = run.goal, run.facts, wanted.tie_breaker
+    node = facts.node(name)
+    if not node.reachable:
+        seen = f"the tie-breaker {name} cannot be reached: {node.why}"
+        if goal.unasked or goal.degraded or wanted.to:
+            return GoalReached((f"{seen}. If another node is lost, {wanted.name} stops",))
+        return Refused(
+            "unknown-is-not-down",
+            f"up {wanted.name} on {name}",
+            seen,
+            f"{wanted.name} works without it until another node is lost. Make {name} reachable, then run the same "
+            "command again",
+            RefusalKind.UNREACHABLE,
+        )
+    if node.hostname not in ("", name):
+        return hostname_mismatch_refusal(node)
+    own = node.side(wanted.name)
+    if own.defined is not None and own.defined.rule in UNUSABLE_DEFINITION_RULES:
+        return Refused(own.defined.rule, f"up {wanted.name} on {name}", own.defined.seen, own.defined.remedy)
+    if (new := quorum_takeover_node(facts, wanted)) and facts.node(new).side(wanted.name).role is Role.PRIMARY:
+        return GoalReached()  # DRBD lets the older Primary in only after it has stepped down
+    steps = prerequisite_start_steps(run, wanted, (name,), LAYERS)
+    there = all(node.layer_for_resource(layer, wanted.name).state is Layer.UP for layer in ("config", "module"))
+    if there and (
+        not own.configured or len(own.links) < len(wanted.nodes) or any(link.connection in IDLE for link in own.links)
+    ):
+        steps += (Step(Action.TIE, name, wanted.name, because=_JOIN, event="tie"),)
+    sides = [facts.node(one).side(wanted.name) for one in wanted.nodes if facts.node(one).reachable]
+    steps += tuple(
+        Step(Action.TIE, side.node, wanted.name, because=_JOIN, event="tie")
+        for side in sides
+        if there and _needs_tie_breaker_connect(side, wanted)
+    )
+    return _check_and_issue_steps(run, wanted, steps) or _wait_for_tie_breaker_link(run, wanted, sides)
+
+
+def _needs_tie_breaker_connect(side: Side, wanted: WantedResource) -> bool:
+    """Its disk is up, and it does not look for the tie-breaker. With it comes the quorum. A Primary that serves alone
+    would have none, and could not write any more: the other copy comes first."""
+    if side.role is Role.PRIMARY and not side.connected and side.on_no_quorum != wanted.on_no_quorum:
+        return False
+    return side.attached and (side.tie is None or side.tie.connection in IDLE)
+
+
+def _check_and_issue_steps(run: RunState, wanted: WantedResource, steps: tuple[Step, ...]) -> Decision | None:
+    """The steps; the first one's failure, or the rule that it would break; None without any."""
+    for step in steps:
+        failed = dict(run.ledger.failed).get(step.key)
+        if failed is not None:
+            return Refused("step-failed", step.description, failed, REPAIR, RefusalKind.FAILED)
+        rules = rules_for_layer_step(run.facts, step) if step.layer else ()
+        violation = find_step_violation(run.facts, step, wanted, run.goal, rules, run.ledger)
+        if violation is not None:
+            return violation.to_refusal(step)
+    return ReadySteps(steps) if steps else None
+
+
+def _wait_for_tie_breaker_link(run: RunState, wanted: WantedResource, sides: list[Side]) -> Decision:
+    """Wait until each side with a disk is connected to it."""
+    away = [
+        side.node
+        for side in sides
+        if side.attached and (side.tie is None or side.tie.connection is not ConnectionState.CONNECTED)
+    ]
+    if not away or run.ledger.in_flight:
+        return GoalReached()
+    why = f"{' and '.join(away)} and the tie-breaker {wanted.tie_breaker} look for each other"
+    return Waiting(TIE_BREAKER_FOUND_EVENT, why, wanted.connect_deadline, wanted.name, (*away, wanted.tie_breaker))
+
+
+def _decide_tie_breaker_stop(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
+    """Going down, it is the last one."""
+    name, facts = wanted.tie_breaker, run.facts
+    asked = name in run.goal.only if run.goal.only else isinstance(answer, GoalReached)
+    own = facts.node(name).side(wanted.name)
+    if not asked or not facts.node(name).reachable or not own.configured:
+        return GoalReached()
+    return (
+        _check_and_issue_steps(run, wanted, (Step(Action.UNTIE, name, wanted.name, because=_LAST, event="untie"),))
+        or GoalReached()
+    )
+
+
+def _promote_survivor_by_quorum(run: RunState, wanted: WantedResource) -> Decision | None:
+    """One node cannot be seen. The other one may serve if DRBD's quorum is with it."""
+    seen = [run.facts.node(name).side(wanted.name) for name in wanted.nodes if run.facts.node(name).reachable]
+    if run.goal.direction is Direction.DOWN or not wanted.primaries or len(seen) != 1:
+        return None
+    return promote_side_with_quorum(run, wanted, seen[0])
+
+
+def promote_side_with_quorum(run: RunState, wanted: WantedResource, side: Side) -> Decision | None:
+    """Make this side Primary without the other one. None if DRBD's quorum is not with it."""
+    service = (
+        run.goal.stack is not None
+        and run.goal.stack.profile == "service"
+        and run.goal.stack.layers_on_resource(wanted.name)
+    )
+    if not (has_quorum_and_peer_io_fails(side) if service else has_quorum_without_peer(side)):
+        return None
+    if side.role is Role.PRIMARY:  # nothing more can be done, and a supervisor has not failed
+        return GoalReached((f"{wanted.name} is served by {side.node} alone",)) if run.goal.unasked else None
+    if side.identifiers is None and not run.facts.node(side.node).fresh:
+        return FreshFactsNeeded((side.node,), "the generation identifiers have to be read", urgent=True)
+    expect = str(side.identifiers) if side.identifiers else ""
+    step = Step(
+        Action.PROMOTE_ALONE, side.node, wanted.name, because=_ALONE, event="take_over", expect=expect, replaces=True
+    )
+    if step.key in run.ledger.in_flight:
+        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    return _check_and_issue_steps(run, wanted, (step,))
+
+
+# -- what a plan expects of it -----------------------------------------------------------------------------------------
+
+
+def side_after_tie_breaker_step(side: Side, step: Step, wanted: WantedResource) -> Side:
+    """The side after a step of this module."""
+    if step.do is Action.UNTIE:
+        return evolve(side, configured=False, links=())
+    link = ConnectionState.CONNECTING
+    if step.node == wanted.tie_breaker:
+        return evolve(side, configured=True, links=tuple([_make_peer_link(name, link) for name in wanted.nodes]))
+    return evolve(side, tie=_make_peer_link(wanted.tie_breaker, link), on_no_quorum=wanted.on_no_quorum, in_force=None)
+
+
+def side_with_links_connected(side: Side) -> Side:
+    """The side once it is connected to the others."""
+    tie = None if side.tie is None else evolve(side.tie, connection=ConnectionState.CONNECTED)
+    return evolve(
+        side, tie=tie, links=tuple([evolve(link, connection=ConnectionState.CONNECTED) for link in side.links])
+    )
+
+
+def _make_peer_link(peer: str, connection: ConnectionState) -> PeerLink:
+    unknown = Side("")
+    return PeerLink(peer, -1, connection, unknown.replication, unknown.peer_role, unknown.peer_disk, None)

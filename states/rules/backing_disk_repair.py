@@ -1,0 +1,134 @@
+"""What `up` mends by itself below the pair's table: a backing disk that something else has, or had, behind DRBD's back.
+
+Boot scripts and hands activate a volume group on the disk below DRBD. Where nothing of it was mounted it is taken away
+again, and that side counts as old from then on, whatever DRBD says: seen on real kernels, Connected, UpToDate, no block
+marked, and `verify` found ten that differ. What was mounted may hold what somebody wrote: that is for a human.
+"""
+
+from __future__ import annotations
+
+from states.handshake import HandshakeVerdict
+from states.machines.resource_pair import Pair
+from states.model.facts import Side
+from states.model.generation_identifiers import MetadataFlag
+from states.model.goal import Action, Direction
+from states.model.remedy import UP as TYPE_UP
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import MetadataState, TransitionTrigger
+from states.model.state_enums import Resource as S
+from states.model.state_table import OnNodes, Row
+
+_NOTE = "something else uses its backing disk; the node records that, because nothing shows it later"
+_RELEASE = "volumes are active on the backing disk, so DRBD cannot use it; none is mounted"
+_DISTRUST = "its backing disk was in use while DRBD was down, so it is copied again from the other side"
+UP, US, BASE = Direction.UP, TransitionTrigger.US, ("config", "module")
+#             event              from    to      by  step         on       when  rules                     layers  s
+# why  way
+NOTE_DISK_USE_ROW = Row("note_use", S.DOWN, S.DOWN, US, Action.NOTE_USE, OnNodes.EACH, None, (), (), None, _NOTE, UP)
+RELEASE = Row(
+    "release_backing",
+    S.DOWN,
+    S.DOWN,
+    US,
+    Action.RELEASE,
+    OnNodes.EACH,
+    None,
+    ("only-unused-volumes",),
+    (),
+    None,
+    _RELEASE,
+    UP,
+)
+DISTRUST = Row(
+    "distrust", S.DOWN, S.DOWN, US, Action.DISTRUST, OnNodes.EACH, None, ("peer-has-all",), BASE, None, _DISTRUST, UP
+)
+
+
+def choose_disk_repair_row(pair: Pair, side: Side) -> Row | None:
+    """The row that mends this side, where a look showed the need. Volumes are taken away only where the cluster has a
+    stack."""
+    if side.attached or side.configured is None:
+        return None
+    if side.holders:
+        return RELEASE if pair.wanted.repairs and is_held_only_by_device_mapper(side) else None
+    given_up = side.touched and (pair.wanted.repairs or side.let_go)
+    return (
+        DISTRUST
+        if given_up and side.metadata is MetadataState.VALID and why_overwrite_would_lose_data(pair, side) is None
+        else None
+    )
+
+
+def is_disk_use_unrecorded(side: Side) -> bool:
+    """Something has a disk with DRBD's metadata on it, and the node has not written that down yet."""
+    if not side.holders or side.attached:
+        return False
+    mounted = any(holder.startswith("mount:") for holder in side.holders)
+    return side.metadata is MetadataState.VALID and not (side.touched and (side.mounted_behind or not mounted))
+
+
+def advise_recording_disk_use(side: Side) -> Advice:
+    """What to type while the use of a disk is not written down. Once the use has ended, nothing shows it."""
+    return Advice(f"leave the disk as it is until {side.node} has recorded its use. To record it", TYPE_UP)
+
+
+def is_held_only_by_device_mapper(side: Side) -> bool:
+    """Only device mapper has the disk, and nothing of that is mounted."""
+    return bool(side.holders) and all(holder.startswith("dm-") for holder in side.holders)
+
+
+def why_overwrite_would_lose_data(pair: Pair, side: Side) -> str | None:
+    """Why this side's data may not be given up for the peer's; None where nothing DRBD knows of would be lost."""
+    peer = next(one for one in pair.sides if one is not side)
+    if side.mounted_behind:
+        return (
+            f"a file system on the disk of {side.node} was mounted behind DRBD's back, and what was written there is "
+            "on no other disk"
+        )
+    if peer.touched or peer.holders:
+        return f"the backing disk of {peer.node} was also in use"
+    if peer.identifiers is None or side.identifiers is None:
+        return "the generation identifiers of a side could not be read"
+    if not {MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE} <= peer.identifiers.flags:
+        return f"{peer.node} was not UpToDate when it was last seen"
+    mine = pair.sides.index(side)
+    if pair.predicted_handshake.verdict not in LOSSLESS_VERDICTS or pair.predicted_handshake.source == mine:
+        return f"{peer.node} does not have all of the data: {pair.predicted_handshake.why}"
+    return None
+
+
+LOSSLESS_VERDICTS = (HandshakeVerdict.IN_SYNC, HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC)
+
+
+def untrusted_disk_message(label: str, side: Side) -> tuple[str, str]:
+    """`touched_disk` in words."""
+    seen, advice = untrusted_disk_advice(label, side)
+    return seen, str(advice)
+
+
+def untrusted_disk_advice(label: str, side: Side) -> tuple[str, Advice]:
+    """What was seen of a disk that something else has used, and what to type next. Its data is kept until an operator
+    has saved it. `label`: the resource, or one of several volumes (r0/1)."""
+    seen = (
+        f"something else used the disk of {side.node} while DRBD was down there, so its data may differ, even if DRBD "
+        "says UpToDate"
+    )
+    if side.connected:
+        return seen, Advice(
+            "to compare both disks, and trust this one again if they are equal",
+            orchestrate_command("verify", label.partition("/")[0]),
+        )
+    if side.let_go:
+        return seen, Advice(command=TYPE_UP)
+    if side.attached:
+        return seen, Advice(
+            "to stop DRBD there, so that the disk can be copied again", orchestrate_command("down", "--node", side.node)
+        )
+    mark = f"/var/lib/orchestrate/touched/{label.replace('/', '+')}"
+    return seen, Advice(
+        "to allow that",
+        ("sh", "-c", f"echo kept >{mark}"),
+        side.node,
+        "The next `orchestrate up` will copy the other node's data over it",
+        ManualTask(ManualTaskKind.DECIDE, f"save what you need from the disk of {side.node}", side.node),
+    )

@@ -1,0 +1,220 @@
+"""Asked before anything else: can every node of a resource be seen, and is it the machine that it is taken for."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.model.facts import ClusterFacts, NodeFacts, Side
+from states.model.goal import Goal, RefusalKind, Refused, WantedResource
+from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.state_enums import ConnectionState, DiskState
+from states.model.volume_views import facts_per_volume
+from states.rules.stale_copy import first_manual_promote_advice
+
+
+def refuse_unreachable_node(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
+    """A node that cannot be seen counts as Primary and mounted, unless this run may do without it."""
+    for name in wanted.nodes:
+        node = facts.node(name)
+        if not node.reachable and name not in goal.skipped_off_nodes(facts):
+            return Refused(
+                "unknown-is-not-down",
+                f"{goal.direction.value} {wanted.name}",
+                f"{name} cannot be reached: {node.why}",
+                f"make {name} reachable. Until then `orchestrate` assumes that {name} uses the data. "
+                f"{advice_for_unreachable_node(goal, facts, name)}",
+                RefusalKind.UNREACHABLE,
+            )
+    return None
+
+
+def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> str:
+    """What else can be typed when a node cannot be reached. A node that shows any sign of running is not to be switched
+    off."""
+    again = f"orchestrate {goal.direction.value} --degraded"
+    heard = evidence_node_is_running(facts, name)
+    if heard:
+        return f"{name} is running: {heard}"
+    if name in facts.nodes_known_off:
+        return f"{name} is known to be off. To continue without it: `{again}`"
+    promote = first_manual_promote_advice(goal, facts, name)
+    if promote is not None:
+        return f"Without fencing, `orchestrate` cannot continue while {name} is unreachable: {promote}"
+    return how_to_fence_node(goal, name) + (
+        f" Then, to continue without it: `{again}`" if fencing_mode(goal) != "none" else ""
+    )
+
+
+def evidence_node_is_running(facts: ClusterFacts, name: str) -> str:
+    """What shows that a node runs which could not be looked at; "" if nothing does."""
+    return "it answers" if facts.node(name).answers else describe_drbd_connection_to(facts, name)
+
+
+def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:
+    """Which DRBD is connected to this node, in words; "" if none is. That two others are connected says nothing about
+    it."""
+    for other in [node for node in facts.nodes if node.name != name]:
+        for resource, side in other.sides:
+            named = [link for link in (*side.links, side.tie) if link is not None and link.peer == name]
+            peers = [one.name for one in facts.nodes if one is not other and resource in one.sides.index_by_name]
+            only = side.connected and not side.links and not named and name in (peers or [name])
+            if only or any(link.connection is ConnectionState.CONNECTED for link in named):
+                return f"{resource} on {other.name} is connected to it"
+    return ""
+
+
+def fencing_mode(goal: Goal) -> str:
+    """How nodes that are lost are dealt with: `agent`, `manual` or `none`; where there is no stack, nobody is there to
+    be told."""
+    return goal.stack.fencing if goal.stack is not None else "none"
+
+
+def how_to_fence_node(goal: Goal, node: str) -> str:
+    """What to do about a node that may be off. Without fencing there is no command to tell the cluster that it is
+    off."""
+    hint = (
+        f". To have fencing next time, write [node.{node}.fence]: orchestrate explain configuration"
+        if goal.stack is not None
+        else ""
+    )
+    return {
+        "agent": (
+            f"To switch {node} off: `orchestrate fence {node}`. If {node} has no power already: `orchestrate "
+            f"fence-ack {node}`."
+        ),
+        "manual": f"Switch {node} off by hand. When it has no power: `orchestrate fence-ack {node}`.",
+        "none": (
+            f"If {node} is off, switch it on. If it hangs, switch it off and on. Without fencing, `orchestrate` "
+            f"cannot continue while {node} is unreachable{hint}"
+        ),
+    }[fencing_mode(goal)]
+
+
+def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
+    """The machine at a node's address has another name than cluster.toml: another machine, or the same name spelt in
+    another way."""
+    what = f"every step on {node.name}"
+    name, host = node.name.lower(), node.hostname.lower()
+    if name == host or name.startswith(f"{host}.") or host.startswith(f"{name}."):
+        quoted = f'"{node.hostname}"' if "." in node.hostname else node.hostname
+        return Refused(
+            "right-node",
+            what,
+            f"the machine is called {node.hostname} (`uname -n`), and DRBD knows it only by that name",
+            f"in cluster.toml, replace {node.name} by {node.hostname} everywhere: [node.{quoted}]",
+        )
+    return Refused(
+        "right-node",
+        what,
+        f"the machine at its address is called {node.hostname} (`uname -n`)",
+        f"correct the `address` of {node.name} in cluster.toml; if the address is right, replace {node.name} by "
+        f"{node.hostname}",
+    )
+
+
+SUDO = (
+    'in [ssh] of cluster.toml, write user = "root". Or let {0} use sudo without a password: on {1}, type '
+    "`visudo -f /etc/sudoers.d/orchestrate` and write: {0} ALL=(root) NOPASSWD: ALL"
+)
+
+
+def refuse_non_root_user(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
+    """Refuse a user who is not root: only root can change DRBD and LVM."""
+    for node in (facts.node(name) for name in wanted.nodes):
+        if node.user:
+            return Refused(
+                "needs-root",
+                f"{goal.direction.value} {wanted.name}",
+                f"{node.user} is not root on {node.name}, and the steps need root",
+                SUDO.format(node.user, node.name),
+            )
+    return None
+
+
+def advice_while_awaiting_fencing(goal: Goal, facts: ClusterFacts, waiting: str, victim: str) -> str:
+    """What to do about a node that waits until another one is off. One that answers is not switched off for that."""
+    if not facts.node(victim).reachable:
+        return how_to_fence_node(goal, victim)
+    linked = all(side.connected for name in (waiting, victim) for _, side in facts.node(name).sides)
+    if not linked:
+        return (
+            f"{victim} answers: do not switch it off. Repair the network between {waiting} and {victim} (cable, "
+            "switch, firewall, replication_address)"
+        )
+    last = [node.name for node in facts.nodes if node.name in (waiting, victim)][-1]
+    return (
+        "Both nodes answer and are connected again, but the cluster's locks still wait. If that lasts longer than a "
+        f"minute, restart {last} only: type `reboot` there"
+    )
+
+
+def advice_for_frozen_io(facts: ClusterFacts, wanted: WantedResource) -> Advice:
+    """What to do about frozen IO where both nodes answer."""
+    sides = facts.resource_sides(wanted.name, wanted.nodes)
+    if not all(side.connected for side in sides):
+        words = (
+            f"repair the replication network between {' and '.join(wanted.nodes)} (cable, switch, firewall). IO "
+            "continues when they are connected. Both nodes answer, so do not switch either of them off"
+        )
+        return Advice(first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words))
+    frozen = next((side.node for side in sides if side.suspended), wanted.nodes[0])
+    resume = Advice("to let IO continue", ("drbdadm", "resume-io", wanted.name), frozen)
+    if any(side.disk is DiskState.UP_TO_DATE for side in sides):
+        return resume
+    return evolve(
+        resume,
+        first=ManualTask(
+            ManualTaskKind.REPLACE_DISK,
+            "repair a disk or its connection: programs get errors if IO goes on without one",
+        ),
+    )
+
+
+def refuse_wrong_machine(facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
+    """Every address must lead to the machine that bears the node's name, and no two to the same one."""
+    one, other = (facts.node(name) for name in wanted.nodes)
+    for node in (one, other):
+        if node.hostname and node.hostname != node.name:
+            return hostname_mismatch_refusal(node)
+    if one.boot_id and one.boot_id == other.boot_id:
+        return Refused(
+            "right-node",
+            f"every step on {other.name}",
+            f"the machine at its address is {one.name}",
+            f"correct the `address` of {other.name} in cluster.toml",
+        )
+    return None
+
+
+def refuse_wrong_drbd_device(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
+    """Refuse a resource whose disk DRBD uses for another device than cluster.toml names."""
+    views = facts_per_volume(facts, wanted.name)
+    found = next(
+        (
+            one
+            for view in views
+            if (one := describe_device_mismatch(wanted.name, view.resource_sides(wanted.name, wanted.nodes)))
+            is not None
+        ),
+        None,
+    )
+    return Refused("right-device", f"{goal.direction.value} {wanted.name}", *found) if found is not None else None
+
+
+def describe_device_mismatch(resource: str, sides: tuple[Side, ...]) -> tuple[str, str] | None:
+    """Which DRBD device has the disks that cluster.toml names, where it is another one, and what to write there."""
+    found = {side.node: side.elsewhere.split() for side in sides if side.elsewhere}
+    if not found:
+        return None
+    seen = ", ".join(
+        f"/dev/{words[0]} on {node}{f' (disk {words[1]})' if words[1:] else ''}" for node, words in found.items()
+    )
+    said = f"the disk of {resource} belongs to another DRBD device than cluster.toml says: {seen}"
+    minors = {words[0].removeprefix("drbd") for words in found.values()}
+    if len(minors) > 1 or any(side.attached and not side.elsewhere for side in sides):
+        return said, "give the resource the same minor on both nodes, in its resource file and in cluster.toml"
+    write = f"minor = {minors.pop()}"
+    for node, words in found.items():
+        write += f' and disks.{node} = "{words[1]}"' if words[1:] else ""
+    section = f"{resource}.volume.{sides[0].volume}" if sides[0].volume else resource
+    return said, f"write {write} in [resource.{section}] of cluster.toml, then: orchestrate status"

@@ -1,0 +1,112 @@
+"""What a safety rule is asked about, and how it answers: with what was seen and what to type next, or with None."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from attrs import field, frozen
+
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, NodeFacts, Side
+from states.model.goal import Action, Goal, Refused, RunLedger, Step, WantedResource
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, as_advice, task_then_retry_advice
+from states.rules.split_brain_recovery import DiscardContext
+
+REPAIR = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "remove the cause that this message names"))
+REPAIR_NODE = "to see the cause: orchestrate status --why. Remove it on {}, then run the same command again"
+"""What to type next after a fault on a node."""
+KEEP_DATA = Advice(
+    first=ManualTask(
+        ManualTaskKind.DECIDE,
+        "existing data is never overwritten. If it is yours, write its names in cluster.toml. If not, write another "
+        "disk",
+    )
+)
+
+
+def advise_repair_on_node(node: str) -> Advice:
+    """The next step after a fault on a node that `status --why` describes."""
+    return task_then_retry_advice(
+        ManualTask(
+            ManualTaskKind.REPAIR_NODE, f"on {node}, remove the cause that `orchestrate status --why` shows", node
+        )
+    )
+
+
+def advise_install_or_repair(node: NodeFacts, otherwise: str | Advice = REPAIR) -> Advice:
+    """What to type next if something failed on a node: what installs the missing programs, if it lacks any."""
+    if not node.to_install:
+        return as_advice(otherwise)
+    return task_then_retry_advice(
+        ManualTask(ManualTaskKind.REPAIR_NODE, f"on {node.name}, type `{node.to_install}`", node.name)
+    )
+
+
+@frozen
+class RuleViolation:
+    """A step that must not be sent: the rule, what was seen, and what to type next."""
+
+    rule: str
+    evidence: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
+
+    @property
+    def advice_text(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
+
+    def to_refusal(self, step: Step) -> Refused:
+        """The answer to whoever wants that step."""
+        return Refused(self.rule, step.description, self.evidence, self.advice)
+
+
+@frozen
+class RuleContext:
+    """What a rule is asked about."""
+
+    facts: ClusterFacts
+    step: Step
+    wanted: WantedResource
+    goal: Goal
+    ledger: RunLedger = field(factory=RunLedger)
+    whole: ClusterFacts | None = (
+        None  # where `facts` are the view of one of several volumes: the resource with all of them
+    )
+
+    @property
+    def own_side(self) -> Side:
+        """The side the step acts on."""
+        return self.facts.node(self.step.node).side(self.step.resource)
+
+    @property
+    def peer_side(self) -> Side:
+        """The other side."""
+        other = next(name for name in self.wanted.nodes if name != self.step.node)
+        return self.facts.node(other).side(self.step.resource)
+
+    @property
+    def discard_context(self) -> DiscardContext:
+        """The same question for the rules about lost changes, which are those of all volumes."""
+        return DiscardContext(self.whole or self.facts, self.step, self.wanted, self.goal, self.ledger)
+
+    @property
+    def resource_pair(self) -> Pair:
+        """Both, with the handshake predicted."""
+        return Pair.from_facts(self.facts, self.wanted, RunLedger())
+
+
+Check = Callable[[RuleContext], tuple[str, str | Advice] | None]
+
+
+@frozen
+class SafetyRule:
+    """A named rule and the kinds of steps it judges."""
+
+    name: str
+    judges: frozenset[Action]
+    check: Check
+
+
+def make_rule(name: str, check: Check, *judges: Action) -> SafetyRule:
+    """One row of a list of rules: its name, how it is checked, and the steps it judges."""
+    return SafetyRule(name, frozenset(judges), check)

@@ -1,0 +1,467 @@
+"""Rules for the steps of the stack's layers: named predicates over facts and one step, as `invariants` has them for
+DRBD.
+
+Asked when a step is decided and again right before it is sent; what the node itself can re-check, its script does.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from attrs import field, frozen
+
+from states.model.facts import ClusterFacts, LayerFact, Side
+from states.model.goal import Action, Direction, Goal, RefusalKind, Step
+from states.model.profiles import MEMBERSHIP_LAYERS, LayerStack, PlacedLayer
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, as_advice
+from states.model.state_enums import ConnectionState, DiskState, Layer, Role
+from states.rules.backing_disk_repair import untrusted_disk_message
+from states.rules.config import APPLY_CONFIG_ADVICE
+from states.rules.node_reachability import advice_for_unreachable_node, fencing_mode
+from states.rules.other_cluster_managers import refuse_step_under_other_manager
+from states.rules.rule import KEEP_DATA
+from states.rules.split_brain_recovery import LVM_UNDER_DRBD, how_to_free_backing_disk
+from states.rules.supervisor_limits import refuse_unattended_step
+
+
+@frozen
+class LayerViolation:
+    """A step that must not be sent: the rule, what was seen, what to type next, and whose fault it is."""
+
+    rule: str
+    evidence: str
+    advice: Advice = field(alias="remedy", converter=as_advice)
+    kind: RefusalKind = RefusalKind.RULE
+
+    @property
+    def advice_text(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
+
+
+@frozen
+class LayerRuleContext:
+    """What a rule is asked about."""
+
+    facts: ClusterFacts
+    step: Step
+    goal: Goal
+    stack: LayerStack
+
+    @property
+    def step_layer(self) -> PlacedLayer:
+        """The layer the step starts or stops."""
+        return self.stack.layer_by_name(self.step.layer)
+
+    @property
+    def observed_layer_fact(self) -> LayerFact:
+        """That layer as it was seen on the step's node."""
+        return self.facts.node(self.step.node).layer(self.step.layer)
+
+    def lower_layer_fact(self, need: str) -> LayerFact:
+        """A layer below, on the step's node; what is made once counts wherever it is seen."""
+        placed = self.stack.layer_by_name(need)
+        seen = [self.facts.node(node).layer(need) for node in placed.nodes] if placed.spec.once else []
+        return next((fact for fact in seen if fact.state is Layer.UP), self.facts.node(self.step.node).layer(need))
+
+
+Found = tuple[str, str | Advice] | None
+
+
+def _refuse_if_lower_layer_not_up(asked: LayerRuleContext) -> Found:
+    """All that is below, the nearest first: what a look sees standing may have lost what carries it."""
+    for need in dict.fromkeys(
+        (*asked.step_layer.needs, *(one.name for one in reversed(asked.stack.layers_below(asked.step_layer.name))))
+    ):
+        fact = asked.lower_layer_fact(need)
+        if fact.state is not Layer.UP:
+            return (
+                f"{need} is {fact.state.value} on {asked.step.node}: {fact.detail}",
+                f"{need} has to be Up first; to see its state: orchestrate status",
+            )
+    return None
+
+
+def _refuse_unless_usable_primary(asked: LayerRuleContext) -> Found:
+    """A layer that stands on data needs its own node's DRBD Primary and UpToDate. A service may use the other node's
+    disk."""
+    if not asked.step_layer.spec.data:
+        return None
+    side = asked.facts.node(asked.step.node).side(asked.step_layer.resource)
+    through = (
+        asked.step_layer.spec.single
+        and side.disk is DiskState.DISKLESS
+        and side.connected
+        and side.peer_disk is DiskState.UP_TO_DATE
+    )
+    if asked.step_layer.spec.single and side.role is Role.PRIMARY and not all(one.quorum for one in side.each):
+        cables = ManualTask(
+            ManualTaskKind.REPAIR_NETWORK, f"repair the replication network of {asked.step.node}", asked.step.node
+        )
+        return f"{asked.step_layer.resource} on {asked.step.node} has no quorum, so it cannot write", Advice(
+            command=UP, first=cables
+        )
+    if side.role is Role.PRIMARY and (side.disk is DiskState.UP_TO_DATE or through):
+        return None
+    seen = f"{asked.step_layer.resource} on {asked.step.node} is {side.role.value} and {side.disk.value}"
+    return seen, "it has to be Primary and UpToDate there first; to see its state: orchestrate status"
+
+
+def _refuse_backing_disk_in_use(asked: LayerRuleContext) -> Found:
+    """Nothing of LVM is touched while somebody else has the backing disk, on any node of the resource."""
+    if not asked.step_layer.spec.data:
+        return None
+    for node in asked.step_layer.nodes:
+        side = asked.facts.node(node).side(asked.step_layer.resource)
+        if side.holders:
+            return (
+                f"the backing device of {asked.step_layer.resource} on {node} is in use by {', '.join(side.holders)}",
+                f"{how_to_free_backing_disk(side)}; then run the same command again. More: {LVM_UNDER_DRBD}",
+            )
+    return None
+
+
+def _refuse_disk_used_outside_drbd(asked: LayerRuleContext) -> Found:
+    if not asked.step_layer.spec.data:
+        return None
+    side = asked.facts.node(asked.step.node).side(asked.step_layer.resource)
+    return untrusted_disk_message(asked.step_layer.resource, side) if side.touched else None
+
+
+def _refuse_create_over_existing(asked: LayerRuleContext) -> Found:
+    """What is made once is made where a fresh look saw nothing, and nobody has seen it anywhere."""
+    if not asked.step_layer.spec.once:
+        return None
+    for node in asked.step_layer.nodes:
+        fact = asked.facts.node(node).layer(asked.step_layer.name)
+        if fact.state in (Layer.FAILED, Layer.UP):
+            return f"there is something on {node} already: {fact.detail}", KEEP_DATA
+    if asked.observed_layer_fact.state is not Layer.DOWN:
+        return (
+            f"it is not known whether {asked.step.node} has one already: {asked.observed_layer_fact.detail}",
+            "look again: orchestrate status",
+        )
+    return None
+
+
+def is_service_already_on_node(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
+    """The file system that this layer of a service stands on is mounted there, or the service has none and the node is
+    Primary: what is started on it changes nothing for other nodes."""
+    if goal.stack is None or not placed.spec.single:
+        return False
+    if not any(one.spec.name == "mount" for one in goal.stack.layers_on_resource(placed.resource)):
+        return facts.node(node).side(placed.resource).role is Role.PRIMARY
+    return any(
+        one.spec.name == "mount" and facts.node(node).layer(one.name).state is Layer.UP
+        for one in goal.stack.layers_below(placed.name)
+    )
+
+
+def _may_start_without_peer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
+    """This layer of a service may start although the other node cannot be seen: it serves already, or DRBD's quorum is
+    with this node and lets each write of the other one fail."""
+    side = facts.node(node).side(placed.resource)
+    voted = (
+        side.tie is not None and side.tie.connection is ConnectionState.CONNECTED and side.on_no_quorum == "io-error"
+    )
+    majority = voted and side.role is Role.PRIMARY and not side.connected and all(one.quorum for one in side.each)
+    return (placed.spec.single and majority) or is_service_already_on_node(goal, facts, placed, node)
+
+
+def _writes_fail_without_quorum(side: Side) -> bool:
+    """Each write fails at once, so what is still mounted there changes no data."""
+    return side.on_no_quorum == "io-error" and not side.connected and not any(one.quorum for one in side.each)
+
+
+def layer_running_on_other_node(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> LayerFact | None:
+    """This layer on another node, if it runs there or may. `placed` may be where it is to be; all its nodes are
+    asked."""
+    nodes = goal.stack.layer_by_name(placed.name).nodes if goal.stack is not None and placed.spec.stop else ()
+    away = goal.skipped_off_nodes(facts) | {
+        one.name for one in facts.nodes if not one.reachable and _may_start_without_peer(goal, facts, placed, node)
+    }
+    if placed.spec.name != "address" and _may_start_without_peer(goal, facts, placed, node):
+        away |= {other for other in nodes if _writes_fail_without_quorum(facts.node(other).side(placed.resource))}
+    others = (facts.node(other).layer(placed.name) for other in nodes if other != node and other not in away)
+    return next((fact for fact in others if fact.state is not Layer.DOWN), None)
+
+
+def _refuse_service_on_two_nodes(asked: LayerRuleContext) -> Found:
+    """Clients would reach two servers with one address, or a file system would be mounted twice."""
+    fact = (
+        layer_running_on_other_node(asked.goal, asked.facts, asked.step_layer, asked.step.node)
+        if asked.step_layer.spec.single
+        else None
+    )
+    if fact is None:
+        return None
+    other = next(node for node in asked.step_layer.nodes if node != asked.step.node)
+    return (
+        f"{fact.name} on {other} is {fact.state.value}: {fact.detail}",
+        f"it has to be Down on {other} first; to see its state: orchestrate status",
+    )
+
+
+def _refuse_start_without_quorum(asked: LayerRuleContext) -> Found:
+    member = next(
+        (one for one in asked.stack.layers_below(asked.step_layer.name) if one.name in MEMBERSHIP_LAYERS), None
+    )
+    if member is None:
+        return None
+    fact = asked.facts.node(asked.step.node).layer(member.name)
+    seen = f"{member.name} on {asked.step.node} is {fact.state.value}: {fact.detail}"
+    return (
+        None
+        if fact.state is Layer.UP
+        else (seen, "the cluster needs quorum first; to see its state: orchestrate status")
+    )
+
+
+def _refuse_restart_while_in_use(asked: LayerRuleContext) -> Found:
+    """What is started anew is stopped first: nothing may stand on it."""
+    return (
+        _refuse_stop_while_in_use(asked)
+        if asked.step_layer.spec.renews and asked.observed_layer_fact.state is Layer.FAILED
+        else None
+    )
+
+
+def _refuse_if_upper_layer_hung(asked: LayerRuleContext) -> Found:
+    """What hangs does not come back by starting what it stood on: the kernel still holds the old locks."""
+    for one in asked.stack.layers_above(asked.step_layer.name):
+        if asked.step.node in one.nodes and asked.facts.node(asked.step.node).layer(one.name).state is Layer.HUNG:
+            fact = asked.facts.node(asked.step.node).layer(one.name)
+            seen = f"{one.name} on {asked.step.node} is Hung: {fact.detail}"
+            name = asked.step.node
+            off = f": `orchestrate fence {name}`" if fencing_mode(asked.goal) == "agent" else " by hand"
+            return seen, f"switch {name} off{off}; switch it on again; then run the same command again"
+    return None
+
+
+def _refuse_differing_corosync_keys(asked: LayerRuleContext) -> Found:
+    """Nodes with different keys do not hear each other, and each would wait for the other."""
+    if asked.step.layer != "corosync":
+        return None
+    keys = {node: asked.facts.node(node).layer("authkey") for node in asked.stack.nodes}
+    seen = {
+        fact.detail for fact in keys.values() if fact.state is Layer.UP and fact.detail.startswith("sha256")
+    }  # a plan has none
+    if len(seen) < 2:
+        return None
+    return (
+        "; ".join(f"the cluster's key on {node} is {fact.detail}" for node, fact in keys.items()),
+        "on the node with the wrong key: rm /etc/corosync/authkey; then run the same command again, which copies the "
+        "right key there",
+    )
+
+
+def _refuse_unless_all_nodes_ready(asked: LayerRuleContext) -> Found:
+    """cman that starts alone waits for nobody: with two_node it is quorate by itself, and has the other node switched
+    off."""
+    if not asked.step_layer.spec.together:
+        return None
+    for node in asked.step_layer.nodes:
+        if node == asked.step.node or node in asked.goal.skipped_off_nodes(asked.facts):
+            continue
+        lacking = _why_node_is_not_ready(asked, node)
+        if lacking:
+            seen = f"{asked.step_layer.name} has to start on all nodes at once, and {node} is not ready: {lacking}"
+            away = (
+                ""
+                if asked.facts.node(node).reachable
+                else f". {advice_for_unreachable_node(asked.goal, asked.facts, node)}"
+            )
+            return seen, f"remove the cause on {node}; then run the same command again{away}"
+    return _refuse_differing_conf_versions(asked)
+
+
+def _why_node_is_not_ready(asked: LayerRuleContext, node: str) -> str:
+    """Why this node could not come along, in words; "" if it runs there, or is about to be started."""
+    fact = asked.facts.node(node).layer(asked.step_layer.name)
+    if fact.state in (Layer.UP, Layer.STARTING):
+        return ""
+    if fact.state is not Layer.DOWN:
+        return f"{asked.step_layer.name} there is {fact.state.value}: {fact.detail}"
+    for need in asked.stack.layers_below(asked.step_layer.name):
+        lower = asked.facts.node(node).layer(need.name)
+        if lower.state is not Layer.UP:
+            return f"{need.name} there is {lower.state.value}: {lower.detail}"
+    return ""
+
+
+def _refuse_differing_conf_versions(asked: LayerRuleContext) -> Found:
+    """Two nodes with cluster.conf of two versions do not become one cluster."""
+    seen = {
+        node: parse_cluster_conf_version(asked.facts.node(node).layer("files").detail)
+        for node in asked.step_layer.nodes
+    }
+    if len({version for version in seen.values() if version is not None}) < 2:
+        return None
+    return (
+        "; ".join(f"cluster.conf on {node} has config_version {version}" for node, version in seen.items()),
+        "copy the file with the higher version to the other node; then run the same command again",
+    )
+
+
+def parse_cluster_conf_version(detail: str) -> int | None:
+    """The version of a node's cluster.conf, as the probe of its files says it; None where it says none."""
+    found = re.search(r"\bconfig_version ([0-9]{1,9})\b", detail)
+    return int(found[1]) if found else None
+
+
+def _refuse_start_without_fencing(asked: LayerRuleContext) -> Found:
+    """Locks shared by two nodes need a way to make sure that a lost one writes no more."""
+    if asked.step_layer.spec.volume or asked.stack.fencing != "none" or asked.stack.accept_no_fencing:
+        return None  # nothing of the cluster is started, then; so the layers on the data are never asked
+    return (
+        "no fencing is configured, so both nodes would go on writing if they lost each other",
+        "write a [node.NAME.fence] for each node into cluster.toml. "
+        "To do without fencing, and lose data when the nodes lose each other: accept_no_fencing = true in [cluster]",
+    )
+
+
+def _refuse_impossible_resize(asked: LayerRuleContext) -> Found:
+    """A GFS2 cannot be made smaller, nor larger by less than one resource group: a size that asks for that is not
+    touched."""
+    if not asked.step_layer.spec.grows or asked.observed_layer_fact.state is not Layer.FAILED:
+        return None
+    return (
+        asked.observed_layer_fact.detail,
+        f"write a larger `size` in [filesystem.{asked.step_layer.name.partition(' ')[2]}]: GFS2 can only grow",
+    )
+
+
+def _refuse_grow_before_lv_refresh(asked: LayerRuleContext) -> Found:
+    """A node whose kernel has the old size would read and write past the end of its volume, and its GFS2 withdraw."""
+    if not asked.step_layer.spec.joint:
+        return None
+    for copy in (one for one in asked.stack.layers_below(asked.step_layer.name) if one.spec.copied and one.spec.data):
+        for node in (asked.facts.node(name) for name in copy.nodes if asked.facts.node(name).reachable):
+            fact = node.layer(copy.name)
+            if fact.state is not Layer.UP and not any(node.layer(need).state is Layer.DOWN for need in copy.needs):
+                seen = (
+                    f"the kernel of {node.name} has the old size of the volume: {copy.name} is {fact.state.value}: "
+                    f"{fact.detail}"
+                )
+                return seen, f"find out why `lvchange --refresh` fails on {node.name}; then run the same command again"
+    return None
+
+
+def _refuse_config_drift(asked: LayerRuleContext) -> Found:
+    layer = asked.step_layer.spec
+    if (
+        asked.observed_layer_fact.state is not Layer.FAILED
+        or layer.renews
+        or layer.parts
+        or (layer.file and asked.goal.apply_config)
+    ):
+        return None
+    how = (
+        APPLY_CONFIG_ADVICE
+        if asked.step_layer.spec.file
+        else f"remove the cause on {asked.step.node}; then run the same command again"
+    )
+    return asked.observed_layer_fact.detail, how
+
+
+def _refuse_if_node_unreachable(asked: LayerRuleContext) -> Found:
+    """What is shared is not touched while a node that may be using it cannot be seen."""
+    own_files = (
+        asked.goal.unasked and asked.stack.profile == "service" and not asked.step_layer.spec.data
+    )  # they concern no other node
+    if own_files or _may_start_without_peer(asked.goal, asked.facts, asked.step_layer, asked.step.node):
+        return None
+    for node in asked.stack.nodes:
+        if node in asked.stack.voters:  # it has nothing that is shared
+            continue
+        if not asked.facts.node(node).reachable and node not in asked.goal.skipped_off_nodes(asked.facts):
+            seen = f"{node} cannot be reached: {asked.facts.node(node).why}"
+            return (
+                seen,
+                f"make {node} reachable. Until it is fenced, `orchestrate` assumes that it has the file system mounted",
+            )
+    return None
+
+
+def _refuse_stop_while_in_use(asked: LayerRuleContext) -> Found:
+    """Nothing is stopped while something on the same node stands on it, or might."""
+    for one in asked.stack.layers_above(asked.step_layer.name):
+        if one.spec.stop and asked.step.node in one.nodes:
+            fact = asked.facts.node(asked.step.node).layer(one.name)
+            if fact.state is not Layer.DOWN:
+                return f"{one.name} is {fact.state.value} on {asked.step.node}", f"{one.name} has to be Down first"
+    if asked.goal.direction is Direction.UP:  # started out of order: nothing has the device open yet
+        return None
+    if not (
+        asked.step_layer.spec.holds_role
+        or any(one.spec.holds_role for one in asked.stack.layers_above(asked.step_layer.name))
+    ):
+        return None
+    for wanted in asked.goal.resources:
+        side = asked.facts.node(asked.step.node).side(wanted.name)
+        if asked.step.node in wanted.nodes and side.configured is not False and side.role is not Role.SECONDARY:
+            return (
+                f"{wanted.name} is {side.role.value} there, and a Primary needs its lock manager",
+                f"first, on {asked.step.node}: drbdadm secondary {wanted.name}",
+            )
+    return None
+
+
+def _refuse_beyond_supervisor_limits(asked: LayerRuleContext) -> Found:
+    return refuse_unattended_step(asked.facts, asked.step, asked.goal, (asked.step.node,))
+
+
+def _refuse_under_other_manager(asked: LayerRuleContext) -> Found:
+    """What stands on a resource belongs to whom the resource belongs to."""
+    return refuse_step_under_other_manager(asked.facts, asked.goal, asked.step_layer.resource, asked.step.do)
+
+
+@frozen
+class LayerRule:
+    """A named rule and the kind of step it judges."""
+
+    name: str
+    judges: Action
+    check: Callable[[LayerRuleContext], Found]
+
+
+START, STOP = Action.START_LAYER, Action.STOP_LAYER
+LAYER_RULES: tuple[LayerRule, ...] = (
+    LayerRule("nobody-asked", START, _refuse_beyond_supervisor_limits),
+    LayerRule("nobody-asked", STOP, _refuse_beyond_supervisor_limits),
+    LayerRule("other-manager", START, _refuse_under_other_manager),
+    LayerRule("other-manager", STOP, _refuse_under_other_manager),
+    LayerRule("grow-only", START, _refuse_impossible_resize),
+    LayerRule("config-drift", START, _refuse_config_drift),
+    LayerRule("no-quorum-no-locks", START, _refuse_start_without_quorum),
+    LayerRule("layer-needs-lower", START, _refuse_if_lower_layer_not_up),
+    LayerRule("layer-needs-lower", START, _refuse_unless_usable_primary),
+    LayerRule("no-lvm-under-drbd", START, _refuse_backing_disk_in_use),
+    LayerRule("backing-touched", START, _refuse_disk_used_outside_drbd),
+    LayerRule("stop-from-top", START, _refuse_restart_while_in_use),
+    LayerRule("layer-hung", START, _refuse_if_upper_layer_hung),
+    LayerRule("same-key", START, _refuse_differing_corosync_keys),
+    LayerRule("start-together", START, _refuse_unless_all_nodes_ready),
+    LayerRule("fencing-configured", START, _refuse_start_without_fencing),
+    LayerRule("no-mkfs-over-data", START, _refuse_create_over_existing),
+    LayerRule("unknown-is-not-down", START, _refuse_if_node_unreachable),
+    LayerRule("one-node-serves", START, _refuse_service_on_two_nodes),
+    LayerRule("all-see-the-size", START, _refuse_grow_before_lv_refresh),
+    LayerRule("stop-from-top", STOP, _refuse_stop_while_in_use),
+)
+
+
+def find_layer_step_violation(
+    facts: ClusterFacts, step: Step, goal: Goal, named: tuple[str, ...] = ()
+) -> LayerViolation | None:
+    """The first rule this step of a layer would break. `named` are those of its table row: all of them judge anyway."""
+    if goal.stack is None:
+        raise ValueError(f"{step.key}: a step of the stack in a cluster without one")
+    asked = LayerRuleContext(facts, step, goal.for_step(step), goal.stack)
+    for rule in LAYER_RULES:
+        if rule.judges is step.do:
+            found = rule.check(asked)
+            if found is not None:
+                return LayerViolation(rule.name, *found)
+    return None

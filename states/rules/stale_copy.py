@@ -1,0 +1,148 @@
+"""A node is to serve without the other one, and its copy may be the older one: the rule, and what a person is told."""
+
+from __future__ import annotations
+
+from states.machines.quorum import has_quorum_without_peer
+from states.model.connection_settings import discarding_policies
+from states.model.copy_age import (
+    attached_since_last_connection,
+    has_served_alone,
+    is_older_generation,
+    is_outdated_or_inconsistent,
+)
+from states.model.facts import ClusterFacts, Side
+from states.model.goal import Direction, Goal, RunLedger, WantedResource
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import DiskState, Role
+from states.rules.other_cluster_managers import find_resource_manager
+from states.rules.rule import RuleContext
+
+RULE = "no-start-alone-unsure"
+RISK_FLAG = "--risk-old-data"
+
+
+def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] | None:
+    """Rule no-start-alone-unsure: without a person's decision, a node starts alone only if it can know that it has
+    every write."""
+    side, other = asked.own_side, asked.peer_side.node
+    if asked.goal.risks_old_data and not asked.goal.unasked:
+        return None
+    if asked.wanted.is_link or has_quorum_without_peer(side):  # DRBD's quorum vouches for it
+        return None
+    if (
+        (side.role is Role.PRIMARY and side.attached)
+        or has_served_alone(side)
+        or attached_since_last_connection(side, asked.wanted)
+    ):
+        return None
+    seen = (
+        f"{side.node} cannot know whether {other} wrote later: nothing shows that they were connected since DRBD last "
+        "started"
+    )
+    words = f"if you can, switch {other} on and type `orchestrate up`, which loses nothing"
+    return seen, Advice(
+        f"to serve from {side.node} anyway",
+        orchestrate_command("up", "--degraded", RISK_FLAG),
+        cost=describe_stale_data_risk(side.node, other),
+        first=ManualTask(ManualTaskKind.DECIDE, words, other),
+    )
+
+
+def describe_stale_data_risk(node: str, other: str) -> str:
+    """The cost of serving from a copy of unknown age."""
+    return f"If {other} wrote later, {node} lacks those writes, and the two will have a split brain"
+
+
+def advise_starting_newer_node(other: str, why: str = "") -> Advice:
+    """The way on if the copy that is there is known to be old."""
+    lost = "If that data is lost for good, see `orchestrate explain 'The newer data is lost for good'`"
+    return Advice(
+        "when it runs",
+        UP,
+        first=ManualTask(ManualTaskKind.SWITCH_ON, f"{why}switch on {other}, which has the newer data. {lost}", other),
+    )
+
+
+def first_manual_promote_advice(
+    goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger | None = None
+) -> Advice | None:
+    """With DRBD alone: the way on for the first resource that cannot be used while `lost` is away. None if there is
+    none."""
+    pairs = [
+        one
+        for one in goal.resources
+        if goal.stack is None and goal.direction is Direction.UP and lost in one.nodes and not one.node_pair_links
+    ]
+    found = (
+        advise_manual_promotion(facts, one, lost, ledger)
+        for one in pairs
+        if find_resource_manager(facts, one.name) is None
+    )
+    return next((advice for advice in found if advice is not None), None)
+
+
+def advise_manual_promotion(
+    facts: ClusterFacts, wanted: WantedResource, lost: str, ledger: RunLedger | None = None
+) -> Advice | None:
+    """How to use the data of a resource without fencing while `lost` is away. None if a node that answers is Primary
+    already, or has no copy that could serve."""
+    sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost and facts.node(name).reachable]
+    if not sides or any(
+        side.role is Role.PRIMARY or side.identifiers is None or side.touched or side.holders for side in sides
+    ):
+        return None
+    side = sides[0]
+    if any(
+        is_outdated_or_inconsistent(one)
+        or _ledger_knows_newer_data(one, wanted, ledger or RunLedger(), several=bool(side.volumes))
+        for one in side.each
+    ):
+        state = side.disk.value if side.disk in (DiskState.OUTDATED, DiskState.INCONSISTENT) else "old"
+        return advise_starting_newer_node(lost, f"the copy on {side.node} is {state}: ")
+    if attached_since_last_connection(side, wanted):
+        cost = (
+            f"If the link broke before {lost} stopped, {side.node} lacks what {lost} wrote in "
+            f"between{_auto_discard_warning(side, wanted, lost)}"
+        )
+        return Advice(
+            f"to serve without {lost}",
+            ("drbdadm", "primary", wanted.name),
+            side.node,
+            cost,
+            ManualTask(
+                ManualTaskKind.DECIDE,
+                f"if you can, switch {lost} on and type `orchestrate up`. If not, make sure that it has no power",
+                lost,
+            ),
+        )
+    words = (
+        f"{side.node} has not been connected since its start, so {lost} may have newer data. If you can, switch {lost} "
+        f"on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} has no power"
+    )
+    if not side.attached:
+        words += f", and type `drbdadm up {wanted.name}` on {side.node}"
+    return Advice(
+        f"to serve without {lost} anyway",
+        ("drbdadm", "primary", wanted.name),
+        side.node,
+        describe_stale_data_risk(side.node, lost) + _auto_discard_warning(side, wanted, lost),
+        ManualTask(ManualTaskKind.DECIDE, words, lost),
+    )
+
+
+def _ledger_knows_newer_data(side: Side, wanted: WantedResource, ledger: RunLedger, *, several: bool) -> bool:
+    label = wanted.for_volume(side.volume).drbdadm_name if several else wanted.name
+    own = side.identifiers
+    return own is not None and any(is_older_generation(own, known) for name, _, known in ledger.newest if name == label)
+
+
+def _auto_discard_warning(side: Side, wanted: WantedResource, lost: str) -> str:
+    """A further sentence if DRBD would end that split brain by discarding one side."""
+    policies = sorted(discarding_policies(side.running or side.filed))
+    if not policies:
+        return ""
+    named = ", ".join(f"{name} {value}" for name, value in policies)
+    return (
+        f". DRBD would then discard one side's writes without asking ({named}). To prevent that, type "
+        f"`drbdadm disconnect {wanted.name}` on {side.node} before {lost} starts"
+    )

@@ -1,0 +1,53 @@
+"""Rule nobody-asked: what a run that no human asked for may not do.
+
+A supervisor repairs what it can undo. What ends something for ever waits for a human, and so does a node that a human
+has taken down, or has put into maintenance.
+"""
+
+from __future__ import annotations
+
+from states.model.discard_consent import NOTHING_CHANGED
+from states.model.facts import ClusterFacts
+from states.model.goal import Action, Goal, Step
+
+TAKEN_DOWN = "down"
+"""What a node remembers of an `orchestrate down`, until the next `up`."""
+RUN_UP_BY_HAND_ADVICE = "to see the steps: orchestrate plan; to carry them out: orchestrate up"
+Found = tuple[str, str] | None
+
+
+def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: tuple[str, ...]) -> Found:
+    """What was seen and what to type, or None. `nodes`: those that the step changes: both of a pair, or the layer's
+    own."""
+    if not goal.unasked:
+        return None
+    if step.destructive and not _is_lossless_discard(step, goal):
+        what = f"making {step.layer}" if step.layer else step.do.value
+        return f"{what} cannot be undone, so it is never done automatically", RUN_UP_BY_HAND_ADVICE
+    if step.do is Action.RELEASE:
+        return (
+            "volumes on the disk below DRBD are active, and only `orchestrate up` deactivates them",
+            RUN_UP_BY_HAND_ADVICE,
+        )
+    return refuse_node_in_maintenance(facts, nodes)
+
+
+def _is_lossless_discard(step: Step, goal: Goal) -> bool:
+    """The side provably changed nothing since the two parted: no human has to agree to that (other rules prove it
+    again)."""
+    return step.do is Action.DISCARD and any(
+        one.resource == step.resource and one.by == NOTHING_CHANGED for one in goal.consents
+    )
+
+
+def refuse_node_in_maintenance(facts: ClusterFacts, nodes: tuple[str, ...]) -> Found:
+    """The first of these nodes that a human wants left alone."""
+    for node in (facts.node(name) for name in nodes):
+        if node.maintenance == TAKEN_DOWN:
+            return f"DRBD on {node.name} was stopped with `orchestrate down`", "to start it again: orchestrate up"
+        if node.maintenance:
+            return (
+                f"{node.name} is in maintenance: {node.maintenance}",
+                f"to end the maintenance: orchestrate maintenance off {node.name}",
+            )
+    return None

@@ -1,0 +1,133 @@
+"""What is known of a cluster at one moment, as one value: for everybody who tells of it, draws it or publishes names.
+
+Times are seconds since the epoch, except in `facts` (see there).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum
+
+from attrs import Factory, field, frozen
+
+from states.machines.layer_state import stack_with_services_placed
+from states.model.alarm import Alarm
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal
+from states.rules.online_verify import VerifyResult
+from states.watch.resync_progress import ResyncProgress
+
+FIRST_LOOK_SECONDS = 1.0
+"""Seconds within which all machines are seen for the first time."""
+
+
+@frozen
+class StateMachineStatus:
+    """One machine of the cluster: a resource ("r0"), a layer of a node ("gfs2 opt on linux-nas01") or a node."""
+
+    name: str
+    state: Enum
+    since: float
+
+
+@frozen
+class StateTransition:
+    """A machine was seen to move. `event`: the table row that explains it, None for a surprise. `evidence`: what was
+    seen."""
+
+    at: float
+    machine: str
+    before: Enum | None
+    after: Enum
+    event: str | None
+    evidence: str = ""
+
+    def to_json_dict(self) -> dict[str, object]:
+        """For scripts and the page. `event`: null for a surprise."""
+        return {
+            "at": self.at,
+            "machine": self.machine,
+            "from": self.before.value if self.before else "",
+            "to": self.after.value,
+            "event": self.event,
+            "evidence": self.evidence,
+        }
+
+
+@frozen
+class NodeLoad:
+    """How busy a node is: load averages over 1, 5 and 15 minutes, cores, and open SMB sessions (None: could not be
+    counted)."""
+
+    node: str
+    averages: tuple[float, float, float] = (0.0, 0.0, 0.0)
+    cores: int = 1
+    sessions: int | None = None
+
+    @property
+    def per_core(self) -> float:
+        """The one-minute load average, for each core."""
+        return self.averages[0] / max(self.cores, 1)
+
+
+@frozen
+class ClusterSnapshot:
+    """`machines`: every machine, with since when. `moves`: the last ones, the newest at the end. `doing`: what the
+    supervisor is about, or whom it leaves alone; "" at rest. `counts`: totals since the start, by the names in
+    `supervisor.counts`. `leases`: node, and who acts on it now (holds its lease), "" for nobody. `marks`: node, and its
+    maintenance mark, "" for none. `followed`: nodes whose events come by themselves at this moment; of the others no
+    more is known than the last look saw. `stamps`: node, and its own time stamp of the newest of its DRBD's events that
+    is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to its end."""
+
+    cluster: str
+    at: float
+    goal: Goal
+    facts: ClusterFacts
+    machines: tuple[StateMachineStatus, ...] = ()
+    moves: tuple[StateTransition, ...] = ()
+    alarms: tuple[Alarm, ...] = ()
+    progress: tuple[tuple[str, ResyncProgress], ...] = ()
+    loads: tuple[NodeLoad, ...] = ()
+    maintenance: frozenset[str] = field(default=frozenset())
+    doing: str = ""
+    counts: Mapping[str, int] = Factory(dict)
+    leases: tuple[tuple[str, str], ...] = ()
+    marks: tuple[tuple[str, str], ...] = ()
+    followed: frozenset[str] = field(default=frozenset())
+    stamps: tuple[tuple[str, str], ...] = ()
+    verified: tuple[VerifyResult, ...] = ()
+
+    def state_of_machine(self, machine: str) -> Enum | None:
+        """What a machine is, None if it was never seen."""
+        return next((one.state for one in self.machines if one.name == machine), None)
+
+    @property
+    def watch_start_time(self) -> float:
+        """When the machines were first seen."""
+        return min((one.since for one in self.machines), default=self.at)
+
+    def last_state_change_time(self, machine: str) -> float | None:
+        """When a machine got its present state. None if it had that state when the watch began."""
+        return next(
+            (
+                one.since
+                for one in self.machines
+                if one.name == machine and one.since > self.watch_start_time + FIRST_LOOK_SECONDS
+            ),
+            None,
+        )
+
+    def expected_layer_names(self, node: str) -> tuple[str, ...]:
+        """Names of every layer that the node is to have now, lowest first."""
+        below = [name for wanted in self.goal.resources if node in wanted.nodes for name in wanted.layers]
+        above = [
+            placed.name for placed in stack_with_services_placed(self.goal, self.facts).layers if node in placed.nodes
+        ]
+        return tuple(dict.fromkeys([*(name for name in below if name not in above), *above]))
+
+    def transitions_after(self, last: StateTransition | None) -> tuple[StateTransition, ...]:
+        """The moves after `last`, oldest first; all that are kept where it is not among them."""
+        for index in range(len(self.moves) - 1, -1, -1):
+            if self.moves[index] == last:
+                return self.moves[index + 1 :]
+        return self.moves

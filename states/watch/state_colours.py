@@ -1,0 +1,53 @@
+"""How a state is to be taken at a glance: every screen colours it by this."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from states.diagnosis import Cause
+from states.model.state_enums import Layer, Node, Resource
+
+GOOD: frozenset[Enum] = frozenset(
+    {Resource.DUAL_PRIMARY, Resource.PRIMARY, Resource.SECONDARY, Layer.UP, Node.REACHABLE}
+)
+BAD: frozenset[Enum] = frozenset(
+    {
+        Layer.FAILED,
+        Layer.HUNG,
+        Node.UNREACHABLE,
+        Resource.SPLIT_BRAIN,
+        Resource.DIVERGED,
+        Resource.UNRELATED,
+        Resource.SUSPECT,
+        Resource.FROZEN,
+        Resource.UNKNOWN,
+    }
+)
+HARMLESS_CAUSES = frozenset(
+    {
+        Cause.RESYNCING,
+        Cause.DOWN,
+        Cause.PEER_DOWN,
+        Cause.NO_METADATA,
+        Cause.NEVER_SYNCED,
+        Cause.NOT_CONNECTED,
+        Cause.BEHIND,
+        Cause.BY_HAND,
+    }
+)
+"""Diagnoses of a pair that is only not up."""
+
+
+class HealthColour(Enum):
+    """Well, bad, or in between."""
+
+    __hash__ = object.__hash__
+
+    WELL = "well"
+    BAD = "bad"
+    BETWEEN = "between"
+
+
+def health_colour_of_state(state: Enum) -> HealthColour:
+    """How a state of any machine is to be taken."""
+    return HealthColour.WELL if state in GOOD else HealthColour.BAD if state in BAD else HealthColour.BETWEEN
