@@ -16,7 +16,8 @@ from orchestrator.cli.check_offline import check_offline
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, read_config
 from orchestrator.config import Config
 from orchestrator.config.tolerated_mistakes import unexpanded_variable_warnings, unsafe_fence_agent_problems
-from orchestrator.names import NamePublishError, client_addresses_by_node, create_back_end, sorted_addresses
+from orchestrator.names import NamePublishError, client_addresses_by_node, sorted_addresses
+from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import print_findings, print_supervisor_and_next_step

@@ -58,7 +58,7 @@ async def complete_config_from_nodes(config: Config) -> Config:
     """The configuration with what it leaves to the nodes. Raises ConfigError, RefusedError."""
     if not config.resources_without_disk_keys:
         return config
-    from orchestrator.adopt.run_surveys import survey_and_complete_config
+    from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 
     transport = make_transport(config)
     try:

@@ -14,7 +14,7 @@ from orchestrator.cli import completers
 from orchestrator.cli.common import connect_and_look_at_nodes, read_config, require_known_node, require_known_service
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal

@@ -17,7 +17,7 @@ from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_option, add
 from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, read_config
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
-from orchestrator.node.health_checks import add_health_check_results
+from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.run.verify_results import VerifyResultReader
 from states.advice.service_status import service_statuses
 from states.advice.serving_summary import summarize_serving
@@ -69,7 +69,7 @@ def status(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, w
 
 
 async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
-    from orchestrator.cli.init import discover_cluster
+    from orchestrator.cli.discover import discover_cluster
 
     return (await discover_cluster(nodes, wait=False))[0]
 

@@ -26,7 +26,7 @@ from orchestrator.cli.common import (
     wall_clock,
 )
 from orchestrator.config import Config
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.render import make_console, print_status_and_next_step, print_wrapped

@@ -24,8 +24,8 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
+from orchestrator.drbd.online_verify import SECTORS_PER_BLOCK
 from orchestrator.errors import RefusedError
-from orchestrator.probes.verify import SECTORS_PER_BLOCK
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.save_differing_blocks import save_differing_blocks
 from orchestrator.recovery.save_request import SaveRequest, volume_numbers

@@ -118,7 +118,7 @@ def _uses_cycle_method(options: dict[str, str]) -> bool:
     return options.get("method", "").strip().lower() == "cycle"
 
 
-def fence_problems(node: str, fence: FenceSection | None, profile: str = "") -> list[str]:
+def fence_problems(node: str, fence: FenceSection | None, *, uses_cman: bool) -> list[str]:
     """What is wrong in one [node.NAME.fence], each as `key: what was expected`."""
     if fence is None:
         return []
@@ -139,7 +139,7 @@ def fence_problems(node: str, fence: FenceSection | None, profile: str = "") -> 
         return found
     if not fence.agent and (fence.options or fence.timeout):
         found.append(f"{at}.agent: options and timeout of this section need an agent. Each device has its own")
-    if profile == "rhcs":
+    if uses_cman:
         found.append(f"{at}.device: profile rhcs has one agent for each node")
     if len(fence.device) > MOST_DEVICES:
         found.append(f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}")

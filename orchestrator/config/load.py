@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.config.decode_and_normalize import read_config_text
 from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
@@ -14,7 +14,7 @@ from orchestrator.config.key_locations import KeyLocator
 from orchestrator.config.other_spellings import normalize_node_name_case, split_off_user_and_port
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
 from orchestrator.config.sections import Config
-from orchestrator.config.service import apply_service_defaults
+from orchestrator.config.stack_sections import FenceSection
 from orchestrator.config.tolerated_mistakes import (
     missing_fencing_warnings,
     unexpanded_variable_warnings,
@@ -130,3 +130,17 @@ def _explicit_ssh_keys(data: dict[str, Any]) -> dict[str, frozenset[str]]:
         **{name: frozenset(section) for name, section in _named_subtables(data, "node").items()},
         "": frozenset(ssh if isinstance(ssh, dict) else ()),
     }
+
+
+def apply_service_defaults(config: Config) -> Config:
+    """What a service settles elsewhere in the file: its resource has one Primary, and a node without a fence agent is
+    switched off by hand."""
+    used = {one.resource for one in config.service.values() if "primaries" not in config.given.get(one.resource, ())}
+    if not config.service or config.filesystem:
+        return config
+    return evolve(
+        config,
+        resource={name: evolve(one, primaries=1) if name in used else one for name, one in config.resource.items()},
+        given={name: keys | {"primaries"} if name in used else keys for name, keys in config.given.items()},
+        node={name: evolve(one, fence=one.fence or FenceSection("manual")) for name, one in config.node.items()},
+    )

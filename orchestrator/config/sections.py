@@ -10,8 +10,11 @@ from pathlib import Path
 from attrs import Factory, evolve, field, frozen
 
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
-from orchestrator.config.service import ServiceSection, service_layer_stack, service_of_resource
-from orchestrator.config.service_parts import services_with_parts
+from orchestrator.config.service import (
+    ServiceSection,
+    parts_in_start_order,
+    service_layer_specs,
+)
 from orchestrator.config.stack_sections import (
     CorosyncSection,
     FenceSection,
@@ -24,14 +27,17 @@ from orchestrator.config.stack_sections import (
 from orchestrator.config.supervise import SuperviseSection
 from states.model.goal import Direction, Goal, WantedResource
 from states.model.profiles import (
+    FENCE_FILES_LAYER,
     LAYERS_BEFORE_PROMOTE,
     NFS,
     SAMBA_LAYERS,
     STACKS,
     FileSystemSpec,
     LayerStack,
+    PlacedLayer,
     place_layers,
 )
+from states.model.running_config import ServiceRecord
 
 DLM_PORT, CTDB_PORT = 21064, 4379
 """Where the kernel's lock manager (fs/dlm/config.c) and ctdb (ctdb(7)) listen; neither is asked for another."""
@@ -49,6 +55,11 @@ class ClusterSection:
     profile: str = "modern"
     accept_no_fencing: bool = False
     journal: str = ""
+
+    @property
+    def uses_cman(self) -> bool:
+        """True for the stack of Fedora 14 and RHEL 6, which has cman, rgmanager and DRBD 8.3."""
+        return self.profile == "rhcs"
 
 
 @frozen
@@ -264,7 +275,7 @@ class Config:
         found = [("tcp", self.resource_placement(resource, self.storage_nodes[0]).port)]
         if self.filesystem and resource == next(iter(self.resource)):
             found += [("udp", self.corosync.port), ("tcp", DLM_PORT)]
-            if self.cluster.profile == "rhcs":
+            if self.cluster.uses_cman:
                 found.append(("udp", self.corosync.port - 1))  # cman sends from it
             if self.share and self.samba.clustering == "ctdb":
                 found.append(("tcp", CTDB_PORT))
@@ -302,7 +313,7 @@ class Config:
     def has_fence_agent(self, node: str) -> bool:
         """A program can switch that node off and on again. cman's `fence_node` does only what its fenced would."""
         fence = self.node[node].fence
-        return fence is not None and fence.is_automatic and self.cluster.profile != "rhcs"
+        return fence is not None and fence.is_automatic and not self.cluster.uses_cman
 
     def fence_timeout_seconds(self, node: str) -> float:
         """How long it can take to switch that node off. Two rounds of its agents, because another caller may be at work
@@ -428,3 +439,48 @@ def replication_address(config: Config, node: str) -> str:
     """The address on which a node's DRBD listens."""
     section = config.node[node]
     return section.replication_address or section.address
+
+
+def services_with_parts(config: Config) -> tuple[ServiceRecord, ...]:
+    """Each service with its parts."""
+    return tuple(
+        ServiceRecord(
+            section.resource,
+            config.cluster.name,
+            name,
+            config.minor_of(section.resource, config.storage_nodes[0]),
+            parts_in_start_order(section),
+        )
+        for name, section in config.service.items()
+    )
+
+
+def service_of_resource(config: Config, resource: str) -> tuple[str, ServiceSection] | None:
+    """The service that moves with a resource, with its name."""
+    return next(((name, one) for name, one in config.service.items() if one.resource == resource), None)
+
+
+def floating_ip_of_resource(config: Config, resource: str) -> str:
+    """What clients of the service on this resource connect to, without its prefix; "" if nothing is written."""
+    found = service_of_resource(config, resource)
+    return "" if found is None else found[1].address.partition("/")[0]
+
+
+def service_layer_stack(config: Config, *, made: bool = False) -> LayerStack:
+    """The layers of all services. Each could be on both nodes; where it is to be, the nodes' roles say. `made`: there
+    are file systems, and no node has to be asked whether its disk is blank."""
+    layers = [PlacedLayer(FENCE_FILES_LAYER.name, FENCE_FILES_LAYER, (), config.storage_nodes)]
+    for name, section in config.service.items():
+        layers += place_layers(
+            service_layer_specs(section, made=made),
+            (FileSystemSpec(name, section.resource, config.storage_nodes[:2]),),
+            config.storage_nodes,
+        )
+    return LayerStack(
+        tuple(layers),
+        config.node_names,
+        config.fencing_mode,
+        config.cluster.accept_no_fencing,
+        config.quorum_only_nodes,
+        profile="service",
+    )

@@ -174,7 +174,7 @@ def stack_problems(
 
 
 def nfs_problems(
-    node: str, parts: KnownNodesAndResources, filesystems: dict[str, FilesystemSection], profile: str
+    node: str, parts: KnownNodesAndResources, filesystems: dict[str, FilesystemSection], *, uses_cman: bool
 ) -> list[str]:
     """What is wrong with [nfs]."""
     if not node:
@@ -183,7 +183,7 @@ def nfs_problems(
         return [f"nfs.node: {NO_STORAGE.format(node=node)}, so no file system is mounted there"]
     if node not in parts.nodes:
         return [f"nfs.node: there is no node {node!r}. The nodes are {', '.join(parts.nodes)}"]
-    if profile == "rhcs":
+    if uses_cman:
         return ["nfs.node: not possible with profile rhcs, where rgmanager starts NFS"]
     return [] if filesystems else ["nfs.node: NFS needs a [filesystem.NAME] to serve"]
 

@@ -8,7 +8,6 @@ import re
 from orchestrator.config.drbd_value_limits import resource_value_problems
 from orchestrator.config.fence import fence_problems
 from orchestrator.config.sections import Config, ResourceSection
-from orchestrator.config.service import service_problems
 from orchestrator.config.stack_sections import (
     NO_STORAGE,
     KnownNodesAndResources,
@@ -18,6 +17,7 @@ from orchestrator.config.stack_sections import (
 )
 from orchestrator.config.supervise import client_address_problems, supervise_problems, unknown_layer_problems
 from orchestrator.config.three_copies import three_copies_problems
+from orchestrator.config.validate_services import service_problems
 from orchestrator.config.validate_volumes import volume_problems
 from states.model.profiles import STACKS
 
@@ -65,20 +65,22 @@ def find_config_problems(config: Config) -> list[str]:
         config.storage_nodes, dict.fromkeys(config.resource, config.storage_nodes), config.quorum_only_nodes
     )
     found += [
-        text for name, node in config.node.items() for text in fence_problems(name, node.fence, config.cluster.profile)
+        text
+        for name, node in config.node.items()
+        for text in fence_problems(name, node.fence, uses_cman=config.cluster.uses_cman)
     ]
     found += [
         f"node.{name}.fence.options.{key}: no blanks at its end were expected: the agents of profile rhcs do not get "
         "them"
         for name, node in config.node.items()
-        if node.fence is not None and config.cluster.profile == "rhcs"
+        if node.fence is not None and config.cluster.uses_cman
         for key, value in node.fence.options.items()
         if value != value.rstrip()
     ]
     found += stack_problems(parts, config.filesystem, config.share, config.samba, config.corosync)
-    found += nfs_problems(config.nfs.node, parts, config.filesystem, config.cluster.profile)
+    found += nfs_problems(config.nfs.node, parts, config.filesystem, uses_cman=config.cluster.uses_cman)
     found += service_problems(config)
-    if config.cluster.profile == "rhcs":
+    if config.cluster.uses_cman:
         found += rhcs_problems(config.cluster.name, config.filesystem, config.samba, config.quorum_only_nodes)
     if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
         found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")

@@ -18,7 +18,7 @@ def volume_problems(config: Config) -> list[str]:
         for name, section in config.resource.items()
         for problem in _resource_volume_problems(f"resource.{name}", section, config.storage_nodes)
     ]
-    if config.cluster.profile == "rhcs":
+    if config.cluster.uses_cman:
         found += [
             f"resource.{name}.volume: DRBD 8.3, which profile rhcs has, knows only one volume in a resource"
             for name, section in config.resource.items()

@@ -1,1 +1,1 @@
-"""How the steps of `states` are said to DRBD: files and far-side scripts, per generation."""
+"""DRBD itself: what its tools print, its files, and the steps on a resource."""

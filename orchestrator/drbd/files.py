@@ -9,7 +9,7 @@ from orchestrator.config import (
     replication_address,  # noqa: F401  # people's own scripts import it from here
 )
 from orchestrator.config.resource_on_node import VolumePlacement
-from orchestrator.config.service import service_of_resource
+from orchestrator.config.sections import service_of_resource
 from orchestrator.text.file_templates import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
 from states.model.facts import DrbdGeneration
 

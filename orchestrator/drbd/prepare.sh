@@ -1,4 +1,4 @@
-# What DRBD needs around it on a node: its resource file, a quiet boot, an open port. After look.sh and act.sh.
+# What DRBD needs around it on a node: its resource file and a quiet boot. After node/look.sh and node/lease.sh.
 write_file() { # PATH CONTENT: whole or not at all; what was there is kept beside it
 	mkdir -p "${1%/*}" && printf '%s' "$2" >"$1.new" && sync "$1.new" || return
 	[ -e "$1" ] && { cp -p "$1" "$1.before" && sync "$1.before" || return; }
@@ -40,8 +40,4 @@ quiet_boot() { # UNIT-OR-LINK...: nothing but orchestrate may connect DRBD
 		esac
 	done
 	[ -z "$units" ] || systemctl disable $units # all in one: it reads every unit anew each time
-}
-
-open_port() { # COMMAND...: each argument is one whole command that was shown in the plan
-	for command; do sh -c "$command" || return; done
 }

@@ -1,4 +1,4 @@
-"""Each step of `states.model.goal.Do` as a call into the far-side script `act.sh`, quoted for its shell.
+"""Each step on a DRBD resource as a call of `steps.sh`.
 
 The script re-checks on the node, in the same shell and right before it acts, what the step stands on.
 """
@@ -6,17 +6,17 @@ The script re-checks on the node, in the same shell and right before it acts, wh
 from __future__ import annotations
 
 import shlex
-from pathlib import Path
 
 from orchestrator.config import Config
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
-from orchestrator.config.service import floating_ip_of_resource
-from orchestrator.definitions.obstacles import resource_file_path
+from orchestrator.config.sections import floating_ip_of_resource
 from orchestrator.drbd import adjust_steps
+from orchestrator.drbd.definitions.obstacles import resource_file_path
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.probes.firewall import firewall_state_of_ports
-from orchestrator.stack import steps as stack
-from orchestrator.stack.sender import StepContext
+from orchestrator.layers.firewall.parse import firewall_state_of_ports
+from orchestrator.layers.profiles import fence_file_arguments
+from orchestrator.layers.step_context import StepContext
+from orchestrator.text.shell_scripts import read_scripts
 from states.machines.quorum import has_quorum_and_peer_io_fails
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import Side
@@ -24,10 +24,7 @@ from states.model.goal import PER_VOLUME_STEPS, Action, Step
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import DiskState, Role
 
-SCRIPT = "\n".join(
-    Path(__file__).with_name(name).read_text("utf-8")
-    for name in ("act.sh", "prepare.sh", "users.sh", "steps.sh", "in_force.sh")
-)
+SCRIPT = read_scripts("drbd/prepare.sh", "drbd/users.sh", "drbd/steps.sh", "drbd/adjust.sh")
 
 STEP_TIMEOUT_SECONDS: dict[Action, float] = {
     # seconds a step may take on the node before it is ended there
@@ -101,15 +98,8 @@ def step_timeout_seconds(step: Step) -> float:
     return layer_spec_by_name(step.layer).deadline if not step.resource else STEP_TIMEOUT_SECONDS[step.do]
 
 
-def step_shell_command(step: Step, sender: StepContext, op_id: str) -> str:
-    """The shell words that carry out one step; DESTRUCTIVE ones are claimed under `op_id` first."""
-    words = [*(_resource_step_argv(step, sender) if step.resource else stack.layer_step_argv(step, sender))]
-    if step.destructive:
-        words = ["once", op_id, step.do.value, step.claim_subject, *words]
-    return shlex.join(words)
-
-
-def _resource_step_argv(step: Step, sender: StepContext) -> list[str]:
+def resource_step_argv(step: Step, sender: StepContext) -> list[str]:
+    """The function on the node for one step, with its arguments."""
     if step.do in adjust_steps.ADJUST_TIMEOUT_SECONDS:
         return adjust_steps.adjust_step_argv(step, sender)
     words = _single_volume_step_argv(step, sender)
@@ -172,7 +162,7 @@ def _single_volume_step_argv(step: Step, sender: StepContext) -> list[str]:
     if step.do is Action.START_LAYER:
         return _prerequisite_step_argv(step, sender)
     if step.do is Action.POWER_CYCLE:
-        return ["power_cycle", step.says, *stack.fence_file_arguments(sender.config, step.node)]
+        return ["power_cycle", step.says, *fence_file_arguments(sender.config, step.node)]
     calls: dict[Action, list[str]] = {
         Action.CREATE_METADATA: ["create_metadata", *device],
         Action.ATTACH: [

@@ -1,4 +1,4 @@
-# The steps on a DRBD resource, each with what must still be true, asked in the same shell right before it. After look.sh and act.sh.
+# The steps on a DRBD resource, each with what must still be true, asked in the same shell right before it. After node/lease.sh.
 # NAME is the resource, or one of several volumes (r0/1).
 with_volumes() { # LINES FUNCTION ARGS...: a step on a resource with several volumes. Each line: NAME/VOLUME MINOR DISK IDENTIFIERS UNMARKED
 	volumes=$1; shift

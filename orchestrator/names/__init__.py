@@ -66,21 +66,3 @@ def client_addresses_by_node(config: Config) -> dict[str, frozenset[Address]]:
         for name in config.storage_nodes
     }
     return {name: frozenset(map(ipaddress.ip_address, addresses)) for name, addresses in given.items()}
-
-
-def create_back_end(config: Config) -> NamePublishingBackEnd:
-    """The one `[supervise.names]` asks for. Raises ValueError where it asks for none."""
-    from orchestrator.names.dns_update import DnsUpdateBackEnd
-    from orchestrator.names.external_program import ExternalProgramBackEnd
-    from orchestrator.names.hosts_file import HostsFileBackEnd
-
-    names = config.supervise.names
-    match names.backend:
-        case "dns":
-            return DnsUpdateBackEnd(names, config.resolve_path(names.key_file) if names.key_file else None)
-        case "exec":
-            return ExternalProgramBackEnd(names, config.path.parent)
-        case "hosts":
-            return HostsFileBackEnd(names, config.resolve_path(names.file))
-        case other:
-            raise ValueError(f"no such back end: {other!r}")

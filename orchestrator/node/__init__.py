@@ -1,1 +1,1 @@
-"""Round trips to one node, and its lease."""
+"""One node: the look at it, the steps that are sent to it, its lease and its records."""

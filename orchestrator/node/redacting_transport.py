@@ -11,13 +11,13 @@ import shlex
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import cache
-from pathlib import Path
 
 from attrs import evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.remote_command import Command
 from orchestrator.text.redact import HIDDEN, redact_secrets
+from orchestrator.text.shell_scripts import PACKAGE
 from orchestrator.transport import (
     CommandExited,
     CommandNotSent,
@@ -42,7 +42,7 @@ AUTHKEY = re.compile(r"\bwrite_authkey [\w+/=]{8,}")
 def _all_shell_script_text() -> str:
     """All that runs on nodes. A password that is a word in there, such as "admin", would send every command by stdin,
     which is slower."""
-    return "".join(path.read_text("utf-8") for path in Path(__file__).parents[1].rglob("*.sh"))
+    return "".join(path.read_text("utf-8") for path in PACKAGE.rglob("*.sh"))
 
 
 @frozen(repr=False)

@@ -15,9 +15,16 @@ from typing import Protocol
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.service_parts import services_with_parts
+from orchestrator.config.sections import services_with_parts
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
+from orchestrator.layers.profiles import MODERN_PROFILE, SERVICE_PROFILE, expected_stack, profile_of, stack_look_calls
+from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.subject import ExpectedStack
+from orchestrator.node import boot as boot_probe
+from orchestrator.node import look
+from orchestrator.node.client_access import client_endpoints, mounts_served_by_samba
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
     LeaseHeldByOther,
@@ -28,21 +35,11 @@ from orchestrator.node.lease import (
     parse_unwritable_lease_disk,
     parse_user_denied_lease,
 )
+from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
+from orchestrator.node.steps import step_shell_command
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.probes import boot as boot_probe
-from orchestrator.probes import look
-from orchestrator.probes import service as service_probe
-from orchestrator.probes import stack as stack_probe
-from orchestrator.probes.access import client_endpoints, mounts_served_by_samba
-from orchestrator.probes.rhcs import layers as rhcs_layers
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.stack import ExpectedStack
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.stack import service
-from orchestrator.stack import steps as stack
-from orchestrator.stack.rhcs import steps as rhcs
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.steps import expected_stack
+from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import (
     CommandExited,
@@ -131,11 +128,11 @@ class NodeScriptRunner:
         stack = self._stacks[node]
         return () if stack is None else stack.services
 
-    def expected_resources(self, node: str) -> tuple[look.ExpectedResource, ...]:
+    def expected_resources(self, node: str) -> tuple[ExpectedResource, ...]:
         """What this node's look is compared with."""
         return self._expected[node]
 
-    def _build_expected_resources(self, node: str) -> tuple[look.ExpectedResource, ...]:
+    def _build_expected_resources(self, node: str) -> tuple[ExpectedResource, ...]:
         config = self.config
         peer = next(name for name in config.storage_nodes if name != node)
         there = {name: config.resource_placement(name, peer) for name in config.resource}
@@ -149,7 +146,7 @@ class NodeScriptRunner:
             for name in config.resource
         }
         return tuple(
-            look.ExpectedResource(
+            ExpectedResource(
                 name,
                 self.config.minor_of(name, node),
                 self.config.backing_disk_of(name, node),
@@ -183,7 +180,7 @@ class NodeScriptRunner:
         for one in self.expected_resources(node):
             for label, place in one.labelled_volumes:
                 words += [label, str(place.minor), place.disk, str(one.port), "1" if one.zeros and zeros else read]
-        above = stack.stack_look_calls(self._stacks[node])
+        above = stack_look_calls(self._stacks[node])
         others = [number for number, name in enumerate(self.config.storage_nodes) if name != node]
         peer_id = f"peer_id={others[0]}; " if node in self.config.storage_nodes else ""
         if peer_id and len(others) > 1 and not self.config.found:
@@ -214,7 +211,7 @@ class NodeScriptRunner:
         )
         disks = [word for label, place in volumes for word in (label, str(place.minor), place.disk)]
         scripts = dict.fromkeys(
-            (look.SCRIPT, stack_probe.SCRIPT, boot_probe.SCRIPT, *_look_and_act_scripts(self.config)[0])
+            (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT, *_look_and_act_scripts(self.config)[0])
         )
         samba = self.config.samba if self.config.share else None
         clustered = samba.smb_conf if samba is not None and samba.clustering == "ctdb" else ""
@@ -243,7 +240,7 @@ class NodeScriptRunner:
         outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), CommandEffect.READ, 20.0))
         if not isinstance(outcome, CommandExited):
             return facts
-        return look.refresh_resync_counters(
+        return refresh_resync_counters(
             facts, decode_and_sanitize(outcome.stdout), self.expected_resources(facts.name), self._clock()
         )
 
@@ -304,7 +301,7 @@ class NodeScriptRunner:
         dropped = not self.config.service and any(
             step.do is Action.RETIRE for step, _ in steps
         )  # the last service was taken out
-        more = (stack_probe.SCRIPT, service_probe.SCRIPT, stack.SCRIPT, service.SCRIPT) if dropped else ()
+        more = (*SERVICE_PROFILE.look_scripts, *SERVICE_PROFILE.act_scripts) if dropped else ()
         lines = [
             *map(strip_shell_comments, more),
             self._script,
@@ -315,7 +312,7 @@ class NodeScriptRunner:
         lines.append("" if connected else "brief=yes")
         lines += [
             f"{'act_next' if step.follows else 'act'} {shlex.join((step.key, holder, str(epoch)))} "
-            f"{drbd.step_shell_command(step, sender, op)}"
+            f"{step_shell_command(step, sender, op)}"
             for step, op in steps
         ]
         lines.append(self._cached_look_command(node, connected, contents=False) if look is None else "")
@@ -362,12 +359,10 @@ class NodeScriptRunner:
 
 def _look_and_act_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The far-side scripts of this cluster's profile: those that look, and those that act."""
-    built = config.build_layer_stack()
-    if built is None:
-        return (look.SCRIPT,), (drbd.SCRIPT,)
-    old = (rhcs_layers.SCRIPT,), (rhcs.SCRIPT,)
-    more = {"rhcs": old, "service": ((service_probe.SCRIPT,), (service.SCRIPT,))}.get(built.profile, ((), ()))
-    return (look.SCRIPT, stack_probe.SCRIPT, *more[0]), (drbd.SCRIPT, stack.SCRIPT, *more[1])
+    if not config.filesystem and not config.service:
+        return (look.SCRIPT,), (ACT_SCRIPT,)
+    profile = profile_of(config)
+    return (look.SCRIPT, *profile.look_scripts), (ACT_SCRIPT, *profile.act_scripts)
 
 
 FAILURES_OF_RUNNING_NODE = frozenset(
@@ -379,7 +374,7 @@ FAILURES_OF_RUNNING_NODE = frozenset(
 def parse_node_reply(
     node: str,
     outcome: Outcome,
-    expected: tuple[look.ExpectedResource, ...],
+    expected: tuple[ExpectedResource, ...],
     at: float,
     stack: ExpectedStack | None = None,
 ) -> NodeReply:

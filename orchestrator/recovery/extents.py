@@ -140,12 +140,3 @@ class Extents:
     def to_text(self) -> str:
         """A line "FIRST COUNT" for each run, as awk and the archive read it."""
         return "".join(f"{first} {count}\n" for first, count in self.runs)
-
-    @classmethod
-    def from_text(cls, text: str) -> Extents:
-        """What `to_text` wrote. ValueError for anything else."""
-        runs = []
-        for line in text.splitlines():
-            first, count = line.split()
-            runs.append((int(first), int(count)))
-        return cls(tuple(runs))

@@ -10,12 +10,12 @@ import anyio
 from attrs import frozen
 
 from orchestrator.errors import RefusedError
+from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LeaseHolder, hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, StepExecutor
-from orchestrator.stack.sender import StepContext
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Action, Goal, RefusalKind, Refused, RunLedger, Step

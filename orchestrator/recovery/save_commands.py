@@ -12,10 +12,9 @@ from pathlib import Path
 
 from attrs import evolve
 
-from orchestrator.drbd import steps as drbd
 from orchestrator.errors import RefusedError
+from orchestrator.node import look, steps
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes import look
 from orchestrator.recovery.archive import SaveFailedError
 from orchestrator.recovery.dump_md import DumpError, MetadataDump, parse_metadata_dump
 from orchestrator.recovery.extents import SECTOR_BYTES, BlockRun, Extents
@@ -28,7 +27,7 @@ from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Outco
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import RefusalKind, Refused
 
-FUNCTIONS = "\n".join((look.SCRIPT, drbd.SCRIPT, Path(__file__).with_name("save.sh").read_text("utf-8")))
+FUNCTIONS = "\n".join((look.SCRIPT, steps.SCRIPT, Path(__file__).with_name("save.sh").read_text("utf-8")))
 FLUSH_SECONDS = 20
 """The survivor's file system stands still for no longer, whatever becomes of the flush."""
 MIN_BYTES_PER_SECOND = 1024 * 1024

@@ -5,12 +5,12 @@ from __future__ import annotations
 from attrs import evolve
 
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
-from orchestrator.stack.sender import StepContext
 from states.model.facts import ClusterFacts
 from states.model.goal import Action, Goal, Refused, RunLedger, Step, WantedResource
 from states.rules.node_reachability import refuse_unreachable_node

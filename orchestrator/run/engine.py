@@ -18,6 +18,8 @@ from anyio.streams.memory import MemoryObjectReceiveStream
 from attrs import define, field
 
 from orchestrator.errors import LeaseYieldedError, OrchestrateError, RefusedError
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node.follow.event_streams import DrbdEventReceived, DrbdEventStreams
 from orchestrator.node.lease import LEASE_TTL_SECONDS, is_holder_dead
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.engine_messages import (
@@ -29,7 +31,6 @@ from orchestrator.run.engine_messages import (
     StepsEnded,
     VictimChangesSaved,
 )
-from orchestrator.run.event_streams import DrbdEventReceived, DrbdEventStreams
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.journal import Journal, Record
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder
@@ -37,7 +38,6 @@ from orchestrator.run.move_tracker import MoveTracker
 from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
-from orchestrator.stack.sender import StepContext
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
 from states.machines.resource import classify_pair
 from states.machines.resource_pair import Pair

@@ -6,8 +6,8 @@ from anyio.streams.memory import MemoryObjectSendStream
 from attrs import frozen
 
 from orchestrator.errors import OrchestrateError
+from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.script_runner import NodeReply
-from orchestrator.run.event_streams import DrbdEventReceived
 from orchestrator.run.step_executor import BatchResult
 from states.model.goal import Step
 

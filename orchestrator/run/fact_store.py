@@ -10,12 +10,13 @@ import math
 import anyio
 from attrs import define, field
 
+from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.run.event_streams import DrbdEventReceived
 from orchestrator.run.poll_interval import has_no_event_stream
 from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.state_enums import DiskContents, Layer, MetadataState
+from states.model.volume_views import map_volumes
 
 FRESH_SECONDS = 30.0
 """Seconds after which what was seen of a node is no ground to act on."""
@@ -39,7 +40,7 @@ EVENT_FIELDS = (
 class FactStore:
     """Newest facts of every node, and its firewall's rules as last read."""
 
-    facts: ClusterFacts = field(factory=ClusterFacts)
+    _facts: ClusterFacts = field(factory=ClusterFacts)
     firewalls: dict[str, str] = field(factory=dict)
     authkey: str = field(default="", repr=False)  # the cluster's, as any node has it: a secret, so it is no fact
     _recent: dict[str, list[tuple[float, DrbdEventReceived]]] = field(factory=dict)
@@ -47,9 +48,26 @@ class FactStore:
         factory=dict
     )  # of each node's newest look: boot id, and its uptime then, seconds
 
+    @property
+    def facts(self) -> ClusterFacts:
+        """What is known now. Only the methods of this class change it."""
+        return self._facts
+
+    def record_node(self, node: NodeFacts) -> None:
+        """What was learnt of a node in another way than by a look or an event."""
+        self._facts = self._facts.with_node(node)
+
+    def forget_identifiers(self, name: str) -> None:
+        """The identifiers of this node have to be read again before they are compared."""
+        seen = self._facts.node(name)
+        sides = tuple(
+            (resource, map_volumes(side, lambda one: evolve(one, identifiers=None))) for resource, side in seen.sides
+        )
+        self.record_node(evolve(seen, sides=sides, fresh=False))
+
     def record_first_looks(self, answers: dict[str, NodeReply]) -> None:
         """The first look at every node."""
-        self.facts = ClusterFacts(tuple(answer.facts for answer in answers.values()))
+        self._facts = ClusterFacts(tuple(answer.facts for answer in answers.values()))
         for answer in answers.values():
             self.firewalls[answer.facts.name] = answer.firewall
             self.authkey = self.authkey or answer.authkey
@@ -70,7 +88,7 @@ class FactStore:
             line.event is None
         ):  # the stream broke: what it said before is no help in reading a look, nor a ground to act on
             self._recent[line.node] = []
-            self.facts = self.facts.with_node(evolve(self.facts.node(line.node), fresh=False, seen_at=-math.inf))
+            self.record_node(evolve(self.facts.node(line.node), fresh=False, seen_at=-math.inf))
             return
         now = anyio.current_time()
         recent = self._recent.setdefault(line.node, [])
@@ -83,7 +101,7 @@ class FactStore:
         node, resource = self.facts.node(line.node), line.event.resource if line.event is not None else ""
         if node.has_resource(resource):
             side = after or line.apply_to_side(node.side(resource))
-            self.facts = self.facts.with_node(node.with_side(resource, side, fresh=False, seen_at=now))
+            self.record_node(node.with_side(resource, side, fresh=False, seen_at=now))
 
     def record_look(self, answer: NodeReply, asked_at: float) -> None:
         """A fresh look replaces a node's facts; events that came since it was asked for are folded in again.
@@ -98,7 +116,7 @@ class FactStore:
         seen = _carry_over_disk_contents(self.facts.node(name), answer.facts)
         self.firewalls[name] = answer.firewall
         self.authkey = self.authkey or answer.authkey
-        self.facts = self.facts.with_node(seen)
+        self.record_node(seen)
         self._recent[name] = [(at, line) for at, line in self._recent.get(name, []) if at >= asked_at]
         if self._recent[name]:
             now = anyio.current_time()
@@ -108,7 +126,7 @@ class FactStore:
             event_reported_state(side) == event_reported_state(self.facts.node(name).side(resource))
             for resource, side in seen.sides
         ):
-            self.facts = self.facts.with_node(seen)
+            self.record_node(seen)
 
     def _is_look_superseded(self, answer: NodeReply) -> bool:
         """Another lane's look at this node began later and was here first: it saw what this one's steps did, and
@@ -119,7 +137,7 @@ class FactStore:
     async def refresh_counters(self, remote: NodeScriptRunner, name: str) -> None:
         """Read one node's counters."""
         seen = await remote.fetch_resync_counters(self.facts.node(name))
-        self.facts = self.facts.with_node(evolve(seen, fresh=False))
+        self.record_node(evolve(seen, fresh=False))
 
     def needs_blank_disk_check(self, name: str) -> bool:
         """An unused or just created device of this node was not seen blank: a killed run's create-md may have been at

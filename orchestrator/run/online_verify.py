@@ -8,17 +8,17 @@ import anyio
 from attrs import evolve, frozen
 
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
+from orchestrator.drbd.online_verify import SCRIPT, VerifyLogResult, kib_left_to_verify, parse_verify_result
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes import look
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.verify import SCRIPT, VerifyLogResult, kib_left_to_verify, parse_verify_result
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, StepExecutor
-from orchestrator.stack.sender import StepContext
+from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Outcome
 from states.model.facts import ClusterFacts, Side

@@ -5,6 +5,7 @@ from __future__ import annotations
 import anyio
 
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.layers.profiles import named_profile
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -15,8 +16,6 @@ BOOT_TIMEOUT_SECONDS = 300.0
 """Seconds a node may take to come back."""
 POLL_SECONDS = 1.0
 """Seconds between two looks at a node that boots: nothing there can tell us yet."""
-REBOOT_COMMANDS = {"modern": ("systemctl", "reboot"), "rhcs": ("/sbin/shutdown", "-r", "now")}
-"""The command that reboots a node, for each profile."""
 
 
 async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
@@ -37,7 +36,7 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
             )
         )
     outcome = await remote.transport.run(
-        Command(node, REBOOT_COMMANDS[remote.config.cluster.profile], CommandEffect.IDEMPOTENT, 30.0)
+        Command(node, named_profile(remote.config).reboot_command, CommandEffect.IDEMPOTENT, 30.0)
     )
     if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
         raise StepFailedError(f"reboot {node}: {decode_and_sanitize(outcome.stderr).strip() or f'exit {outcome.code}'}")

@@ -9,10 +9,10 @@ from typing import Any
 from attrs import frozen
 
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.shared_looks import SharedLooks
-from orchestrator.stack.sender import StepContext
 from states.model.facts import ClusterFacts
 from states.model.goal import Action, Goal, Refused, RunLedger, Step
 from states.planning.expected_effects import facts_after_step

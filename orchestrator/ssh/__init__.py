@@ -2,24 +2,24 @@
 
 Importing this package is cheap; asyncssh itself (some 0.2 s of CPU) is imported when the first connection is made.
 
-    values      what a node, an identity and the timeouts are
-    transport   `SshTransport`: one connection per node, opened on first use, kept, shared, replaced when spoiled
-    connect     how a connection is made
-    link        one connection: its slots, one command on it, its end
-    warm        which commands go through the link's warm shell, and what becomes of it
-    shell       the warm shell: one session for many commands, for nodes where a session is slow
-    session     one command's channel: what came back, and how it is stopped
-    dial        the socket under a connection: TCP, or a proxy command
-    openssh     what ssh's own configuration says of a node
-    copies      that configuration, as asyncssh can read it
-    hostkeys    known_hosts, and what exactly is wrong when a key does not match
-    keys        the user's own private keys, certificates and agent
-    sudo        how a user who is not root becomes root
-    translate   every exception of asyncssh and the OS, as an Outcome's reason
-    library     asyncssh, imported without what we never use
-    lines       bytes to lines, bounded
+    connection_settings  what a node, an identity and the timeouts are
+    transport            one connection per node, opened on first use, kept, shared, replaced when spoiled
+    connect              how a connection is made
+    connection           one connection: its slots, one command on it, its end
+    shell_reuse          which commands go through a connection's warm shell, and what becomes of it
+    reusable_shell       the warm shell: one session for many commands, where a session is slow
+    session              one command's channel: what came back, and how it is stopped
+    open_socket          the socket under a connection: TCP, or a proxy command
+    openssh_config       what ssh's own configuration says of a node
+    config_shim          that configuration, as asyncssh can read it
+    hostkeys             known_hosts, and what exactly is wrong when a key does not match
+    client_keys          the user's own private keys, certificates and agent
+    sudo                 how a user who is not root becomes root
+    translate_errors     every exception of asyncssh and the OS, as an Outcome's reason
+    import_asyncssh      asyncssh, imported without what we never use
+    line_splitter        bytes to lines, bounded
 
-Rules S1 to S17 named in the comments are measured facts about asyncssh 2.24 and OpenSSH 9.2 (research, anchors B.4).
+What the comments say of asyncssh and sshd was measured with asyncssh 2.24 and OpenSSH 9.2.
 """
 
 from orchestrator.ssh.connection_settings import ASKED, Identity, SudoPassword, Target, Timing

@@ -34,7 +34,7 @@ class LoginKeys:
 
 class PrivateKeyCache:
     """Private keys in files. Each file is read for every connection, because a key may be renewed while a supervisor
-    runs. A key is loaded once: an RSA-4096 key costs 0.25 s to load with OpenSSL's validation (S12), which we skip
+    runs. A key is loaded once: an RSA-4096 key costs 0.25 s to load with OpenSSL's validation, which we skip
     because the file is the user's own."""
 
     def __init__(self) -> None:

@@ -18,7 +18,7 @@ from orchestrator.ssh.sudo import negotiate_sudo
 from orchestrator.ssh.translate_errors import FAILURES, explain_connect_error, was_dropped_before_login
 from orchestrator.transport import CommandNotSent, TransportFailure
 
-# SHA-1 is offered only to a node that is said to be legacy (S15); asyncssh's own defaults would offer it to all.
+# SHA-1 is offered only to a node that is said to be legacy; asyncssh's own defaults would offer it to all.
 # Host keys: the types that known_hosts records come first; the others follow so that a changed key is shown, and named.
 MODERN = {
     "kex_algs": "-*-sha1",

@@ -19,7 +19,7 @@ from orchestrator.ssh.sudo import SudoWrapper
 from orchestrator.ssh.translate_errors import FAILURES
 from orchestrator.transport import CommandNotSent, Outcome, OutcomeUnknown, TransportFailure
 
-SLOTS = 7  # and one for the warm shell; sshd's MaxSessions is 10 by default, two are left for channels that leaked (S4)
+SLOTS = 7  # and one for the warm shell; sshd's MaxSessions is 10 by default, two are left for channels that leaked
 CHANGING_SLOTS = 6  # of all; the rest is for READs: looking is possible while everything else hangs
 SESSION_RETRY_SECONDS = (0.02, 0.05, 0.1)  # seconds; sshd frees a session a moment after it has closed its channel
 

@@ -1,7 +1,7 @@
 """Reads known_hosts, and explains what is wrong if a node's host key does not match.
 
 Whether a key is trusted is decided by asyncssh alone; this module gives it the file's entries and afterwards explains.
-asyncssh says the same of an unknown and of a changed key (S11), so we look ourselves, line by line, with its matcher.
+asyncssh says the same of an unknown and of a changed key, so we look ourselves, line by line, with its matcher.
 """
 
 from __future__ import annotations

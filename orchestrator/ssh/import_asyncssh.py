@@ -1,6 +1,6 @@
 """asyncssh, imported without what we never use.
 
-Measured on this project's two-core machine, Python 3.11, asyncssh 2.24.1 (`python -X importtime`): of the 0.25 s that
+Measured on a machine with two cores, Python 3.11, asyncssh 2.24.1 (`python -X importtime`): of the 0.25 s that
 asyncssh adds to asyncio, 0.05 s go into looking for liboqs and libnettle, for which ctypes runs `ldconfig` and, where
 it finds one, a C compiler; 0.04 s into X.509 certificates, which need pyOpenSSL and which we do not offer. Smart cards
 (fido2, pkcs11) and Kerberos (gssapi) are loaded where they happen to be installed. All of these are optional to

@@ -75,7 +75,7 @@ class CommandSession(asyncssh.SSHClientSession[bytes]):
                 self.channel.write(data)
 
     def send_stdin_and_eof(self, stdin: bytes | None = None) -> None:
-        """All of the command's stdin, and its end: a command never waits for a terminal (S17). Of a tied command, the
+        """All of the command's stdin, and its end: a command never waits for a terminal. Of a tied command, the
         end comes later: see `stop`."""
         if self.channel is None or self.channel.is_closing():
             return
@@ -85,11 +85,11 @@ class CommandSession(asyncssh.SSHClientSession[bytes]):
             self.channel.write_eof()
 
     async def stop(self, grace: float) -> bool:
-        """End the command if it may still run, and close the channel; True when the channel is really gone (S6).
+        """End the command if it may still run, and close the channel; True when the channel is really gone.
 
         A tied command ends because its stdin does. The others get TERM, which is a courtesy: sshd refuses it to every
         root login (OpenSSH 9.2: "session signalling requires privilege separation"), before 7.9 to all, and with
-        forced commands (S7); what bounds them is the far side's `timeout`. Call it shielded. Raises OSError.
+        forced commands; what bounds them is the far side's `timeout`. Call it shielded. Raises OSError.
         """
         if self.channel is None:
             return False  # asked for, not yet confirmed: it will be opened, and nobody will close it
@@ -118,7 +118,7 @@ class CommandSession(asyncssh.SSHClientSession[bytes]):
 
 
 class OutputCollector(CommandSession):
-    """Collects a command's output, up to `timing.most_output` bytes, then stops reading (S13)."""
+    """Collects a command's output, up to `timing.most_output` bytes, then stops reading."""
 
     def __init__(self, timing: Timing, on_open: Callable[[], None], *, tied: bool) -> None:
         super().__init__(on_open, tied=tied)
@@ -159,7 +159,7 @@ class OutputCollector(CommandSession):
             return KilledBySignal(self.signal, stdout, stderr)
         if self.code is not None:
             return CommandExited(self.code, stdout, stderr)
-        if self.closed.is_set():  # S1: neither a code nor a signal is not success
+        if self.closed.is_set():  # neither a code nor a signal is not success
             return OutcomeUnknown(
                 TransportFailure.LOST, "the session ended without saying how the command ended", stdout
             )

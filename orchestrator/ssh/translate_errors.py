@@ -1,4 +1,4 @@
-"""Every exception of asyncssh and the operating system, as the reason of an Outcome. One place (S14).
+"""Every exception of asyncssh and the operating system, as the reason of an Outcome. One place.
 
 asyncssh's own errors derive from asyncssh.Error, but connecting and writing also raise OSError, and a malformed key or
 option ValueError; nothing else comes out of the calls we make.
@@ -48,6 +48,6 @@ def explain_connect_error(target: Target, error: Exception, more: str = "") -> C
 
 
 def was_dropped_before_login(error: Exception) -> bool:
-    """Whether sshd dropped us before authentication, which MaxStartups does at random to the innocent (S9)."""
+    """Whether sshd dropped us before authentication, which MaxStartups does at random to the innocent."""
     early = isinstance(error, asyncssh.ConnectionLost) and "timeout" not in error.reason.lower()
     return early or isinstance(error, ConnectionResetError | BrokenPipeError)

@@ -19,9 +19,7 @@ if TYPE_CHECKING:
     from orchestrator.ssh.connection import SshConnection
     from orchestrator.ssh.session import ByteStreamSession, Follower
 
-MAX_PARALLEL_HANDSHAKES = (
-    8  # at once, over all nodes: they may share a jump host, whose sshd drops at random above 10 (S9)
-)
+MAX_PARALLEL_HANDSHAKES = 8  # at once, over all nodes: they may share a jump host, whose sshd drops at random above 10
 
 
 def no_jitter() -> float:

@@ -17,9 +17,9 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
-from orchestrator.adopt.run_surveys import survey_and_complete_config
 from orchestrator.config import Config, load
 from orchestrator.config.supervise import PageSection
+from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -32,7 +32,7 @@ from orchestrator.supervisor.listeners.protocols import PictureListener
 from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
-from orchestrator.supervisor.observe.supervisor_lock import Standby
+from orchestrator.supervisor.observe.standby import Standby
 from orchestrator.supervisor.supervisor import (
     Supervisor,
     alarms_from_journal,

@@ -7,9 +7,9 @@ from collections.abc import Callable
 import anyio
 from attrs import define, field
 
-from orchestrator.node.health_checks import run_health_check_round
+from orchestrator.layers.service.health_checks import has_health_checks
+from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.checks import has_health_checks
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,

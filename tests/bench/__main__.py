@@ -31,7 +31,7 @@ from fixtures.bench_progress import Progress
 from fixtures.lab import Lab, LabSpec
 from orchestrator.config import load
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.stack.files import stack_config_files
+from orchestrator.layers.profiles import MODERN_PROFILE
 from states.model.facts import DrbdGeneration
 
 HERE = Path(__file__).parent
@@ -94,7 +94,7 @@ def files(lab: Lab, folder: Path) -> None:
         with tarfile.open(folder / f"{node}.tgz", "w:gz") as tar:
             for path, text, mode in [
                 *shared,
-                *((one.path, one.text, one.mode) for one in stack_config_files(config, node)),
+                *((one.path, one.text, one.mode) for one in MODERN_PROFILE.files(config, node)),
             ]:
                 add(tar, path, text.encode(), int(mode, 8))
             add(tar, "/etc/corosync/authkey", key, 0o400)

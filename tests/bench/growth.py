@@ -25,12 +25,12 @@ import click
 from attrs import evolve, frozen
 
 from orchestrator.config import load
-from orchestrator.probes.sections import OutputSections
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.file_changes import NodeFileTree, classify_file_changes
 from orchestrator.recovery.file_tree_parser import FileSystemLayout, parse_file_listing
 from orchestrator.recovery.lvm_metadata import LinearSegment
 from orchestrator.run.journal import Journal, records_newest_first, unfinished_steps
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import ClusterFacts, merge_volume_sides
 from states.model.goal import Goal, RunLedger
 from states.planning.decide import decide

@@ -128,7 +128,7 @@ def test_every_rule_refuses_something() -> None:
 
 def test_no_rule_is_named_that_is_not_known() -> None:
     strange = {each.name: set(refusals(each)) - known() for each in ALL if set(refusals(each)) - known()}
-    assert strange == {each.name: {"no-row"} for each in ALL if each.wrong and "no-row" in each.wrong.never}
+    assert strange == {}
 
 
 def test_every_kind_of_step_is_planned() -> None:

@@ -37,29 +37,11 @@ def test_situation(situation: Situation) -> None:
     assert read_facts(tomllib.loads(after)) == found.after, "after.toml leaves something out"
     check_needs(found)
     check_the_end(situation, found)
-    if situation.wrong is None:  # what is known to be wrong is only written down, until it is mended
-        check_interruptions(situation, found)
+    check_interruptions(situation, found)
 
 
 def test_the_diagnoses_are_those_that_were_read() -> None:
     assert (HERE / "diagnoses.txt").read_text() == diagnoses_text(ALL)
-
-
-@pytest.mark.parametrize(
-    "situation",
-    [
-        pytest.param(each, id=each.name, marks=pytest.mark.xfail(strict=True, reason=each.wrong.why))
-        for each in ALL
-        if each.wrong
-    ],
-)
-def test_what_is_known_to_be_wrong_is_mended(situation: Situation) -> None:
-    """Fails as long as it is wrong; when it is mended, `[wrong]` goes and the plan is read again."""
-    text, wrong = plan_text(situation, planned(situation)), situation.wrong
-    assert wrong is not None
-    assert wrong.never or wrong.lacks
-    assert not wrong.never or wrong.never not in text
-    assert wrong.lacks in text
 
 
 def expect(facts: ClusterFacts, item: PlanItem, situation: Situation) -> ClusterFacts:

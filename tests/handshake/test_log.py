@@ -10,7 +10,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.handshake.cases import HERE
-from orchestrator.probes.handshake_log import LoggedHandshakeOutcome, incompatible_settings_in_log, parse_handshakes
+from fixtures.handshake.logged_handshakes import incompatible_settings_in_log, parse_handshakes
+from orchestrator.drbd.connection_log import LoggedHandshakeOutcome
 from states.handshake import HandshakeVerdict
 
 CAPTURED: list[dict[str, Any]] = tomllib.loads((HERE / "captured.toml").read_text())["case"]

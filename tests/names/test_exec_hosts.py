@@ -9,7 +9,8 @@ import anyio
 import pytest
 
 from orchestrator.config.supervise import NamesSection
-from orchestrator.names import AddressRecordUpdate, NamePublishError, create_back_end
+from orchestrator.names import AddressRecordUpdate, NamePublishError
+from orchestrator.names.create import create_back_end
 from orchestrator.names.external_program import ExternalProgramBackEnd
 from orchestrator.names.hosts_file import HostsFileBackEnd
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured

@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from orchestrator.cli.journal import journal
 from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
-from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.recovery.archive import Archive
 from orchestrator.recovery.manifest import DamagedArchiveError

@@ -6,12 +6,12 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from orchestrator.drbd.steps import step_shell_command
+from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.errors import RefusedError
-from orchestrator.probes.disk import parse_backing_disk_facts
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node.steps import step_shell_command
 from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
 from orchestrator.recovery.victim_saver import build_save_request
-from orchestrator.stack.sender import StepContext
 from states.model.facts import Side
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Action, Direction, RunLedger, Step
@@ -36,7 +36,7 @@ def facts(config):
 
 def agreed(config, facts, victim, survivor):
     goal = config.build_goal(Direction.UP)
-    link = next(one for one in config.wanted_resource_state("r0").links if {*one.nodes} == {victim, survivor})
+    link = next(one for one in config.wanted_resource_state("r0").node_pair_links if {*one.nodes} == {victim, survivor})
     return evolve(goal, consents=(build_consent(goal_narrowed_to_link(goal, link), facts, "r0", victim, "a test"),))
 
 
@@ -131,7 +131,9 @@ def test_the_target_of_a_coming_resync_is_not_promoted(config, bitmap, then):
     facts = seen(config, "01-healthy")
     for node in facts.nodes:
         calm = evolve(node.side("r0").identifiers, flags=Identifiers.parse(gi(32, 0, 0)).flags)
-        links = tuple(evolve(one, peer_role=Role.SECONDARY, identifiers=calm) for one in node.side("r0").links)
+        links = tuple(
+            evolve(one, peer_role=Role.SECONDARY, identifiers=calm) for one in node.side("r0").node_pair_links
+        )
         facts = with_side(facts, node.name, role=Role.SECONDARY, peer="", links=links)
     facts = apart(facts, ONE, THREE, ConnectionState.CONNECTING, calm.current, 0, 16)
     facts = apart(facts, THREE, ONE, ConnectionState.CONNECTING, calm.current, bitmap, 0)

@@ -28,7 +28,7 @@ def two_split():
 
 
 def test_a_run_that_got_no_lease_has_recovered_nothing():
-    assert is_recovery_complete(two_split().build_goal, ClusterFacts(), "r0") is False
+    assert is_recovery_complete(two_split().goal, ClusterFacts(), "r0") is False
 
 
 def test_of_two_split_resources_the_one_that_was_named_is_recovered(tmp_path):
@@ -140,7 +140,7 @@ def test_what_was_agreed_is_gone_after_up_has_ended_it(tmp_path):
         said = await scene.recover("r0", ONE)
         assert said.code == 0, said.text
         assert scene.records() == []
-        assert (await scene.plan("r0")).advice_text == ""
+        assert (await scene.plan("r0")).type_next == ""
 
     on_stage(split(DrbdGeneration.V84, both=True), tmp_path, story, cell=(1.0, 2.0))
 

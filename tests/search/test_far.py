@@ -14,7 +14,7 @@ from fixtures.search.real import Stage, bare
 from fixtures.search.run import Search
 from fixtures.search.state import NODES, RESOURCE, Sent, World
 from fixtures.search.view import look, with_defaults
-from orchestrator.drbd import steps
+from orchestrator.node import steps
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Action, Direction, Step
 from states.model.state_enums import ConnectionState

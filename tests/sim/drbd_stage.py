@@ -8,11 +8,13 @@ import anyio
 from anyio.lowlevel import checkpoint
 from attrs import define, evolve, field
 
+from fixtures.looks import parse_node_facts
 from fixtures.sim.drbd import kernel
 from fixtures.sim.drbd.cluster import Drbd, Volume
 from fixtures.sim.drbd.values import Half, Pair
 from fixtures.sim.machine import Finished, Machine
-from orchestrator.probes.look import SCRIPT, ExpectedResource, parse_node_facts
+from orchestrator.drbd.look import ExpectedResource
+from orchestrator.node.look import SCRIPT
 from states.model.facts import DrbdGeneration, NodeFacts
 
 NODES = ("linux-nas01", "linux-nas02")

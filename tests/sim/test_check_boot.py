@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.stage import Scene, play
-from orchestrator.probes import boot, look, stack
+from orchestrator.layers.profiles import MODERN_PROFILE
+from orchestrator.node import boot, look
 from states.advice.boot_facts import BootFacts
 
-SCRIPT = "\n".join((look.SCRIPT, stack.SCRIPT, boot.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3"))
+SCRIPT = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, boot.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3"))
 
 
 async def read(scene: Scene) -> BootFacts:

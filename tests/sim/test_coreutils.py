@@ -14,7 +14,7 @@ from attrs import define, field
 
 from fixtures.sim.coreutils_firewall import NftChain, Packet
 from fixtures.sim.machine import Finished, Machine, Module
-from orchestrator.probes.firewall import firewall_state_of_port
+from orchestrator.layers.firewall.parse import firewall_state_of_port
 from states.model.state_enums import Layer
 
 LINES = "".join(f"line {number}\n" for number in range(1, 16))

@@ -9,8 +9,7 @@ from attrs import evolve
 
 from fixtures.sim.drbd.disks import EXT4, LVM
 from fixtures.sim.drbd.values import Meta
-from orchestrator.drbd import steps
-from orchestrator.probes import look
+from orchestrator.node import look, steps
 from states.model.facts import DrbdGeneration
 from states.model.generation_identifiers import MetadataFlag
 from states.model.state_enums import ConnectionState, DiskState, Role

@@ -9,13 +9,14 @@ import anyio
 import pytest
 from attrs import evolve
 
+from fixtures.handshake.logged_handshakes import parse_handshakes
 from fixtures.sim.drbd import kernel, text, text_show
 from fixtures.sim.drbd.text import Names
 from fixtures.sim.drbd.values import Half, Meta
-from orchestrator.probes.events2 import parse_events2_line
-from orchestrator.probes.handshake_log import LoggedHandshakeOutcome, parse_handshakes
-from orchestrator.probes.kernel_log import last_disconnect_reason
-from orchestrator.probes.sections import OutputSections
+from orchestrator.drbd.connection_log import LoggedHandshakeOutcome
+from orchestrator.drbd.events2 import parse_events2_line
+from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import DrbdGeneration
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role

@@ -12,7 +12,7 @@ from attrs import evolve
 
 from fixtures.sim.drbd import kernel, text
 from fixtures.sim.drbd.text import APART
-from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
+from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from states.model.facts import DrbdGeneration, NodeFacts, Side
 from states.model.state_enums import ConnectionState, DiskState, MetadataState, ReplicationState, Role
 from tests.sim.drbd_stage import BOTH, CELLS, NODES, Stage, run

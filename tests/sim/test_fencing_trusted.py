@@ -14,10 +14,10 @@ from orchestrator.cli import check, fence
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.fence import FenceDeviceSection
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.layers.fencing.files import FENCE_FOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
 from orchestrator.run.journal import read_records
-from orchestrator.stack.files import FENCE_FOLDER
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
 from orchestrator.text.file_templates import FENCE_PATH
 from states.advice.finding import FindingSeverity

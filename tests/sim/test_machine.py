@@ -10,8 +10,7 @@ import anyio.lowlevel
 import pytest
 
 from fixtures.sim.machine import Call, Finished, Machine, MachineOff, Module, Pace, Process
-from orchestrator.drbd import steps
-from orchestrator.probes import look
+from orchestrator.node import look, steps
 
 SCRIPT = look.SCRIPT + steps.SCRIPT + "which_generation\n"
 

@@ -17,8 +17,8 @@ from fixtures.sim.stack.stage import QUICK, Scene, play
 from fixtures.sim.transport import Fault, SimTransport
 from fixtures.sim.world import Tempo
 from orchestrator.errors import LeaseHeldError
+from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.supervisor.observe.node_follower import NO_HOLDER
 from orchestrator.supervisor.observe.observer import Observer
 from states.model.goal import Direction
 from states.model.state_enums import Layer, Node, Resource

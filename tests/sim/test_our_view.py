@@ -11,9 +11,9 @@ from attrs import evolve
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.drbd import steps as drbd
+from orchestrator.node import look
+from orchestrator.node import steps as node_steps
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes import look
 from states.model.facts import Side
 
 
@@ -44,7 +44,7 @@ def test_who_has_a_backing_disk(name: str, ro: str, counts: bool) -> None:
         seen.append((await remote.take_lease_and_look("linux-nas01", "one")).facts.side("r0"))
         assert not seen[0].touched, "a look writes nothing down"
         note = f"which_generation\nnote_use r0 {home.minor} {stack_config().backing_disk_of('r0', 'linux-nas01')}"
-        done = await machine.run(("sh", "-c", "\n".join((look.SCRIPT, drbd.SCRIPT, note))), pace=sleep)
+        done = await machine.run(("sh", "-c", "\n".join((look.SCRIPT, node_steps.SCRIPT, note))), pace=sleep)
         assert done.code == 0, done
         seen.append((await remote.look_at_node("linux-nas01")).facts.side("r0"))
         scene.world.drbd.become(home, home.pair.change(0, holder=""), "it goes")

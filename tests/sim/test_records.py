@@ -9,7 +9,7 @@ from attrs import evolve
 from fixtures.sim.clock import sleep
 from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import NAMES
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.generation_identifiers import MetadataFlag
 from states.model.goal import Direction
 from states.model.remedy import ManualTaskKind

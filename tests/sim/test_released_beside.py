@@ -13,8 +13,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Finished
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes import look
 from states.model.facts import ClusterFacts, DrbdGeneration
 from tests.sim.bare_pair import Bare, play
 

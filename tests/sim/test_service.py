@@ -12,7 +12,7 @@ from fixtures.sim.runs import Life
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, ServiceStack, service_config
 from fixtures.sim.stack.stage import Scene, play
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 
 ONE, OTHER = NAMES
 STARTS = (f"mount {WHERE}", *(f"start {unit}" for unit in UNITS), "address add")

@@ -11,7 +11,7 @@ from fixtures.sim.stack.checks import Clients
 from fixtures.sim.stack.serving import UNITS, service_config
 from orchestrator.config.service_checks import CheckSection
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.node.health_checks import add_health_check_results
+from orchestrator.node.run_health_checks import add_health_check_results
 from states.advice.service_status import service_statuses
 from states.model.goal import Direction
 from states.model.service_checks import failed_check_advice

@@ -6,7 +6,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import UNITS, WHERE, service_config
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from tests.sim.test_service import served
 from tests.sim.test_service_quorum import replication, voted
 from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered

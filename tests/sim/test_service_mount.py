@@ -7,7 +7,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.stack.serving import WHERE
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from tests.sim.test_service import OTHER, served
 from tests.sim.test_service_supervised import supervised
 

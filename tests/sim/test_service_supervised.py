@@ -13,7 +13,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import UNITS, service_config
 from fixtures.sim.supervising import Watchman
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
 from states.model.goal import Direction
 from tests.sim.test_service import served

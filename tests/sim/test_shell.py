@@ -15,9 +15,8 @@ from hypothesis import strategies as st
 from fixtures.sim.files import Files
 from fixtures.sim.machine import Ended, Machine
 from fixtures.sim.shell import Shell, ShellError, ShellSyntaxError, compile_script, register_library
-from orchestrator.drbd import steps
-from orchestrator.probes import look
-from orchestrator.probes.sections import OutputSections
+from orchestrator.node import look, steps
+from orchestrator.text.output_sections import OutputSections
 
 SNIPPETS = (Path(__file__).with_name("shell_snippets.txt")).read_text().split("\n----\n")
 UNKNOWN = (

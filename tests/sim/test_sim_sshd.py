@@ -21,10 +21,10 @@ from fixtures.sim.stage import Staging, stage
 from fixtures.sim.world import World
 from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, wall_clock
 from orchestrator.config import Config, load
+from orchestrator.node.follow.event_streams import EVENTS2_ARGV
 from orchestrator.node.lease import own_holder_id
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.engine import Engine
-from orchestrator.run.event_streams import EVENTS2_ARGV
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.ssh import Identity, SshTransport, Target, Timing

@@ -13,7 +13,7 @@ from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.supervisor.observe.supervisor_lock import Standby
+from orchestrator.supervisor.observe.standby import Standby
 from states.model.goal import Direction
 from states.model.supervisor_status import describe_supervisor_status
 from tests.sim.test_service_supervised import supervised, until_answered

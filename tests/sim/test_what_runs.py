@@ -11,7 +11,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Call
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, service_config
-from orchestrator.config.service import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.goal import Direction
 from tests.sim.test_service import on, served
 from tests.sim.test_service_quorum import replication, voted

@@ -19,9 +19,8 @@ import pytest
 from attrs import define, field, frozen
 
 from fixtures.sshd import LOCALHOST, READY, Sshd
-from orchestrator.drbd import steps
+from orchestrator.node import look, steps
 from orchestrator.node.lease import LEASE_TTL_SECONDS
-from orchestrator.probes import look
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal, JournalError, UnfinishedStep, intents_without_outcome, read_records
 from orchestrator.ssh import Identity, SshTransport, Target, Timing

@@ -19,10 +19,7 @@ import pytest
 from attrs import evolve, frozen
 
 from fixtures.sshd import Sshd
-from orchestrator.remote_command import Command
-from orchestrator.ssh import SshTransport, Timing
-from orchestrator.ssh.transport import SshLineStream
-from orchestrator.supervisor.observe.follower_messages import (
+from orchestrator.node.follow.follower_messages import (
     FollowerMessage,
     FollowerStarted,
     LeaseChanged,
@@ -32,9 +29,12 @@ from orchestrator.supervisor.observe.follower_messages import (
     ProcDrbdLine,
     StreamBroken,
 )
-from orchestrator.supervisor.observe.message_queues import NodeMessageQueues
-from orchestrator.supervisor.observe.node_follower import BEST_SHELL, SCRIPT, FollowerSettings, NodeFollower
-from orchestrator.supervisor.observe.periodic_probes import PeriodicProbe
+from orchestrator.node.follow.message_queues import NodeMessageQueues
+from orchestrator.node.follow.node_follower import BEST_SHELL, SCRIPT, FollowerSettings, NodeFollower
+from orchestrator.node.follow.periodic_probes import PeriodicProbe
+from orchestrator.remote_command import Command
+from orchestrator.ssh import SshTransport, Timing
+from orchestrator.ssh.transport import SshLineStream
 from tests.ssh.helpers import PATIENT, QUICK, transport, until
 from tests.ssh.relay import Relay
 
@@ -344,7 +344,7 @@ async def test_a_dead_watcher_is_passed_over(sshd: Sshd, place: Place) -> None:
 async def test_a_connection_that_falls_silent_is_given_up(
     new_sshd: Callable[..., Sshd], place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("orchestrator.supervisor.observe.node_follower.SILENCE", 4.0)
+    monkeypatch.setattr("orchestrator.node.follow.node_follower.SILENCE", 4.0)
     server = new_sshd()
     async with Relay.to(server.port) as relay, through(server, relay, evolve(QUICK, keepalive=60)) as nodes:
         async with following(nodes, place) as heard:

@@ -8,9 +8,9 @@ from pathlib import Path
 import anyio
 import pytest
 
+from fixtures import local_transport
+from fixtures.local_transport import LocalTransport
 from orchestrator.remote_command import Command
-from orchestrator.supervisor.listeners import local
-from orchestrator.supervisor.listeners.local import LocalTransport
 from orchestrator.transport import CommandExited, CommandNotSent, KilledBySignal, Transport, TransportFailure
 from tests.ssh.helpers import sh, unknown, until
 
@@ -55,11 +55,11 @@ async def test_no_timeout_program(here: Transport, monkeypatch: pytest.MonkeyPat
 
 async def test_too_long(here: Transport) -> None:
     outcome = await here.run(Command("", ("head", "-c", "50000000", "/dev/zero")))
-    assert len(unknown(outcome, TransportFailure.TOO_LONG).stdout) <= local.MOST_OUTPUT
+    assert len(unknown(outcome, TransportFailure.TOO_LONG).stdout) <= local_transport.MOST_OUTPUT
 
 
 async def test_a_daemon_does_not_hold_us(here: Transport, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(local, "LINGER", 0.1)
+    monkeypatch.setattr(local_transport, "LINGER", 0.1)
     began = time.monotonic()
     assert await here.run(sh("sleep 3 & echo started")) == CommandExited(0, b"started\n", b"")
     assert time.monotonic() - began < 2

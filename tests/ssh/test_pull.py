@@ -12,9 +12,9 @@ import anyio.lowlevel
 import pytest
 from attrs import evolve
 
+from fixtures.local_transport import LocalTransport
 from fixtures.sshd import Sshd
 from orchestrator.ssh.session import ByteStreamSession
-from orchestrator.supervisor.listeners.local import LocalTransport
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, OutputByteStream, Transport, TransportFailure
 from tests.ssh.helpers import QUICK, left, not_sent, sh, transport, unknown, until
 

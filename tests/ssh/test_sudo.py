@@ -178,6 +178,7 @@ def on_a_terminal(server: Sshd, *typed: bytes) -> tuple[int, str]:
     """Exit code and screen of a program that reaches two nodes. `typed`: the answers, at | on the screen."""
     child, terminal = pty.fork()
     if child == 0:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)  # it is ignored in tests that a script starts in the background
         words = ["-W", "ignore", "-c", ON_A_TERMINAL, str(server.folder), str(server.port), server.user]
         os.execv(sys.executable, [sys.executable, *words])  # noqa: S606
     screen = b""

@@ -6,7 +6,9 @@ import base64
 import hashlib
 import hmac
 import json
+import os
 import re
+import signal
 import socket
 import ssl
 import subprocess
@@ -335,6 +337,28 @@ async def test_a_command_that_hangs_is_ended_with_all_it_started(
     pids = (tmp_path / "pids").read_text().split()
     with anyio.fail_after(30):
         while any(map(_runs, pids)):  # noqa: ASYNC110 - it is the kernel's to say
+            await anyio.sleep(0.01)
+
+
+async def test_a_command_that_leaves_a_daemon_behind_has_delivered(tmp_path: Path) -> None:
+    """As sendmail may do. The daemon keeps the command's output open, and is left alone."""
+    with anyio.fail_after(15):
+        await send_by_command(("sh", "-c", f"sleep 60 & echo $! >{tmp_path}/pid"), MESSAGE)
+    pid = (tmp_path / "pid").read_text().strip()
+    assert _runs(pid)
+    os.kill(int(pid), signal.SIGKILL)
+
+
+async def test_a_command_that_is_cancelled_is_ended_with_all_it_started(tmp_path: Path) -> None:
+    file = tmp_path / "pids"
+    script = f"sleep 600 & echo $$ $! >{file}.new; mv {file}.new {file}; sleep 600"
+    with anyio.fail_after(30):
+        async with anyio.create_task_group() as group:
+            group.start_soon(send_by_command, ("sh", "-c", script), MESSAGE)
+            while not file.exists():  # noqa: ASYNC110 - another process writes it
+                await anyio.sleep(0.01)
+            group.cancel_scope.cancel()
+        while any(map(_runs, file.read_text().split())):  # noqa: ASYNC110 - it is the kernel's to say
             await anyio.sleep(0.01)
 
 

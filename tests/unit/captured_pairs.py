@@ -6,12 +6,12 @@ import re
 
 from attrs import evolve
 
+from fixtures.handshake.logged_handshakes import parse_handshakes
 from fixtures.situations import NAMES, SAME, WANTED, node
-from orchestrator.probes.events2 import parse_events2_snapshot
-from orchestrator.probes.handshake_log import parse_handshakes
-from orchestrator.probes.kernel_log import last_disconnect_reason
-from orchestrator.probes.link_log import parse_connection_log
-from orchestrator.probes.proc_drbd import parse_proc_drbd
+from orchestrator.drbd.connection_log import parse_connection_log
+from orchestrator.drbd.events2 import parse_events2_snapshot
+from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Settings, Side
 from states.model.generation_identifiers import Identifiers

@@ -30,7 +30,7 @@ from orchestrator.cli.supervise import verdict_to_json as verdict_document
 from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config
-from orchestrator.probes.verify import VerifyLogResult
+from orchestrator.drbd.online_verify import VerifyLogResult
 from orchestrator.recovery.assessment_json import assessment_as_json as assessment_document
 from orchestrator.recovery.file_changes import FileChange, FileChangeKind, FileEntry, FileReport
 from orchestrator.run.online_verify import VerifyOutcome
@@ -118,7 +118,10 @@ def _moved(config: Config) -> Any:
     async def look(_: Config) -> ClusterFacts:
         return facts_of(config)
 
-    with mock.patch.object(move, "look_once", look), mock.patch.object(move, "go", return_value=(None, None, 0)):
+    with (
+        mock.patch.object(move, "connect_and_look_at_nodes", look),
+        mock.patch.object(move, "run_to_goal", return_value=(None, None, 0)),
+    ):
         return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
 
 

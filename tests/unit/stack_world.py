@@ -9,10 +9,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from orchestrator.probes import look, stack
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.stack import ExpectedStack
-from orchestrator.stack.steps import stack_look_calls
+from orchestrator.layers.profiles import MODERN_PROFILE, stack_look_calls
+from orchestrator.layers.subject import ExpectedStack
+from orchestrator.node import look
+from orchestrator.text.output_sections import OutputSections
 from tests.unit.captures import CAPTURES
 
 TOOLS = {
@@ -139,7 +139,7 @@ class World:
 
     def look(self, expected: ExpectedStack) -> str:
         """What the script prints here."""
-        script = look.SCRIPT + "\n" + stack.SCRIPT
+        script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts))
         calls = stack_look_calls(expected)
         for path in MOVED:
             script, calls = script.replace(path, f"{self.root}{path}"), calls.replace(path, f"{self.root}{path}")

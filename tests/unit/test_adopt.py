@@ -10,26 +10,27 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import pair
-from orchestrator.adopt.complete_config import complete_config_from_surveys, peer_hosts_of
-from orchestrator.adopt.generate_config import (
+from orchestrator.cli.discover import _no_resource_message
+from orchestrator.cli.init import _count_primaries
+from orchestrator.config import load
+from orchestrator.drbd.adopt.complete_config import complete_config_from_surveys, peer_hosts_of
+from orchestrator.drbd.adopt.generate_config import (
     SshDestination,
     config_from_surveys,
     render_minimal_toml,
     resolve_node_names,
 )
-from orchestrator.adopt.node_survey import SCRIPT as SURVEY
-from orchestrator.adopt.node_survey import NodeSurvey, parse_node_survey
-from orchestrator.adopt.run_surveys import SurveyResults
-from orchestrator.adopt.suggest_services import suggested_service_toml
-from orchestrator.cli.init import _count_primaries, _no_resource_message
-from orchestrator.config import load
-from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
-from orchestrator.definitions.parse_dump import parse_definitions
+from orchestrator.drbd.adopt.node_survey import SCRIPT as SURVEY
+from orchestrator.drbd.adopt.node_survey import NodeSurvey, parse_node_survey
+from orchestrator.drbd.adopt.run_surveys import SurveyResults
+from orchestrator.drbd.adopt.suggest_services import suggested_service_toml
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.drbd.look import replication_port_state
 from orchestrator.errors import ConfigError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.look import replication_port_state
-from orchestrator.probes.sections import OutputSections
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import ConnectionState, Layer, Role
 

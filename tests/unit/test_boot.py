@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.probes.boot import parse_boot_facts
+from orchestrator.node.boot import parse_boot_facts
 from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
 from states.advice.boot_order import boot_order_findings, systemd_mount_unit_name
 from states.advice.finding import Finding, FindingSeverity

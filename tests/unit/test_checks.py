@@ -14,7 +14,7 @@ from attrs import evolve
 
 from orchestrator.config.service import ServiceSection
 from orchestrator.config.service_checks import CheckSection, check_section_problems
-from orchestrator.probes import checks
+from orchestrator.layers.service import health_checks
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,
@@ -67,13 +67,13 @@ def network():
 def asked(space, units=(), **keys):
     section = ServiceSection("r0", "/srv", f"{ADDRESS}/24", list(units), check=CheckSection(timeout=3, **keys))
     done = subprocess.run(
-        ["ip", "netns", "exec", space, "sh", "-c", checks.health_check_script(section)],
+        ["ip", "netns", "exec", space, "sh", "-c", health_checks.health_check_script(section)],
         capture_output=True,
         text=True,
         timeout=90,
         check=True,
     )
-    return checks.parse_health_check_round(done.stdout, section, ROUTE)
+    return health_checks.parse_health_check_round(done.stdout, section, ROUTE)
 
 
 def test_each_kind_of_check_is_asked_at_the_address(network):

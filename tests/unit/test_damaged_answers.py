@@ -13,20 +13,21 @@ from attrs import field, frozen
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.adopt.node_survey import parse_node_survey
+from fixtures.looks import parse_node_facts
 from orchestrator.config import load
-from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
-from orchestrator.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
-from orchestrator.definitions.parse_dump import parse_definitions
+from orchestrator.drbd import connection_log, events2, kernel_log, lost_bitmap, online_verify, proc_drbd
+from orchestrator.drbd.adopt.node_survey import parse_node_survey
+from orchestrator.drbd.backing_disk import parse_backing_disk_facts
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import OrchestrateError
+from orchestrator.layers.firewall.parse import firewall_state_of_ports
+from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.follow import log_events
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
-from orchestrator.probes import events2, events83, forgotten, kernel_events, kernel_log, link_log, proc_drbd, verify
-from orchestrator.probes.boot import parse_boot_facts
-from orchestrator.probes.disk import parse_backing_disk_facts
-from orchestrator.probes.firewall import firewall_state_of_ports
-from orchestrator.probes.look import parse_node_facts
 from orchestrator.recovery import dump_md, lvm_metadata
 from orchestrator.recovery.manifest import Manifest
 from orchestrator.recovery.node_disk import CannotInspectError, parse_linear_table, parse_mount_list, parse_view_results
@@ -85,18 +86,20 @@ CASES = {
     "/proc/drbd": Case(lambda text: proc_drbd.parse_proc_drbd(text, 1, Side("n")), PROC),
     "events2": Case(lines(events2.parse_events2_line), EVENTS),
     "events2 --now": Case(lambda text: events2.parse_events2_snapshot(text, Side("n"), "r0"), EVENTS),
-    "events of 8.3": Case(lines(events83.parse_drbd83_event), texts("rhcs/events*")),
     "kernel log": Case(
         lambda text: (
             kernel_log.last_disconnect_reason(text),
-            link_log.parse_connection_log(text),
-            forgotten.kib_lost_from_bitmap(text),
+            connection_log.parse_connection_log(text),
+            lost_bitmap.kib_lost_from_bitmap(text),
         ),
         LOGS,
     ),
-    "kernel log, lines": Case(lines(kernel_events.classify_log_line), LOGS),
+    "kernel log, lines": Case(lines(log_events.classify_log_line), LOGS),
     "verify": Case(
-        lambda text: (verify.parse_verify_result(text, "r0", 1), verify.kib_left_to_verify(text, 1, 4000)),
+        lambda text: (
+            online_verify.parse_verify_result(text, "r0", 1),
+            online_verify.kib_left_to_verify(text, 1, 4000),
+        ),
         (*LOGS, *PROC, *EVENTS),
     ),
     "drbdsetup show": Case(

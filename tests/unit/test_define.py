@@ -9,11 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.definitions.obstacles import unreadable_config_obstacle
-from orchestrator.definitions.parse_dump import parse_definitions
-from orchestrator.drbd import steps
-from orchestrator.probes import look
-from orchestrator.probes.sections import OutputSections
+from orchestrator.drbd.definitions.obstacles import unreadable_config_obstacle
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
+from orchestrator.node import look, steps
+from orchestrator.text.output_sections import OutputSections
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "captures" / "dump"
 DRBDADM = """#!/bin/sh

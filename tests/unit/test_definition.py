@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config, load
-from orchestrator.definitions.compare_with_config import DefinitionComparison, DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.compare_with_config import DefinitionComparison, DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
 from states.model.facts import DefinitionFact, DrbdGeneration
 from states.model.state_enums import Layer

@@ -8,15 +8,14 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.adopt.node_survey import parse_node_survey
-from orchestrator.probes import boot as boot_probe
-from orchestrator.probes import look, stack
-from orchestrator.probes.access import ClientEndpoint, client_endpoints, mounts_served_by_samba
-from orchestrator.probes.boot import parse_boot_facts
-from orchestrator.probes.look import parse_node_facts
-from orchestrator.stack.files import required_programs
-from orchestrator.stack.rhcs.files import rhcs_required_programs as programs_of_rhel_6
-from orchestrator.stack.steps import expected_stack
+from fixtures.looks import parse_node_facts
+from orchestrator.drbd.adopt.node_survey import parse_node_survey
+from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack
+from orchestrator.layers.rhcs.files import rhcs_required_programs as programs_of_rhel_6
+from orchestrator.node import boot as boot_probe
+from orchestrator.node import look
+from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.client_access import ClientEndpoint, client_endpoints, mounts_served_by_samba
 from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts
 from states.advice.boot_order import boot_order_findings
 from states.advice.client_access import client_access_findings
@@ -46,7 +45,10 @@ def here(text: str) -> Distribution:
 
 @pytest.mark.parametrize(("text", "command"), [
     (known.DEBIAN_12,  "apt install dlm-controld drbd-utils nfs-kernel-server samba samba-vfs-modules"),
-    (known.UBUNTU,     "apt install dlm-controld drbd-utils linux-modules-extra-$(uname -r) nfs-kernel-server samba samba-vfs-modules"),
+    (known.UBUNTU,     (
+"apt install dlm-controld drbd-utils linux-modules-extra-$(uname -r) nfs-kernel-server samba "
+"samba-vfs-modules"
+)),
     (known.RHEL_9,     "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
     (known.ROCKY_9,    "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
     (known.ALMA_8,     "dnf install dlm drbd90-utils kmod-drbd90 nfs-utils samba"),
@@ -70,7 +72,7 @@ def test_no_row_is_without_a_name() -> None:
 
 def test_every_program_of_a_stack_has_a_package(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB + f'\n[nfs]\nnode = "{ONE}"\n')
-    assert all(DEBIAN.package_for_program(program) for program in required_programs(config, ONE))
+    assert all(DEBIAN.package_for_program(program) for program in MODERN_PROFILE.programs(config, ONE))
     assert all(package_of_rhel_6(program) for program in programs_of_rhel_6(loaded(tmp_path, OLD_STACK)))
 
 
@@ -208,7 +210,7 @@ def test_the_look_at_selinux(tmp_path: Path) -> None:
     }.items():
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(text)
-    script = "\n".join((look.SCRIPT, stack.SCRIPT, boot_probe.SCRIPT))
+    script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT))
     for path in ("/sys/", "/proc/", "/run/"):
         script = script.replace(path, f"{tmp_path}{path}")
     label = 'stat() { [ "$2" = "label %C %n" ] && echo "label system_u:object_r:var_t:s0 $3"; }'

@@ -194,11 +194,17 @@ def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]
 
 def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     page = (DOCS / "layers.md").read_text()
-    code = "".join((ROOT / path).read_text() for path in ("states/model/profiles.py", "orchestrator/stack/act.sh"))
-    for line in ("NFS = LayerSpec(", "start_nfs()", "stop_nfs()"):
-        (said,) = re.findall(rf"^{re.escape(line)}.*$", page, re.MULTILINE)
-        assert said in code
-    assert '"nfs": _nfs' in (ROOT / "orchestrator/probes/stack.py").read_text()
+    walk = page.partition("## Adding a layer")[2]
+    paths = [
+        ROOT / "states/model/profiles.py",
+        ROOT / "orchestrator/layers/profiles.py",
+        *(path for path in (ROOT / "orchestrator/layers/nfs").iterdir() if path.is_file()),
+    ]
+    assert len(paths) == 6
+    assert "**six files**" in walk
+    snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)
+    assert len(snippets) == 5
+    assert [one for one in snippets if not any(one in path.read_text() for path in paths)] == []
 
 
 def names_table() -> str:

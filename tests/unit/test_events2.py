@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fixtures.situations import HEALTHY
-from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line, parse_events2_snapshot
+from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line, parse_events2_snapshot
 from states.model.facts import Side
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
 from tests.unit.captures import captured

@@ -30,7 +30,7 @@ def test_they_are_sets(one: frozenset[int], two: frozenset[int]) -> None:
     assert (a <= b) == (one <= two)
     assert (a.block_count, a.size_kib, bool(a)) == (len(one), 4 * len(one), bool(one))
     assert all((block in a) == (block in one) for block in range(0, 300, 7))
-    assert Extents.from_text(a.to_text()) == a
+    assert tuple(tuple(map(int, line.split(" "))) for line in a.to_text().splitlines()) == a.runs
     assert members(a.complement(200)) == set(range(200)) - one
     assert a.runs == Extents.from_runs(a.runs).runs, "one form for one set"
 

@@ -10,8 +10,8 @@ import pytest
 from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
-from orchestrator.probes.stack import ExpectedFile
-from orchestrator.stack.files import FENCE_FOLDER, node_only_addresses, render_fence_files
+from orchestrator.layers.fencing.files import FENCE_FOLDER, node_only_addresses, render_fence_files
+from orchestrator.layers.node_file import NodeFile
 from tests.unit.test_fence_script import VICTIM, fence
 
 __all__ = ["fence"]
@@ -178,7 +178,7 @@ def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not
     table = render_fence_files(config)[1]
     assert table.text.splitlines()[1].split()[2] == fencing
     released = table.text.replace("nas02 manual", "nas02 agent")
-    assert fencing == "agent" or ExpectedFile(table.path, table.text, earlier=table.earlier).may_overwrite(released)
+    assert fencing == "agent" or NodeFile(table.path, table.text, earlier=table.earlier).may_overwrite(released)
 
 
 @pytest.mark.parametrize(

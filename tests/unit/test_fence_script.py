@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.stack.files import FENCE_SCRIPT
+from orchestrator.layers.fencing.files import FENCE_SCRIPT
 from tests.unit.captures import captured
 
 VICTIM, FAVOURITE = "nas02", "nas01"

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.probes import look
-from orchestrator.probes.firewall import firewall_state_of_port, firewall_state_of_ports
+from orchestrator.layers.firewall.parse import firewall_state_of_port, firewall_state_of_ports
+from orchestrator.node import look
 from states.model.state_enums import Layer
 from tests.unit.captures import CAPTURES
 

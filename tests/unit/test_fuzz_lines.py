@@ -17,9 +17,10 @@ from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
 from fixtures.situations import NAMES, WANTED, node
-from orchestrator.run.event_streams import DrbdEventReceived
+from orchestrator.node.follow.event_streams import DrbdEventReceived
+from orchestrator.node.follow.follower_messages import ProcDrbdLine, parse_follower_line
+from orchestrator.run.fact_store import FactStore
 from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
-from orchestrator.supervisor.observe.follower_messages import ProcDrbdLine, parse_follower_line
 from states.machines.resource import HEALTHY, classify_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
@@ -158,18 +159,17 @@ def said_lines(seed: int) -> list[tuple[str, str]]:
 
 def check(lines: list[tuple[str, str]]) -> None:
     """One example."""
-    pushed = DrbdEventFolder({1: "r0"})
-    pushed.sight.facts = ClusterFacts(tuple(node(name) for name in NAMES))
-    layers = [one.layers for one in pushed.sight.facts.nodes]
+    pushed = DrbdEventFolder({1: "r0"}, FactStore(ClusterFacts(tuple(node(name) for name in NAMES))))
+    layers = [one.layers for one in pushed.store.facts.nodes]
     bystander = Bystander()
     for name, line in lines:
         said = parse_follower_line(name, line)
         if isinstance(said, DrbdEventReceived | ProcDrbdLine):
             pushed.apply_line(said)
         bystander.hear(name, line)
-        state = classify_pair(Pair.from_facts(pushed.sight.facts, WANTED, RunLedger()))
+        state = classify_pair(Pair.from_facts(pushed.store.facts, WANTED, RunLedger()))
         assert bystander.healthy or state not in HEALTHY, (state, bystander.words)
-    assert [one.layers for one in pushed.sight.facts.nodes] == layers, "no layer moves by what is pushed"
+    assert [one.layers for one in pushed.store.facts.nodes] == layers, "no layer moves by what is pushed"
     assert all(fact.state is Layer.UP for one in layers for fact in one)
 
 

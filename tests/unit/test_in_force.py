@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from fixtures.situations import situations
-from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
-from orchestrator.definitions.compare_with_kernel import compare_running_settings
-from orchestrator.drbd.adjust_steps import adjust_step_argv
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
+from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.probes.grown import device_growth_from_log
-from orchestrator.probes.kept import format_service_record, parse_node_records
-from orchestrator.probes.sections import OutputSections
-from orchestrator.stack.sender import StepContext
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node.records import format_service_record, parse_node_records
+from orchestrator.node.steps import step_argv
+from orchestrator.text.output_sections import OutputSections
 from states import handshake
 from states.advice.drift_findings import config_drift_findings
 from states.advice.finding import FindingSeverity
@@ -240,7 +240,7 @@ def test_the_service_of_a_resource_that_was_taken_out_is_stopped_and_its_drbd_is
     )
     found = build_plan(goal, facts)
     (item,) = found.items
-    assert adjust_step_argv(item.step, StepContext(config, facts, ""))[-1].splitlines() == [
+    assert step_argv(item.step, StepContext(config, facts, ""))[-1].splitlines() == [
         "remove_address 10.0.0.5 /srv/a db.service web.service",
         "stop_units /srv/a db.service web.service",
         "unmount_service /srv/a",

@@ -13,8 +13,9 @@ from itertools import pairwise
 import anyio
 
 from fixtures.sim.clock import on_virtual_clock
+from orchestrator.node.follow.follower_messages import Heartbeat, LeaseChanged, StreamBroken, defer_drbd_line
+from orchestrator.node.follow.message_queues import BATCH_LINES, MAX_QUEUED_LINES, NodeMessageQueues
 from orchestrator.supervisor.observe.fair_share import HALF_LIFE_SECONDS, FairShareScheduler
-from orchestrator.supervisor.observe.follower_messages import Heartbeat, LeaseChanged, StreamBroken, defer_drbd_line
 from orchestrator.supervisor.observe.look_schedule import (
     BACKOFF_SECONDS,
     MAX_LOOKS_IN_A_ROW,
@@ -23,7 +24,6 @@ from orchestrator.supervisor.observe.look_schedule import (
     SPACING_SECONDS,
     LookSchedule,
 )
-from orchestrator.supervisor.observe.message_queues import BATCH_LINES, MAX_QUEUED_LINES, NodeMessageQueues
 
 
 def lease(node: str, epoch: int) -> LeaseChanged:

@@ -71,5 +71,7 @@ def test_a_kind_of_a_newer_version_is_shown_as_it_is() -> None:
 
 def test_every_kind_that_is_written_is_here() -> None:
     text = "\n".join(path.read_text() for path in ROOT.rglob("*.py"))
-    written = set(re.findall(r"\"kind\": \"([a-z]+)\"", text)) | set(re.findall(r"write\(kind=\"([a-z]+)\"", text))
+    written = set(re.findall(r"\"kind\": \"([a-z]+)\"", text)) | set(
+        re.findall(r"write(?:_journal)?\(\s*kind=\"([a-z]+)\"", text)
+    )
     assert written == set(KINDS) | AS_THEY_ARE

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.probes.kernel_log import last_disconnect_reason
+from orchestrator.drbd.kernel_log import last_disconnect_reason
 from tests.unit.captures import captured
 from tests.unit.strategies import STEADY
 

@@ -17,8 +17,9 @@ import anyio
 import pytest
 
 from fixtures.sim.clock import on_virtual_clock
-from orchestrator.drbd.steps import SCRIPT
 from orchestrator.errors import StepFailedError
+from orchestrator.layers.profiles import MODERN_PROFILE
+from orchestrator.node import look
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
     SUPERVISOR_SUFFIX,
@@ -35,10 +36,9 @@ from orchestrator.node.lease import (
     parse_user_denied_lease,
 )
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.probes import look
+from orchestrator.node.steps import SCRIPT
 from orchestrator.run.lease_holder import LeaseHolder, describe_lease_holder, hold_lease
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.stack.steps import SCRIPT as STACK
 from orchestrator.transport import CommandExited, Outcome
 from states.model.facts import NodeFacts
 from states.model.state_enums import Node
@@ -112,7 +112,7 @@ class Hangs:
     leases that were given back."""
 
     def __init__(self) -> None:
-        self.config = SimpleNamespace(names=("a", "b"))
+        self.config = SimpleNamespace(node_names=("a", "b"))
         self.renewed: list[float] = []
         self.released: list[str] = []
 
@@ -286,7 +286,7 @@ def test_the_lease_of_a_supervisor_that_was_killed_is_taken_over_at_once(holder:
     killed = f"old{SUPERVISOR_SUFFIX}"
 
     class Left:
-        config = SimpleNamespace(names=("a",))
+        config = SimpleNamespace(node_names=("a",))
 
         async def try_take_lease(self, node: str, holder: str, over: str = "-", *, zeros: bool = False) -> NodeReply:
             seen = NodeFacts(node, Node.REACHABLE, anyio.current_time())
@@ -346,7 +346,7 @@ def test_a_file_with_a_password_is_nobody_else_s_from_the_start(tmp_path: Path) 
     """`chmod` shows the mode that the file had until then."""
     path = tmp_path / "cluster.conf"
     script = f'chmod() {{ stat -c %a {path}.new; command chmod "$@"; }}; write_files {path} 0640 hush'
-    assert far_side(tmp_path, f"{STACK}\n{script}").stdout == "600\n"
+    assert far_side(tmp_path, f"{MODERN_PROFILE.act_scripts[0]}\n{script}").stdout == "600\n"
     assert (path.read_text(), path.stat().st_mode & 0o777) == ("hush", 0o640)
 
 
@@ -398,7 +398,7 @@ def test_a_corosync_conf_with_nothing_new_keeps_its_time(tmp_path: Path) -> None
         os.utime(path, (1000, 1000))
     for text, kept in (("as it was\n", True), ("new\n", False)):
         words = " ".join(f"{path} 0644 '{text}'" for path in paths)
-        assert far_side(tmp_path, f"{STACK}\nwrite_files {words}").returncode == 0
+        assert far_side(tmp_path, f"{MODERN_PROFILE.act_scripts[0]}\nwrite_files {words}").returncode == 0
         assert [path.read_text() for path in paths] == [text, text]
         assert (paths[0].stat().st_mtime == 1000) is kept
     assert (tmp_path / "corosync.conf.before").read_text() == "as it was\n"

@@ -6,9 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import NET
-from orchestrator.definitions.connection_settings import parse_running_net_settings
-from orchestrator.probes.look import ExpectedResource, parse_node_facts
+from orchestrator.drbd.definitions.connection_settings import parse_running_net_settings
+from orchestrator.drbd.look import ExpectedResource
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, ReplicationState, Role

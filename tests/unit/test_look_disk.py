@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.drbd.steps import SCRIPT as STEPS
-from orchestrator.probes.disk import parse_backing_disk_facts
-from orchestrator.probes.look import SCRIPT
-from orchestrator.probes.stack import SCRIPT as STACK
+from orchestrator.drbd.backing_disk import parse_backing_disk_facts
+from orchestrator.layers.profiles import MODERN_PROFILE
+from orchestrator.node.look import SCRIPT
+from orchestrator.node.steps import SCRIPT as STEPS
 from states.model.state_enums import MetadataState
 
 LOG = """[    4.580000] systemd[1]: Reached target
@@ -68,7 +68,7 @@ exists -"""
 def test_drbd_9_is_asked_for_the_role(roles: tuple[str, str], minor: int, primary: bool) -> None:
     """Its device is never read-only, and opening it would promote it."""
     tools = f"generation=9 setup=said; said() {{ printf '%s\\n' '{EVENTS.format(*roles)}'; }}"
-    assert (sh(f"{STACK}\n{tools}; is_primary {minor}").returncode == 0) is primary
+    assert (sh(f"{MODERN_PROFILE.look_scripts[0]}\n{tools}; is_primary {minor}").returncode == 0) is primary
 
 
 def test_drbd_9_is_told_how_fast_to_copy() -> None:
@@ -202,7 +202,7 @@ def test_who_waits_for_a_node_without_an_agent_that_failed_gives_no_reason(tmp_p
         "/etc/orchestrate/fence": str(tmp_path),
         "/sys/fs/cgroup/system.slice": str(tmp_path),
     }
-    script = f"{SCRIPT}\n{STACK}"
+    script = f"{SCRIPT}\n{MODERN_PROFILE.look_scripts[0]}"
     for old, new in places.items():
         script = script.replace(old, new)
     words = "uptime=200.00 members='daemon now 200\nfence 2 nodedown\n'; say_fencing"

@@ -14,7 +14,7 @@ class Slow:
     def __init__(self):
         self.asked, self.answers = 0, anyio.Event()
 
-    async def look_after(self, node, holder, *, connected):
+    async def look_after_steps(self, node, holder, *, connected):
         self.asked += 1
         await self.answers.wait()
         return f"{node} {connected}"

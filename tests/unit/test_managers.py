@@ -8,9 +8,9 @@ from attrs import evolve
 
 from fixtures.sim.machine import Machine
 from fixtures.situations import HERE, NAMES, WANTED, load, pair
-from orchestrator.probes.look import SCRIPT
-from orchestrator.probes.managers import ConfiguredResource, find_other_cluster_managers
-from orchestrator.probes.sections import OutputSections
+from orchestrator.node.look import SCRIPT
+from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
+from orchestrator.text.output_sections import OutputSections
 from states.advice.boot_facts import BootFacts, BootUnit
 from states.advice.cluster_findings import collect_findings, exit_code_for_findings
 from states.advice.finding import FindingSeverity

@@ -19,9 +19,9 @@ from click.testing import CliRunner
 from fixtures.situations import Situation, situations
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.cli.explain import render_excerpts
+from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.errors import ConfigError
 from orchestrator.manual_search import ManualExcerpt, page_titles, read_manual_pages, search_manual
-from orchestrator.probes.kernel_log import last_disconnect_reason
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis.causes import Cause
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Recovery, ReplicationState, Resource, Role
@@ -93,12 +93,12 @@ def test_every_state_that_status_prints_is_explained() -> None:
 def cells(situation: Situation) -> set[str]:
     """What stands in the tables of `status`, without names and amounts."""
     config = SimpleNamespace(
-        goal=lambda _: situation.goal,
+        build_goal=lambda _: situation.goal,
         cluster=SimpleNamespace(name="nas"),
-        wanted=situation.wanted,
+        wanted_resource_state=situation.wanted,
         service={},
-        storage=situation.goal.resources[0].nodes,
-        fencing="agent",
+        storage_nodes=situation.goal.resources[0].nodes,
+        fencing_mode="agent",
         resource={one.name: None for one in situation.goal.resources},
     )
     out = io.StringIO()

@@ -7,8 +7,8 @@ import io
 import pytest
 from attrs import evolve
 
+from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
-from orchestrator.probes.link_log import parse_connection_log
 from states.advice.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes
 from states.model.generation_identifiers import MetadataFlag

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import load
-from orchestrator.drbd import steps as drbd
 from orchestrator.errors import ConfigError
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node import steps as node_steps
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.stack.sender import StepContext
 from states.planning.plan import build_plan
 from tests.unit.stack_cluster import CTDB, OLD_STACK, SERVICE, blank, goal_of
 
@@ -51,7 +51,7 @@ def sent(path: Path) -> Iterator[str]:
     facts = blank(config)
     for item in build_plan(goal_of(config), facts).items:
         if item.step is not None:
-            yield drbd.step_shell_command(item.step, StepContext(config, facts, ""), "op")
+            yield node_steps.step_shell_command(item.step, StepContext(config, facts, ""), "op")
 
 
 @pytest.mark.parametrize(

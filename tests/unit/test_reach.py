@@ -26,7 +26,8 @@ from tests.unit.test_invariants import ATTACHED, ONE, OTHER, away, both, changed
         (
             "agent",
             (
-                f"To switch {OTHER} off: `orchestrate fence {OTHER}`. If {OTHER} has no power already: `orchestrate fence-ack {OTHER}`.",
+                f"To switch {OTHER} off: `orchestrate fence {OTHER}`. If {OTHER} has no power already: `orchestrate "
+                f"fence-ack {OTHER}`.",
                 "up --degraded",
             ),
             ("no fencing",),
@@ -62,7 +63,8 @@ def test_nobody_is_told_to_type_what_the_configuration_refuses(
     [(ConnectionState.CONNECTED, "drbdadm resume-io r0"), (ConnectionState.CONNECTING, "replication network")],
 )
 def test_of_two_nodes_that_answer_neither_is_to_be_switched_off(fencing: str, link: ConnectionState, says: str) -> None:
-    """Frozen IO, and a question that waits for an answer: the cause is named, and no command that takes a healthy node away."""
+    """Frozen IO, and a question that waits for an answer: the cause is named, and no command that takes a healthy node
+    away."""
     wanted = evolve(goal(), stack=read_stack({"fencing": fencing}, NAMES))
     frozen = both(pair(), suspended=True, connection=link)
     frozen = frozen.with_node(evolve(frozen.node(ONE), fencing=(PendingFenceFact(OTHER, 100.0),)))

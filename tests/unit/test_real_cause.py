@@ -3,12 +3,13 @@
 import pytest
 from attrs import evolve
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
+from orchestrator.drbd.connection_log import parse_connection_log
+from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.look import ExpectedResource
+from orchestrator.drbd.stalled_resync import is_resync_stalled
 from orchestrator.manual_search import read_manual_pages, search_manual
-from orchestrator.probes.kernel_log import last_disconnect_reason
-from orchestrator.probes.link_log import parse_connection_log
-from orchestrator.probes.look import ExpectedResource, parse_node_facts
-from orchestrator.probes.stalled import is_resync_stalled
 from states.advice.cluster_findings import collect_findings
 from states.diagnosis import Cause, diagnose
 from states.machines.resource_pair import Pair

@@ -9,12 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.probes import look, stack
-from orchestrator.stack.files import stack_config_files
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.steps import SCRIPT, layer_step_argv
+from orchestrator.layers.profiles import MODERN_PROFILE, layer_step_argv
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node import look
 from states.model.goal import Action, Step
 from tests.unit.stack_cluster import CTDB, ONE, PLAIN, facts_of, loaded
+
+SCRIPT = "\n".join(MODERN_PROFILE.act_scripts)
 
 SYSTEM = ("cat", "chmod", "cmp", "cp", "df", "env", "grep", "mkdir", "mv", "rm", "sed", "sh", "sync", "tail", "timeout")
 LIMIT = "timeout -k 1 10 "
@@ -62,7 +63,7 @@ class Node:
             Step(Action.START_LAYER, ONE, "", layer), StepContext(self.config, facts_of(self.config), "")
         )
         function = {"start_samba": "include_shares"}.get(function, function)
-        script = "\n".join((look.SCRIPT, stack.SCRIPT, SCRIPT))
+        script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT))
         assert LIMIT in script
         script = script.replace(LIMIT, "timeout -k 1 1 ")
         for place in ("/etc/", "/run/"):
@@ -113,7 +114,7 @@ def test_a_program_that_is_missing_or_too_slow_has_refused_nothing(node: Node, h
     node.write(COROSYNC, "old\n")
     found = node.start("files")
     assert (found.returncode, found.stdout) == (0, "")
-    wanted = {file.path: file.text for file in stack_config_files(node.config, ONE)}
+    wanted = {file.path: file.text for file in MODERN_PROFILE.files(node.config, ONE)}
     assert node.files() == {**wanted, f"{COROSYNC}.before": "old\n"}
 
 

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import ast
+from graphlib import TopologicalSorter
 from pathlib import Path
+
+import pytest
 
 HERE = Path(__file__).parents[2]
 ROOMS = {
@@ -22,12 +25,12 @@ ROOMS = {
     "orchestrator.ssh": "how a node is reached",
     "orchestrator.config": "cluster.toml",
     "orchestrator.names": "DNS, hosts file, program",
-    "orchestrator.definitions": "DRBD's own files: read, compared, changed",
-    "orchestrator.probes": "what a node says, as facts",
-    "orchestrator.stack": "the layers above DRBD: files and steps",
-    "orchestrator.drbd": "DRBD: files and steps",
-    "orchestrator.node": "round trips to one node, and its lease",
-    "orchestrator.adopt": "what nodes say of a cluster that exists already",
+    "orchestrator.layers": "the layers around DRBD: looks, files and steps",
+    "orchestrator.drbd.definitions": "DRBD's own files: read, compared, changed",
+    "orchestrator.drbd": "DRBD: looks, files and steps",
+    "orchestrator.node": "round trips to one node, its lease and its records",
+    "orchestrator.node.follow": "streams that report a node's changes",
+    "orchestrator.drbd.adopt": "what nodes say of a cluster that exists already",
     "orchestrator.run": "one run towards one goal",
     "orchestrator.render": "what people see",
     "orchestrator.recovery": "split brain: save, discard, restore",
@@ -81,6 +84,16 @@ def test_imports_point_one_way():
         if one not in STARTS and order.index(room_of(one)) < order.index(room_of(other))
     ]
     assert not wrong
+
+
+@pytest.mark.parametrize("top", ["states", "orchestrator"])
+def test_no_modules_import_each_other_in_a_circle(top):
+    """Imports inside functions and for type checkers count, too. The error names the modules of a circle."""
+    order = TopologicalSorter()
+    for one, other in imports():
+        if one.startswith(top):
+            order.add(one, other)
+    order.prepare()
 
 
 def test_only_commands_import_the_lab_and_nothing_imports_a_test():

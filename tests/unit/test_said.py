@@ -5,10 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fixtures.situations import HEALTHY
-from orchestrator.probes.events2 import apply_drbd_event
-from orchestrator.probes.kernel_events import LogEventKind, classify_log_line
-from orchestrator.probes.proc_events import events_from_proc_line, out_of_sync_event
-from orchestrator.supervisor.observe.follower_messages import (
+from orchestrator.drbd.events2 import apply_drbd_event
+from orchestrator.drbd.proc_events import events_from_proc_line, out_of_sync_event
+from orchestrator.node.follow.follower_messages import (
     FollowerMessage,
     FollowerStarted,
     Heartbeat,
@@ -20,6 +19,7 @@ from orchestrator.supervisor.observe.follower_messages import (
     ProcDrbdLine,
     parse_follower_line,
 )
+from orchestrator.node.follow.log_events import LogEventKind, classify_log_line
 from states.model.facts import Side
 from states.model.fast_evolve import evolve
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role

@@ -13,6 +13,8 @@ import pytest
 from attrs import define, field
 from click.testing import CliRunner
 
+from fixtures import local_transport
+from fixtures.local_transport import LocalBytes
 from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.config.sections import VolumeSection
@@ -28,8 +30,6 @@ from orchestrator.recovery.victim_saver import VictimSaver
 from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.remote_command import Command
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.supervisor.listeners import local
-from orchestrator.supervisor.listeners.local import LocalBytes
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
@@ -201,7 +201,7 @@ def test_a_place_that_cannot_be_written_to_is_no_bug(here: Here, tmp_path: Path)
 
 
 def test_more_names_than_one_answer_may_have(here: Here, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(local, "MOST_OUTPUT", 32 << 10)
+    monkeypatch.setattr(local_transport, "MOST_OUTPUT", 32 << 10)
     for node in (SURVIVOR, VICTIM):
         with (here.folder / node / "disk").open("r+b") as disk:
             disk.write(bytes(2 << 20))  # its head is asked for, too

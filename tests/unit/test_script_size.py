@@ -6,15 +6,12 @@ import subprocess
 
 import pytest
 
-from orchestrator.drbd import steps as drbd
+from orchestrator.layers.profiles import RHCS_PROFILE, SERVICE_PROFILE
+from orchestrator.node import look, steps
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.probes import look, service, stack
-from orchestrator.probes.rhcs import layers
-from orchestrator.stack import service as service_steps
-from orchestrator.stack import steps as stack_steps
-from orchestrator.stack.rhcs import steps as rhcs_steps
 
-OF_A_SERVICE = (look, stack, service, drbd, stack_steps, service_steps)
+OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
+SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))
 MOST_BYTES = 100 * 1024
 """Of 128 KiB. The rest is for the steps, with the files that they write."""
 
@@ -26,10 +23,10 @@ def parsed(script):
     ).stdout
 
 
-@pytest.mark.parametrize("module", [*OF_A_SERVICE, layers, rhcs_steps], ids=lambda module: module.__name__)
-def test_only_comments_are_left_out(module):
-    assert parsed(strip_shell_comments(module.SCRIPT)) == parsed(module.SCRIPT)
+@pytest.mark.parametrize("script", SCRIPTS, ids=range(len(SCRIPTS)))
+def test_only_comments_are_left_out(script):
+    assert parsed(strip_shell_comments(script)) == parsed(script)
 
 
 def test_the_longest_script_leaves_room_for_its_steps():
-    assert sum(len(strip_shell_comments(module.SCRIPT).encode()) for module in OF_A_SERVICE) < MOST_BYTES
+    assert sum(len(strip_shell_comments(script).encode()) for script in OF_A_SERVICE) < MOST_BYTES

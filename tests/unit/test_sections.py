@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.probes.sections import OutputSections
+from orchestrator.text.output_sections import OutputSections
 
 
 def test_lines_of_nothing_but_the_signs_belong_to_the_section() -> None:

@@ -10,14 +10,15 @@ from attrs import evolve
 
 from fixtures.situations import NAMES
 from orchestrator.cli import up_down
-from orchestrator.config.service import goal_for_service_move
-from orchestrator.drbd.steps import step_shell_command
+from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.service import ExpectedService, service_layer_state
+from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.profiles import expected_stack, stack_look_calls
+from orchestrator.layers.service.parse import service_layer_state
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node.steps import step_shell_command
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.steps import expected_stack, stack_look_calls
+from orchestrator.text.output_sections import OutputSections
 from states.advice.serving_summary import ServingState, summarize_serving
 from states.model.facts import LayerFact, NodeFacts
 from states.model.goal import (

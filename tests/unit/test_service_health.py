@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.service import ExpectedService, service_layer_fact
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.service import service_step_argv
+from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.profiles import layer_step_argv
+from orchestrator.layers.service.parse import service_layer_fact
+from orchestrator.layers.step_context import StepContext
+from orchestrator.text.output_sections import OutputSections
 from states.advice.layer_findings import working_layer_findings
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Action, Direction, Step
@@ -98,12 +99,12 @@ def test_the_address_can_come_before_the_units(tmp_path):
         "units files",
     ]
     sender = StepContext(config, facts_of(config), "")
-    assert service_step_argv(Step(Action.START_LAYER, ONE, "", "address files"), sender) == [
+    assert layer_step_argv(Step(Action.START_LAYER, ONE, "", "address files"), sender) == [
         "add_address",
         "192.0.2.50/24",
         "-",
     ]
-    assert service_step_argv(Step(Action.STOP_LAYER, ONE, "", "address files"), sender) == [
+    assert layer_step_argv(Step(Action.STOP_LAYER, ONE, "", "address files"), sender) == [
         "remove_address",
         "192.0.2.50",
         "-",

@@ -9,8 +9,9 @@ import subprocess
 import pytest
 from attrs import define
 
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.service import ExpectedService, service_layer_fact
+from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.service.parse import service_layer_fact
+from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer
 from tests.unit.test_service_script import SCRIPT, run
 

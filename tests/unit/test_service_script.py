@@ -11,24 +11,10 @@ import time
 
 import pytest
 
-from orchestrator.drbd import steps as drbd
-from orchestrator.probes import look
-from orchestrator.probes import service as service_probe
-from orchestrator.probes import stack as stack_probe
-from orchestrator.stack import service
-from orchestrator.stack import steps as stack
+from orchestrator.layers.profiles import SERVICE_PROFILE
+from orchestrator.node import look, steps
 
-SCRIPT = "\n".join(
-    (
-        look.SCRIPT,
-        stack_probe.SCRIPT,
-        service_probe.SCRIPT,
-        drbd.SCRIPT,
-        stack.SCRIPT,
-        service.SCRIPT,
-        "which_generation",
-    )
-)
+SCRIPT = "\n".join((look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts))
 ADDRESS = "10.99.0.50"
 needs_network = pytest.mark.skipif(
     os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping"))), reason="it needs root, ip and ping"

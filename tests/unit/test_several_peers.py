@@ -6,9 +6,10 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import WANTED
-from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
-from orchestrator.probes.look import ExpectedResource, parse_node_facts
+from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
+from orchestrator.drbd.look import ExpectedResource
 from states.diagnosis import Cause, Diagnosis, diagnose
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, NodeFacts

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.probes.look import node_facts_from_sections
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.stack import read_stack_layer_facts
+from orchestrator.layers.profiles import read_stack_layer_facts
+from orchestrator.node.look import node_facts_from_sections
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact, NodeFacts
 from states.model.state_enums import DiskState, Layer
 from tests.unit.stack_cluster import CTDB, loaded

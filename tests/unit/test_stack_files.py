@@ -10,27 +10,29 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config
-from orchestrator.probes import look, stack
-from orchestrator.probes.stack import is_package_default_file
-from orchestrator.stack.files import (
-    NodeFile,
-    quote_fence_agent_option,
-    render_lvm_conf,
-    render_samba_conf,
-    required_programs,
-    stack_config_files,
+from orchestrator.layers.fencing.files import quote_fence_agent_option
+from orchestrator.layers.gfs2.files import render_lvm_conf
+from orchestrator.layers.node_file import NodeFile, is_package_default_file
+from orchestrator.layers.profiles import (
+    MODERN_PROFILE,
+    expected_stack,
+    layer_step_argv,
 )
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.steps import SCRIPT, expected_stack, layer_step_argv
+from orchestrator.layers.samba.files import render_samba_conf
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node import look
 from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.shell_scripts import PACKAGE
 from states.model.goal import Action, Step
 from tests.unit.stack_cluster import CTDB, FENCED, ONE, OTHER, PLAIN, facts_of, loaded
+
+SCRIPT = "\n".join(MODERN_PROFILE.act_scripts)
 
 WRITTEN = "# written by orchestrate from cluster.toml"
 
 
 def files(config: Config, node: str = ONE) -> dict[str, NodeFile]:
-    return {file.path: file for file in stack_config_files(config, node)}
+    return {file.path: file for file in MODERN_PROFILE.files(config, node)}
 
 
 def test_membership_is_on_the_replication_addresses_and_encrypted(tmp_path: Path) -> None:
@@ -54,7 +56,7 @@ def test_membership_is_on_the_replication_addresses_and_encrypted(tmp_path: Path
 
 def test_the_shared_files_are_the_same_on_every_node(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
-    assert stack_config_files(config, ONE) == stack_config_files(config, OTHER)
+    assert MODERN_PROFILE.files(config, ONE) == MODERN_PROFILE.files(config, OTHER)
 
 
 @pytest.mark.parametrize(
@@ -131,17 +133,17 @@ def test_a_human_is_in_the_table_too(tmp_path: Path) -> None:
 def test_secrets_are_for_root_and_in_nothing_that_is_printed(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
     assert "hush-hush" not in repr(config)
-    secret = [file for file in stack_config_files(config, ONE) if "hush-hush" in file.text]
+    secret = [file for file in MODERN_PROFILE.files(config, ONE) if "hush-hush" in file.text]
     assert {file.path for file in secret} == {f"/etc/orchestrate/fence/{name}" for name in (ONE, OTHER)}
     assert all(file.secret and file.mode == "0600" for file in secret)
-    assert "hush-hush" not in repr(stack_config_files(config, ONE))
+    assert "hush-hush" not in repr(MODERN_PROFILE.files(config, ONE))
     assert "hush-hush" not in repr(expected_stack(config, ONE))
 
 
 def test_the_programs_that_have_to_be_there(tmp_path: Path) -> None:
     lowest = {"corosync", "dlm_controld", "lvmlockd", "vgs", "mkfs.gfs2"}
-    assert set(required_programs(loaded(tmp_path, PLAIN), ONE)) == {*lowest, "smbd"}
-    assert set(required_programs(loaded(tmp_path, CTDB), ONE)) == {
+    assert set(MODERN_PROFILE.programs(loaded(tmp_path, PLAIN), ONE)) == {*lowest, "smbd"}
+    assert set(MODERN_PROFILE.programs(loaded(tmp_path, CTDB), ONE)) == {
         *lowest,
         "smbd",
         "ctdbd",
@@ -149,7 +151,8 @@ def test_the_programs_that_have_to_be_there(tmp_path: Path) -> None:
         "fence_ipmilan",
     }
     assert (
-        set(required_programs(loaded(tmp_path, PLAIN.replace('[share.public]\nfilesystem = "opt"', "")), ONE)) == lowest
+        set(MODERN_PROFILE.programs(loaded(tmp_path, PLAIN.replace('[share.public]\nfilesystem = "opt"', "")), ONE))
+        == lowest
     )
 
 
@@ -177,7 +180,7 @@ def test_every_share_that_several_nodes_serve_gets_fileid_and_keeps_its_own_modu
     config = loaded(tmp_path, CTDB)
     start = layer_step_argv(Step(Action.START_LAYER, ONE, "", "samba"), StepContext(config, facts_of(config), ""))
     assert start == ["start_samba", "/etc/samba/smb.conf", "/opt"]
-    script = "\n".join((look.SCRIPT, stack.SCRIPT, SCRIPT, "include_shares /etc/samba/smb.conf /opt"))
+    script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT, "include_shares /etc/samba/smb.conf /opt"))
     found: list[str] = []
 
     async def act(scene: Scene) -> None:
@@ -240,15 +243,14 @@ def test_what_a_package_put_there_for_want_of_better(path: str, text: str, their
 
 
 def test_no_file_of_ours_is_taken_for_a_packages(tmp_path: Path) -> None:
-    for file in stack_config_files(loaded(tmp_path, CTDB), ONE):
+    for file in MODERN_PROFILE.files(loaded(tmp_path, CTDB), ONE):
         assert not is_package_default_file(file.path, file.text), file.path
 
 
-@pytest.mark.parametrize("script", ["act.sh", "fence.sh"])
-def test_the_scripts_are_good_for_any_sh(script: str) -> None:
-    import orchestrator.stack
-
-    path = Path(orchestrator.stack.__file__).parent / script
+@pytest.mark.parametrize(
+    "path", sorted((PACKAGE / "layers").rglob("*.sh")), ids=lambda path: f"{path.parent.name}/{path.name}"
+)
+def test_the_scripts_are_good_for_any_sh(path: Path) -> None:
     assert subprocess.run(["/bin/sh", "-n", str(path)], check=False).returncode == 0
 
 
@@ -257,7 +259,7 @@ def test_every_file_is_written_with_its_mode(tmp_path: Path) -> None:
     found = layer_step_argv(Step(Action.START_LAYER, ONE, "", "files"), StepContext(config, facts_of(config), ""))
     assert found[0] == "write_files"
     written = [tuple(found[at : at + 3]) for at in range(1, len(found), 3)]
-    assert written == [(file.path, file.mode, file.text) for file in stack_config_files(config, ONE)]
+    assert written == [(file.path, file.mode, file.text) for file in MODERN_PROFILE.files(config, ONE)]
 
 
 @pytest.mark.parametrize("last", ["UUID=2222 /home ext4 defaults\n", "UUID=2222 /home ext4 defaults", ""])

@@ -1,4 +1,5 @@
-"""What a look says of the layers above DRBD: the script that looks at real nodes, over what real nodes were seen to be."""
+"""What a look says of the layers above DRBD: the script that looks at real nodes, over what real nodes were seen to
+be."""
 
 from __future__ import annotations
 
@@ -9,11 +10,12 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
+from fixtures.looks import parse_node_facts
 from orchestrator.config import Config
-from orchestrator.probes.look import parse_fencing_records, parse_node_facts
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.stack import ExpectedStack, read_stack_layer_facts
-from orchestrator.stack.steps import expected_stack
+from orchestrator.layers.fencing.parse import parse_fencing_records
+from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
+from orchestrator.layers.subject import ExpectedStack
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact
 from states.model.state_enums import Layer
 from tests.unit.stack_cluster import CTDB, ONE, OTHER, PLAIN, SIZED, loaded
@@ -239,7 +241,8 @@ def test_a_time_that_is_missing_ends_no_look_and_makes_no_node_off(
 
 
 def test_an_empty_file_that_is_to_be_empty_is_as_it_should_be(tmp_path: Path) -> None:
-    """What a node whose fence is a human has in its fence file: no option at all. It was taken for one nobody had written."""
+    """What a node whose fence is a human has in its fence file: no option at all. It was taken for one nobody had
+    written."""
     config = loaded(tmp_path, PLAIN + "".join(f'[node.{name}.fence]\nmethod = "manual"\n' for name in (ONE, OTHER)))
     stack = expected(config)
     assert "" in [file.text for file in stack.files if file.path.endswith(ONE)]

@@ -7,13 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.drbd import steps as drbd
-from orchestrator.probes.rhcs.layers import READERS as OLD_READERS
-from orchestrator.probes.stack import READERS, SERVICES
-from orchestrator.probes.volumes import VOLUME_READERS
-from orchestrator.stack import steps
-from orchestrator.stack.rhcs import steps as rhcs
-from orchestrator.stack.sender import StepContext
+from orchestrator.layers.profiles import MODERN_PROFILE, RHCS_PROFILE, SERVICE_PROFILE, layer_step_argv
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node import steps
 from states.machines import layer
 from states.model.goal import Action, Direction, Step
 from states.model.profiles import (
@@ -37,12 +33,12 @@ from tests.unit.stack_cluster import CTDB, OLD_STACK, ONE, OTHER, SIZED, facts_o
 NODES = ("a", "b", "c")
 VOLUMES = (FileSystemSpec("x", "r0", ("a", "b")), FileSystemSpec("y", "r1", ("b", "c")))
 COMPLETE = (*MODERN, *SAMBA_LAYERS["ctdb"], NFS)
-FUNCTIONS = set(re.findall(r"^(\w+)\(\)", steps.SCRIPT + drbd.SCRIPT, re.MULTILINE))
+FUNCTIONS = set(re.findall(r"^(\w+)\(\)", "".join((steps.SCRIPT, *MODERN_PROFILE.act_scripts)), re.MULTILINE))
 EVERY = [*MODERN, *SAMBA_LAYERS["ctdb"], NFS]
 """Every layer above DRBD, whatever serves the shares."""
 OLD = [*RHCS, *SAMBA_LAYERS["plain"]]
 """Those of Fedora 14 and RHEL 6."""
-OLD_FUNCTIONS = FUNCTIONS | set(re.findall(r"^(\w+)\(\)", rhcs.SCRIPT, re.MULTILINE))
+OLD_FUNCTIONS = FUNCTIONS | set(re.findall(r"^(\w+)\(\)", "".join(RHCS_PROFILE.act_scripts), re.MULTILINE))
 
 
 @pytest.mark.parametrize("profile", [*PROFILES.values(), *((*MODERN, *layers) for layers in SAMBA_LAYERS.values())])
@@ -137,11 +133,11 @@ def test_a_layer_is_found_by_its_name_and_by_the_name_it_has_for_a_volume() -> N
 
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)
 def test_every_layer_of_rhcs_has_a_reader(one: LayerSpec) -> None:
-    assert one.name in (VOLUME_READERS if one.volume else OLD_READERS)
+    assert one.name in RHCS_PROFILE.drivers
 
 
 def test_no_reader_of_rhcs_is_for_nobody() -> None:
-    assert set(OLD_READERS) == {one.name for one in OLD if not one.volume}
+    assert set(RHCS_PROFILE.drivers) == {one.name for one in OLD}
 
 
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)
@@ -150,20 +146,19 @@ def test_every_layer_of_rhcs_has_its_functions_on_the_node(one: LayerSpec, tmp_p
     sender = StepContext(config, facts_of(config), "")
     for do, wanted in ((Action.START_LAYER, bool(one.start)), (Action.STOP_LAYER, bool(one.stop))):
         if wanted:
-            words = steps.layer_step_argv(Step(do, ONE, "", f"{one.name} opt" if one.volume else one.name), sender)
+            words = layer_step_argv(Step(do, ONE, "", f"{one.name} opt" if one.volume else one.name), sender)
             assert words[0] in OLD_FUNCTIONS
             assert all(isinstance(word, str) for word in words)
 
 
 @pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
 def test_every_layer_has_a_reader(one: LayerSpec) -> None:
-    assert one.name in (VOLUME_READERS if one.volume else READERS)
+    assert one.name in MODERN_PROFILE.drivers
 
 
 def test_no_reader_is_for_nobody() -> None:
-    names = {one.name for one in EVERY}
-    assert set(READERS) | set(VOLUME_READERS) == names
-    assert set(SERVICES) <= names
+    assert set(MODERN_PROFILE.drivers) == {one.name for one in EVERY}
+    assert set(SERVICE_PROFILE.drivers) == {one.name for one in PROFILES["service"]}
 
 
 @pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
@@ -175,7 +170,7 @@ def test_every_layer_that_can_be_started_or_stopped_has_its_function_on_the_node
     name = f"{one.name} opt" if one.volume else one.name
     for do, wanted in ((Action.START_LAYER, bool(one.start)), (Action.STOP_LAYER, bool(one.stop))):
         if wanted:
-            words = steps.layer_step_argv(Step(do, ONE, "", name), sender)
+            words = layer_step_argv(Step(do, ONE, "", name), sender)
             assert words[0] in FUNCTIONS
             assert all(isinstance(word, str) for word in words)
 

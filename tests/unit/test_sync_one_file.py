@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.drbd.steps import SCRIPT
+from orchestrator.node.steps import SCRIPT
 
 GNU = "  -d, --data             sync only file data, no unneeded metadata\nFull documentation <https://www.gnu.org/software/coreutils/sync>"
 RUST = "  -d, --data         sync only file data, no unneeded metadata (Linux only)"

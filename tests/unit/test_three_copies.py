@@ -8,12 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.adopt.generate_config import SshDestination, config_from_surveys, render_minimal_toml
-from orchestrator.adopt.node_survey import NodeSurvey
+from fixtures.looks import parse_node_facts
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import load
-from orchestrator.definitions.parse_dump import parse_definitions
-from orchestrator.probes.look import ExpectedResource, parse_node_facts
+from orchestrator.drbd.adopt.generate_config import SshDestination, config_from_surveys, render_minimal_toml
+from orchestrator.drbd.adopt.node_survey import NodeSurvey
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
+from orchestrator.drbd.look import ExpectedResource
 from orchestrator.render import print_status_and_next_step
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Direction, Refused

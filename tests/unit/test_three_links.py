@@ -8,14 +8,15 @@ from pathlib import Path
 import anyio
 import pytest
 
+from fixtures.looks import parse_node_facts
 from orchestrator.config import load
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.drbd.steps import step_shell_command
+from orchestrator.drbd.look import refresh_resync_counters
 from orchestrator.errors import ConfigError
+from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.look import parse_node_facts, refresh_resync_counters
+from orchestrator.node.steps import step_shell_command
 from orchestrator.run.move_tracker import MoveTracker
-from orchestrator.stack.sender import StepContext
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, same_generation

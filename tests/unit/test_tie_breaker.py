@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import situations
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config, load
+from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
-from orchestrator.probes.forgotten import kib_lost_from_bitmap
-from orchestrator.probes.look import parse_node_facts
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis import diagnose
 from states.machines.resource import classify_pair

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from fixtures.situations import NAMES, WANTED, pair
 from orchestrator.cli.verify import format_verify_result, verify, verify_result_to_json
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.probes.verify import VerifyLogResult, kib_left_to_verify, parse_verify_result
+from orchestrator.drbd.online_verify import VerifyLogResult, kib_left_to_verify, parse_verify_result
 from orchestrator.recovery.archive import SaveFailedError
 from orchestrator.recovery.extents import Extents
 from orchestrator.run.journal import Journal
@@ -204,10 +204,10 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
 
     for name, instead in {
         "read_config": lambda _: config,
-        "look_once": looks,
-        "go": goes,
-        "_verify": compares,
-        "_keep": keeps,
+        "connect_and_look_at_nodes": looks,
+        "run_to_goal": goes,
+        "_run_online_verify": compares,
+        "_save_bad_side_blocks": keeps,
     }.items():
         monkeypatch.setattr(f"orchestrator.cli.verify.{name}", instead)
     typed = partial(CliRunner().invoke, verify, ["r0", "--repair", BAD], obj={"log": None}, standalone_mode=False)

@@ -5,8 +5,8 @@ import pytest
 from fixtures.situations import LIKE, WANTED, pair
 from orchestrator.config import load
 from orchestrator.config.resource_on_node import VolumePlacement
-from orchestrator.definitions.compare_with_config import DefinitionTexts, compare_definition
-from orchestrator.definitions.parse_dump import parse_definitions
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
 from states.model.facts import DrbdGeneration, merge_volume_sides

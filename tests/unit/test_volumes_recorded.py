@@ -5,10 +5,11 @@ import re
 
 import pytest
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import WANTED
 from orchestrator.config.resource_on_node import VolumePlacement
-from orchestrator.probes.events2 import apply_drbd_event, parse_events2_line
-from orchestrator.probes.look import ExpectedResource, parse_node_facts, refresh_resync_counters
+from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
+from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
 from orchestrator.render import unhealthy_volume_lines
 from states.handshake import HandshakeVerdict
 from states.machines.resource import classify_pair

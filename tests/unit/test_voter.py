@@ -11,11 +11,11 @@ from fixtures.situations import node as example
 from orchestrator.config import Config
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
+from orchestrator.layers.cluster.files import render_corosync_conf
+from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack, layer_step_argv
+from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import evidence_victim_runs
-from orchestrator.stack.files import render_corosync_conf, required_programs, stack_config_files
-from orchestrator.stack.sender import StepContext
-from orchestrator.stack.steps import expected_stack, layer_step_argv
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from states.advice.cluster_findings import collect_findings
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
@@ -93,8 +93,8 @@ def test_it_has_the_cluster_layers_and_nothing_of_the_data(config: Config) -> No
     assert tuple(placed.name for placed in stack.layers if THIRD in placed.nodes) == VOTES
     assert config.wanted_resource_state("r0").nodes == (ONE, OTHER)
     assert config.fencing_mode == "agent"
-    assert required_programs(config, THIRD) == ("corosync",)
-    assert [file.path for file in stack_config_files(config, THIRD)] == ["/etc/corosync/corosync.conf"]
+    assert MODERN_PROFILE.programs(config, THIRD) == ("corosync",)
+    assert [file.path for file in MODERN_PROFILE.files(config, THIRD)] == ["/etc/corosync/corosync.conf"]
     assert THIRD not in render_resource_file(config, "r0", DrbdGeneration.V84)
     expected = expected_stack(config, THIRD)
     assert expected is not None
@@ -111,7 +111,7 @@ def test_corosync_knows_three_nodes_and_asks_for_a_majority(config: Config) -> N
 def test_who_is_shot_how_says_that_it_votes(config: Config, tmp_path: Path) -> None:
     def lines(config: Config) -> list[str]:
         return next(
-            file.text for file in stack_config_files(config, ONE) if file.path == "/etc/orchestrate/fence/nodes"
+            file.text for file in MODERN_PROFILE.files(config, ONE) if file.path == "/etc/orchestrate/fence/nodes"
         ).splitlines()
 
     assert lines(config)[2] == f"3 {THIRD} manual - off 20 0 votes"
@@ -123,7 +123,7 @@ def test_who_is_shot_how_says_that_it_votes(config: Config, tmp_path: Path) -> N
 def test_ctdb_and_the_journals_are_for_those_that_mount(tmp_path: Path) -> None:
     config = loaded(tmp_path, VOTED + '\n[samba]\nclustering = "ctdb"\n')
     assert (
-        next(file.text for file in stack_config_files(config, ONE) if file.path == "/etc/ctdb/nodes")
+        next(file.text for file in MODERN_PROFILE.files(config, ONE) if file.path == "/etc/ctdb/nodes")
         == "10.98.0.11\n10.98.0.12\n"
     )
     sender = StepContext(config, three(config), "")

@@ -13,6 +13,7 @@ from pathlib import Path
 import anyio
 from attrs import evolve, frozen
 
+from fixtures.local_transport import LocalBytes, LocalTransport
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.extents import Extents
@@ -20,7 +21,6 @@ from orchestrator.recovery.manifest import Manifest
 from orchestrator.recovery.save_blocks import SaveRequest, save_victim_blocks
 from orchestrator.remote_command import Command
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.supervisor.listeners.local import LocalBytes, LocalTransport
 from orchestrator.transport import Outcome
 from tests.unit.test_archive import Split, split
 from tests.unit.test_extents import printed

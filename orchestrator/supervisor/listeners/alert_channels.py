@@ -12,6 +12,7 @@ import binascii
 import hashlib
 import hmac
 import shutil
+import signal
 import ssl
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -24,7 +25,6 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.advice_output import add_config_option
 from orchestrator.config import Config
 from orchestrator.names.resolve import resolve_host
-from orchestrator.remote_command import Command
 from orchestrator.supervisor.listeners.alerts import (
     LIMIT,
     AlertChannel,
@@ -35,10 +35,9 @@ from orchestrator.supervisor.listeners.alerts import (
     alert_id,
     format_iso_time,
 )
-from orchestrator.supervisor.listeners.local import LocalTransport
+from orchestrator.supervisor.listeners.local_program import run_local_program
 from orchestrator.text.redact import redact_secrets
 from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, CommandNotSent, KilledBySignal, OutcomeUnknown
 from states.model.alarm import Severity
 from states.watch.alert_schedule import AlertPhase
 
@@ -97,21 +96,21 @@ async def send_by_command(argv: tuple[str, ...], message: AlertMessage) -> None:
 
 
 async def _run_delivery_program(argv: tuple[str, ...], stdin: bytes) -> None:
-    outcome = await LocalTransport().run(Command("", argv, limit=LIMIT - 8, stdin=stdin))
-    match outcome:
-        case CommandExited(code=0):
-            return
-        case CommandExited(code=124) | CommandExited(code=137):
-            raise DeliveryUnknownError(f"{argv[0]} did not end within {LIMIT - 8:.0f} s")
-        case CommandExited(code=code, stdout=stdout, stderr=stderr):
-            said = decode_and_sanitize(stderr or stdout).strip().splitlines()
-            raise NotDeliveredError(
-                f"{argv[0]} ended with {code}: {redact_secrets(said[-1])[:200] if said else 'it said nothing'}"
-            )
-        case KilledBySignal(signal=name):
-            raise NotDeliveredError(f"{argv[0]} was ended by {name}")
-        case CommandNotSent(detail=detail) | OutcomeUnknown(detail=detail):
-            raise NotDeliveredError(f"{argv[0]}: {detail}")
+    seconds = LIMIT - 8
+    try:
+        code, stdout, stderr = await run_local_program(argv, stdin, seconds)
+    except TimeoutError as error:
+        raise DeliveryUnknownError(f"{argv[0]} did not end within {seconds:.0f} s") from error
+    except OSError as error:
+        why = f"this machine could not start `timeout` (coreutils): {error.strerror or error}"
+        raise NotDeliveredError(f"{argv[0]}: {why}") from error
+    if code < 0:
+        raise NotDeliveredError(f"{argv[0]} was ended by {signal.Signals(-code).name.removeprefix('SIG')}")
+    if code:
+        said = decode_and_sanitize(stderr or stdout).strip().splitlines()
+        raise NotDeliveredError(
+            f"{argv[0]} ended with {code}: {redact_secrets(said[-1])[:200] if said else 'it said nothing'}"
+        )
 
 
 # -- a webhook ---------------------------------------------------------------------------------------------------------

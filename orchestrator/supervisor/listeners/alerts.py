@@ -18,6 +18,7 @@ from anyio import to_thread
 from attrs import evolve, frozen
 
 from orchestrator.advice_output import add_config_option, advice_to_json
+from orchestrator.backoff import backoff_seconds
 from orchestrator.durable_files import write_atomically
 from states.model.alarm import Alarm, Severity
 from states.watch.alert_schedule import (
@@ -211,7 +212,7 @@ class AlertChannel:
         return self._tried
 
     def _record_failure(self, why: str) -> float:
-        pause = PAUSES[min(self.failures, len(PAUSES) - 1)]
+        pause = backoff_seconds(self.failures, PAUSES)
         self.failures += 1
         self.counts["alerts_failures"] += 1
         if why != self.why:

@@ -12,6 +12,7 @@ from typing import Any
 
 import anyio
 
+from orchestrator.backoff import backoff_seconds
 from orchestrator.config import Config
 from orchestrator.names import (
     Address,
@@ -19,9 +20,9 @@ from orchestrator.names import (
     NamePublishError,
     NamePublishingBackEnd,
     client_addresses_by_node,
-    create_back_end,
     sorted_addresses,
 )
+from orchestrator.names.create import create_back_end
 from states.model.alarm import Alarm, Severity
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
@@ -130,7 +131,7 @@ class DnsUpdater:
         return pause
 
     def _record_failure(self, error: NamePublishError) -> float:
-        pause = RETRY_SECONDS[min(self._failures, len(RETRY_SECONDS) - 1)]
+        pause = backoff_seconds(self._failures, RETRY_SECONDS)
         self._failures += 1
         self.counts["names_failures"] += 1
         remedy = error.remedy or "nothing: the supervisor tries again"

@@ -23,6 +23,7 @@ from anyio.abc import ByteStream, Listener, SocketAttribute, SocketStream, TaskS
 from anyio.streams.tls import TLSStream
 from attrs import Factory, frozen
 
+from orchestrator.backoff import RECONNECT_SECONDS, backoff_seconds
 from orchestrator.supervisor.listeners.metrics import PictureBoard
 
 if TYPE_CHECKING:
@@ -34,8 +35,6 @@ PATIENCE = 10.0
 """Seconds for one request and its answer, and for each event."""
 METRICS_CACHE_SECONDS = 1.0
 """Seconds for which a page of metrics is reused."""
-AGAIN = (0.5, 1.0, 2.0, 5.0)
-"""Seconds until an address that is in use is tried again; the last one also after a client could not be accepted."""
 METRICS_CONTENT_TYPE = b"text/plain; version=0.0.4; charset=utf-8"
 PLAIN_CONTENT_TYPE = b"text/plain; charset=utf-8"
 EVENTS_CONTENT_TYPE = b"text/event-stream"
@@ -133,7 +132,7 @@ class HttpServer:
                     await self._accept_clients(listener)
             except OSError as error:
                 self.address = None
-                pause = AGAIN[min(failures, len(AGAIN) - 1)]
+                pause = backoff_seconds(failures)
                 if not failures:
                     self._log.warning(
                         "not_listening",
@@ -158,7 +157,7 @@ class HttpServer:
                         seen=str(error.__cause__ or error),
                         remedy="it is tried again",
                     )
-                await anyio.sleep(AGAIN[-1])
+                await anyio.sleep(RECONNECT_SECONDS[-1])
 
     async def _handle_connection(self, stream: SocketStream) -> None:
         async with stream:

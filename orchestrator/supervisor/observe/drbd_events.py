@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from attrs import define, field, frozen
 
-from orchestrator.probes.events2 import DrbdEvent, apply_drbd_event
-from orchestrator.probes.proc_events import events_from_proc_line, out_of_sync_event
-from orchestrator.run.event_streams import DrbdEventReceived
+from orchestrator.drbd.events2 import DrbdEvent, apply_drbd_event
+from orchestrator.drbd.proc_events import events_from_proc_line, out_of_sync_event
+from orchestrator.node.follow.event_streams import DrbdEventReceived
+from orchestrator.node.follow.follower_messages import ProcDrbdLine
 from orchestrator.run.fact_store import FactStore, event_reported_state
-from orchestrator.supervisor.observe.follower_messages import ProcDrbdLine
 from states.model.facts import NodeFacts, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.volume_views import has_unread_identifiers
@@ -30,13 +30,13 @@ class EventEffect:
 
 @define
 class DrbdEventFolder:
-    """Folds DRBD's events into `sight`. `minors`: the resource of each minor number; `numbers`: its volume, if it is
+    """Folds DRBD's events into `store`. `minors`: the resource of each minor number; `numbers`: its volume, if it is
     not volume 0.
 
     If `drbdsetup events2` works on a node, only counters are taken from its /proc/drbd."""
 
     minors: dict[int, str]
-    sight: FactStore = field(factory=FactStore)
+    store: FactStore
     numbers: dict[int, int] = field(factory=dict)
     stamps: dict[str, str] = field(factory=dict)
     """Each node's own time of its newest event."""
@@ -50,19 +50,19 @@ class DrbdEventFolder:
     def on_stream_broken(self, node: str) -> None:
         """The follower of that node has ended."""
         self._speaking.discard(node)
-        self.sight.record_event(DrbdEventReceived(node, None))
+        self.store.record_event(DrbdEventReceived(node, None))
 
     def apply_counters(self, seen: NodeFacts) -> None:
         """Take in counters that were fetched. States are not taken from them, because events that came meanwhile are
         newer."""
-        node = self.sight.facts.node(seen.name)
+        node = self.store.facts.node(seen.name)
         for resource, side in seen.sides:
             if node.has_resource(resource):
                 counts = {one.volume: one.out_of_sync for one in side.each if one.out_of_sync is not None}
                 known = node.side(resource).each
                 volumes = tuple([evolve(one, out_of_sync=counts.get(one.volume, one.out_of_sync)) for one in known])
                 node = node.with_side(resource, merge_volume_sides(volumes))
-        self.sight.facts = self.sight.facts.with_node(node)
+        self.store.record_node(node)
 
     def apply_line(self, said: DrbdEventReceived | ProcDrbdLine) -> EventEffect:
         """Take in one line."""
@@ -94,7 +94,7 @@ class DrbdEventFolder:
         return found
 
     def _apply_event(self, name: str, event: DrbdEvent) -> EventEffect:
-        node = self.sight.facts.node(name)
+        node = self.store.facts.node(name)
         if not node.has_resource(event.resource):
             return EventEffect()
         before = node.side(event.resource)
@@ -103,7 +103,7 @@ class DrbdEventFolder:
         moved = event_reported_state(before) != event_reported_state(after)
         rotated = has_unread_identifiers(after) and not has_unread_identifiers(before)
         if moved or rotated:
-            self.sight.record_event(DrbdEventReceived(name, event), after)
+            self.store.record_event(DrbdEventReceived(name, event), after)
         elif after != before:  # a counter: the node is still as it was looked at
-            self.sight.facts = self.sight.facts.with_node(node.with_side(event.resource, after))
+            self.store.record_node(node.with_side(event.resource, after))
         return EventEffect(event.resource, moved, counted, rotated)

@@ -7,8 +7,8 @@ from attrs import define, field
 
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
-from orchestrator.supervisor.observe.follower_messages import NeedsLook
-from states.model.facts import ClusterFacts, LayerFact
+from orchestrator.node.follow.follower_messages import NeedsLook
+from states.model.facts import LayerFact, NodeFacts
 from states.model.state_enums import Layer
 
 
@@ -19,11 +19,11 @@ class EndedUnitTracker:
     config: Config
     _running: dict[str, set[str]] = field(factory=dict)
 
-    def mark_ended_units_down(self, facts: ClusterFacts, message: NeedsLook) -> ClusterFacts:
-        """The facts after this message, which has UNIT=PID of each unit, with "-" for none."""
+    def mark_ended_units_down(self, node: NodeFacts, message: NeedsLook) -> NodeFacts:
+        """The node's facts after this message, which has UNIT=PID of each unit, with "-" for none."""
         if message.what != "units":
-            return facts
-        node, had = facts.node(message.node), self._running.get(message.node, set())
+            return node
+        had = self._running.get(message.node, set())
         has = self._running[message.node] = {
             unit for unit, _, pid in (word.partition("=") for word in message.text.split()) if pid != "-"
         }
@@ -34,4 +34,4 @@ class EndedUnitTracker:
             fact = node.layer(f"units {name}")
             if gone and fact.state is Layer.UP:
                 node = node.with_layer(LayerFact(fact.name, Layer.DOWN, f"{gone[0]} has ended"))
-        return facts.with_node(node)
+        return node

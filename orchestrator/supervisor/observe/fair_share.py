@@ -26,11 +26,6 @@ class FairShareScheduler:
     taken: bool = False
     """True while a cluster has its turn."""
 
-    @property
-    def has_waiting_cluster(self) -> bool:
-        """True if a cluster is waiting for its turn."""
-        return bool(self._waiting)
-
     def turn_context(self, cluster: str, news: Callable[[], int]) -> ClusterTurn:
         """A context manager that waits for this cluster's turn, and passes it on at the end. `news`: returns the number
         of waiting events."""

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 import anyio
 from attrs import define, field
 
+from orchestrator.backoff import backoff_seconds
+
 BACKOFF_SECONDS = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """Seconds until the next look at a node on which something is under way that reports no event. The pauses grow."""
 SPACING_SECONDS = 0.3
@@ -91,7 +93,7 @@ class LookSchedule:
         if settled:
             self.request_look(node, self.every)
         elif not restless:
-            self.request_look(node, BACKOFF_SECONDS[min(times, len(BACKOFF_SECONDS) - 1)])
+            self.request_look(node, backoff_seconds(times, BACKOFF_SECONDS))
 
     def reset_backoff(self, node: str) -> None:
         """A machine on this node has changed its state, so the next looks come soon again."""

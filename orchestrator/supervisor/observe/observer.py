@@ -19,14 +19,7 @@ from attrs import define, field
 
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
-from orchestrator.node.lease import describe_other_run, is_holder_dead
-from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.run.move_tracker import MoveTracker
-from orchestrator.supervisor.observe import counter_names
-from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
-from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
-from orchestrator.supervisor.observe.fair_share import FairShareScheduler
-from orchestrator.supervisor.observe.follower_messages import (
+from orchestrator.node.follow.follower_messages import (
     UNREADABLE,
     FollowerMessage,
     FollowerStarted,
@@ -40,17 +33,25 @@ from orchestrator.supervisor.observe.follower_messages import (
     UnparsedDrbdLine,
     parse_follower_line,
 )
-from orchestrator.supervisor.observe.look_schedule import LookSchedule
-from orchestrator.supervisor.observe.message_queues import CountersReturned, NodeMessageQueues, ObserverLookReturned
-from orchestrator.supervisor.observe.move_history import MoveHistory
-from orchestrator.supervisor.observe.node_follower import (
+from orchestrator.node.follow.message_queues import CountersReturned, NodeMessageQueues, ObserverLookReturned
+from orchestrator.node.follow.node_follower import (
     HEARTBEAT_SECONDS,
     NO_HOLDER,
     QUICK_HEARTBEAT_SECONDS,
     FollowerSettings,
     NodeFollower,
 )
-from orchestrator.supervisor.observe.periodic_probes import probes_for_node, service_mount_points
+from orchestrator.node.follow.periodic_probes import probes_for_node, service_mount_points
+from orchestrator.node.lease import describe_other_run, is_holder_dead
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.fact_store import FactStore
+from orchestrator.run.move_tracker import MoveTracker
+from orchestrator.supervisor.observe import counter_names
+from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
+from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
+from orchestrator.supervisor.observe.fair_share import FairShareScheduler
+from orchestrator.supervisor.observe.look_schedule import LookSchedule
+from orchestrator.supervisor.observe.move_history import MoveHistory
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
 from states.machines.resource import classify_pair
 from states.machines.resource_pair import Pair
@@ -58,7 +59,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger
 from states.model.state_enums import Layer, Node, Resource
-from states.model.volume_views import has_unread_identifiers, identifiers_per_volume, map_volumes
+from states.model.volume_views import has_unread_identifiers, identifiers_per_volume
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 
 EVENT_LOOK_DELAY_SECONDS = 0.2
@@ -126,6 +127,7 @@ class Observer:
     _measured: float = -math.inf
     _whole: bool = False
     _looks: LookSchedule = field(init=False)
+    _store: FactStore = field(init=False)
     _pushed: DrbdEventFolder = field(init=False)
     _ended_units: EndedUnitTracker = field(init=False)
     _history: MoveHistory = field(init=False)
@@ -134,10 +136,9 @@ class Observer:
     def __attrs_post_init__(self) -> None:
         config = self.remote.config
         self._looks, self._ended_units = LookSchedule(config.supervise.look_every), EndedUnitTracker(config)
-        self._pushed = DrbdEventFolder(config.resources_by_minor, numbers=config.volume_numbers_by_minor)
-        self._pushed.sight.facts = ClusterFacts(
-            tuple(unreachable_node_facts(name, "not looked at yet") for name in config.node_names)
-        )
+        unseen = (unreachable_node_facts(name, "not looked at yet") for name in config.node_names)
+        self._store = FactStore(ClusterFacts(tuple(unseen)))
+        self._pushed = DrbdEventFolder(config.resources_by_minor, self._store, config.volume_numbers_by_minor)
         self._history = MoveHistory(self.goal, self.clock, self._heard.recent_line_of, lambda: self.facts, self.counts)
         self._narrator = MoveTracker(
             self.goal,
@@ -150,7 +151,7 @@ class Observer:
     @property
     def facts(self) -> ClusterFacts:
         """What is known now."""
-        return self._pushed.sight.facts
+        return self._store.facts
 
     def request_look(self, *nodes: str) -> None:
         """Look at these nodes as soon as can be; at all of them if none is named."""
@@ -327,7 +328,7 @@ class Observer:
         name = message.answer.facts.name
         self.counts[counter_names.LOOKS] += 1
         before = self.facts.node(name)
-        self._pushed.sight.record_look(message.answer, message.asked_at)
+        self._store.record_look(message.answer, message.asked_at)
         self._looked.add(name)
         if self._doubted.get(name, -math.inf) >= message.asked_at:
             self._invalidate_identifiers(name)  # it was seen before what made us doubt
@@ -346,9 +347,7 @@ class Observer:
                 self._invalidate_identifiers(peer)
 
     def _invalidate_identifiers(self, node: str) -> None:
-        seen = self.facts.node(node)
-        sides = tuple((name, map_volumes(side, lambda one: evolve(one, identifiers=None))) for name, side in seen.sides)
-        self._pushed.sight.facts = self.facts.with_node(evolve(seen, sides=sides, fresh=False))
+        self._store.forget_identifiers(node)
         self._looks.schedule_after_change(node, EVENT_LOOK_DELAY_SECONDS)
 
     def _is_node_settled(self, node: NodeFacts) -> bool:
@@ -373,9 +372,7 @@ class Observer:
             was_seen = self.facts.node(gap.node).reachable
             self._leases.pop(gap.node, None)  # nobody knows who acts there
             self._loads.pop(gap.node, None)
-            self._pushed.sight.facts = self.facts.with_node(
-                evolve(unreachable_node_facts(gap.node, gap.why), seen_at=anyio.current_time())
-            )
+            self._store.record_node(evolve(unreachable_node_facts(gap.node, gap.why), seen_at=anyio.current_time()))
             self._looked.add(gap.node)
             self._looks.cancel_looks(gap.node)
             others = [node for node in self.remote.config.node_names if node != gap.node and was_seen]
@@ -423,7 +420,7 @@ class Observer:
                 message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS
             )  # it may say the same again and again
         else:
-            self._pushed.sight.facts = self._ended_units.mark_ended_units_down(self.facts, message)
+            self._store.record_node(self._ended_units.mark_ended_units_down(self.facts.node(message.node), message))
             self._looks.request_look(message.node, CHANGE_LOOK_DELAY_SECONDS)
 
     def _handle_drbd_event(self, message: Any) -> None:

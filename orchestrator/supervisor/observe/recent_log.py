@@ -5,7 +5,7 @@ from __future__ import annotations
 import anyio
 from attrs import define, field
 
-from orchestrator.supervisor.observe.follower_messages import KernelTroubleLogged
+from orchestrator.node.follow.follower_messages import KernelTroubleLogged
 
 RECENT_SECONDS = 5.0
 """Seconds for which a log line may explain a change."""

@@ -12,14 +12,14 @@ from hypothesis import strategies as st
 
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from orchestrator.probes.rhcs.cluster_conf import (
+from orchestrator.layers.rhcs.cluster_conf import (
     cluster_conf_problems,
     config_version_of,
     parse_cluster_conf,
     with_config_version,
 )
-from orchestrator.stack.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
-from orchestrator.stack.rhcs.steps import next_config_version
+from orchestrator.layers.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
+from orchestrator.layers.rhcs.steps import next_config_version
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.state_enums import Layer
 from tests.unit.rhcs.test_proc_drbd import damaged

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.probes.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
-from orchestrator.probes.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
+from orchestrator.layers.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
+from orchestrator.layers.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
 from tests.unit.captures import CAPTURES, captured
 from tests.unit.rhcs.test_proc_drbd import damaged
 from tests.unit.strategies import STEADY
@@ -22,14 +22,14 @@ def text_of(name: str) -> str:
 def test_status_of_a_member() -> None:
     status = parse_cman_status(text_of("cman_tool-status"))
     assert status == CmanStatus("NASCluster", 4, True, 2, 1, 2, 1, False, frozenset({"2node"}), ONE, 1)
-    assert status.is_two_node_mode
+    assert "2node" in status.flags
     assert not status.has_disallowed_nodes
 
 
 def test_activity_blocked_is_no_quorum() -> None:
     status = parse_cman_status(text_of("cman_tool-status-blocked"))
     assert status is not None
-    assert (status.blocked, status.quorum, status.votes, status.is_two_node_mode) == (True, 2, 1, False)
+    assert (status.blocked, status.quorum, status.votes, "2node" in status.flags) == (True, 2, 1, False)
 
 
 def test_no_cman_is_none() -> None:

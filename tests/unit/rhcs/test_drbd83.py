@@ -7,13 +7,12 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
+from fixtures.looks import parse_node_facts
 from fixtures.situations import pair
-from orchestrator.definitions.connection_settings import defined_net_settings, parse_running_net_settings
-from orchestrator.definitions.parse_dump import parse_definitions
-from orchestrator.drbd import steps
+from orchestrator.drbd.definitions.connection_settings import defined_net_settings, parse_running_net_settings
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.probes import look
-from orchestrator.probes.look import parse_node_facts
+from orchestrator.node import look, steps
 from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from states import handshake
 from states.handshake import HandshakePrediction, HandshakeSide, HandshakeVerdict

@@ -11,11 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.config import Config
-from orchestrator.probes.rhcs.layers import NETWORK_MANAGER_ADVICE
-from orchestrator.probes.sections import OutputSections
-from orchestrator.probes.stack import ExpectedStack, read_stack_layer_facts
-from orchestrator.stack.rhcs.files import rhcs_config_files
-from orchestrator.stack.steps import expected_stack
+from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
+from orchestrator.layers.rhcs import RHCS
+from orchestrator.layers.rhcs.files import rhcs_config_files
+from orchestrator.layers.rhcs.parse import NETWORK_MANAGER_ADVICE
+from orchestrator.layers.subject import ExpectedStack
+from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer
 from tests.unit.captures import captured
 from tests.unit.rhcs.test_proc_drbd import damaged
@@ -143,9 +144,9 @@ def test_a_tool_that_does_not_answer_is_not_down(config: Config, section: str) -
 
 def test_an_init_scripts_word_is_not_asked_for(config: Config) -> None:
     """`service NAME status` is in no script of a look."""
-    from orchestrator.probes.rhcs.layers import SCRIPT
-
-    assert "service" not in re.sub(r"#.*|\$service|SERVICES|say services|for service|\"\$service\"", "", SCRIPT)
+    assert "service" not in re.sub(
+        r"#.*|\$service|SERVICES|say services|for service|\"\$service\"", "", RHCS.look_script
+    )
 
 
 @STEADY

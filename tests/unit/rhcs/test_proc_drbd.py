@@ -1,4 +1,4 @@
-"""/proc/drbd of 8.0 to 8.4 and 8.3's events: every known odd form is read, and nothing else ever says UpToDate."""
+"""/proc/drbd of 8.0 to 8.4: every known odd form is read, and nothing else ever says UpToDate."""
 
 from __future__ import annotations
 
@@ -6,10 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.probes.events83 import Drbd83Event, apply_drbd83_event, parse_drbd83_event
-from orchestrator.probes.proc_drbd import parse_proc_drbd
+from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from states.model.facts import Side
-from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
 from tests.unit.captures import CAPTURES, captured
 from tests.unit.strategies import STEADY
@@ -79,42 +77,6 @@ def test_one_minors_progress_is_not_anothers() -> None:
     assert parse_proc_drbd(text, 1, Side("n")).out_of_sync is None
 
 
-# -- events ------------------------------------------------------------------------------------------------------------
-
-
-def folded(name: str) -> Side:
-    side = Side("n", configured=False, out_of_sync=40, identifiers=Identifiers(0xA0, 0xB0, (0, 0), frozenset()))
-    for line in captured(f"rhcs/{name}.txt").splitlines():
-        event = parse_drbd83_event(line)
-        assert event is not None, line
-        side = apply_drbd83_event(event, side)
-    return side
-
-
-def test_events_end_where_the_kernel_was() -> None:
-    side = folded("events-8.3")
-    assert (side.role, side.peer_role, side.disk, side.peer_disk) == (P, P, D.UP_TO_DATE, D.UP_TO_DATE)
-    assert (side.connection, side.replication, side.suspended) == (C.CONNECTED, R.ESTABLISHED, False)
-    assert side.identifiers is None, "they may be others after a change of state"
-    assert side.out_of_sync == 40, "events do not count"
-
-
-def test_a_split_brain_is_told_by_the_helper_the_kernel_calls() -> None:
-    events = [parse_drbd83_event(line) for line in captured("rhcs/events-8.3-split.txt").splitlines()]
-    assert [event.kind for event in events if event is not None] == ["ST", "ST", "UH", "UH", "ST", "ST", "ZZ", "??"]
-    assert [event is not None and event.is_split_brain for event in events] == [
-        False,
-        False,
-        True,
-        True,
-        False,
-        False,
-        False,
-        False,
-    ]
-    assert folded("events-8.3-split").connection is C.STAND_ALONE
-
-
 # -- anything ----------------------------------------------------------------------------------------------------------
 
 TEXTS = [proc(name) for name in sorted({name for name, *_ in SEEN})]
@@ -140,17 +102,3 @@ def test_nothing_else_is_ever_up_to_date_by_mistake(text: str, minor: int) -> No
         assert "o:Primary/" in line or "t:Primary/" in line
     if side.connected:
         assert line
-
-
-@STEADY
-@given(st.one_of(damaged([captured("rhcs/events-8.3.txt")]), st.text()))
-def test_an_event_is_a_state_or_nothing(text: str) -> None:
-    for line in text.splitlines():
-        event = parse_drbd83_event(line)
-        side = apply_drbd83_event(event, Side("n")) if event is not None else Side("n")
-        assert side == Side("n") or (event is not None and event.kind == "ST" and " cs:" in line)
-
-
-def test_what_an_event_does_not_say_is_unknown() -> None:
-    side = apply_drbd83_event(Drbd83Event("ST", 0, "{ cs:Newer ro:Newest/Primary ds:Odd/UpToDate r--- }"), Side("n"))
-    assert (side.connection, side.role, side.disk) == (C.UNKNOWN, Role.UNKNOWN, D.UNKNOWN)

@@ -1,0 +1,97 @@
+"""Finds the cluster of the nodes that were typed, for `init` and for `status NODE...`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import anyio
+
+from orchestrator.cli.common import make_transport
+from orchestrator.config import Config
+from orchestrator.drbd.adopt.complete_config import peer_hosts_of
+from orchestrator.drbd.adopt.generate_config import (
+    SshDestination,
+    config_from_surveys,
+    resolve_node_names,
+    ssh_only_config,
+)
+from orchestrator.drbd.adopt.run_surveys import SurveyResults, no_node_answers_refusal, survey_nodes
+from orchestrator.errors import ConfigError, RefusedError
+from states.model.goal import RefusalKind, Refused
+
+
+async def discover_cluster(
+    nodes: tuple[str, ...], *, wait: bool = True
+) -> tuple[Config, SurveyResults, tuple[str, ...]]:
+    """The cluster of the nodes that were typed. With one node, its definitions name the others. `wait`: for every
+    node's answer."""
+    typed = {text: SshDestination.parse(text) for text in nodes}
+    answers = await _survey_nodes(typed, wait=wait)
+    if len(typed) == 1 and answers.surveys:
+        first = next(iter(answers.surveys.values()))
+        others = {name: SshDestination(name, next(iter(typed.values())).user) for name in peer_hosts_of(first)}
+        if others:
+            typed |= others
+            more = await _survey_nodes(others, wait=wait)
+            answers.surveys |= more.surveys
+            answers.silent |= more.silent
+    if not answers.surveys:
+        raise RefusedError(no_node_answers_refusal(answers))
+    names = resolve_node_names(typed, answers.surveys, answers.silent)
+    _require_usable_nodes(typed, names, answers)
+    config, left = config_from_surveys({name: typed[text] for text, name in names.items()}, answers.surveys.values())
+    if not config.resource:
+        raise ConfigError("\n  seen: ".join((_no_resource_message(answers), *left)))
+    return config, answers, left
+
+
+async def _survey_nodes(typed: Mapping[str, SshDestination], *, wait: bool) -> SurveyResults:
+    transport = make_transport(ssh_only_config(typed))
+    try:
+        return await survey_nodes(
+            transport,
+            tuple(typed),
+            lambda answers: not wait and len(resolve_node_names(typed, answers.surveys)) == len(typed) > 1,
+        )
+    finally:
+        with anyio.CancelScope(shield=True), anyio.move_on_after(5):
+            await transport.aclose()
+
+
+def _require_usable_nodes(
+    typed: Mapping[str, SshDestination], names: Mapping[str, str], answers: SurveyResults
+) -> None:
+    """Raises for nodes that no cluster can be made of."""
+    unknown = [text for text in typed if text not in names]
+    if unknown:
+        raise RefusedError(
+            Refused(
+                "unknown-is-not-down",
+                f"reading what is on {unknown[0]}",
+                answers.silent.get(unknown[0], ""),
+                f"make `ssh {unknown[0]}` work, then type the same command again",
+                RefusalKind.UNREACHABLE,
+            )
+        )
+    if len(set(names.values())) < len(names):
+        raise ConfigError(f"{' and '.join(typed)} are one machine, {next(iter(names.values()))}")
+    if len(names) < 2:
+        raise ConfigError(f"{next(iter(names.values()))} has no resource with another node. Type both nodes")
+
+
+def _no_resource_message(answers: SurveyResults) -> str:
+    """Why there is nothing to describe."""
+    for survey in answers.surveys.values():
+        if survey.unreadable:
+            return f"drbdadm on {survey.name} cannot read its files: {' '.join(survey.unreadable.split())}"
+        if survey.runs and not survey.defined:
+            by = f", under {' and '.join(survey.managers)}" if survey.managers else ""
+            return (
+                f"DRBD on {survey.name} runs {', '.join(survey.runs)}{by}, and no file of drbdadm defines that. "
+                "`orchestrate` only knows what drbdadm knows"
+            )
+    nodes = " and ".join(survey.name for survey in answers.surveys.values())
+    return (
+        f"DRBD's configuration on {nodes} has no resource for both nodes.\n  To make a new pair, write a cluster.toml: "
+        f"`orchestrate explain configuration`"
+    )

@@ -1,0 +1,144 @@
+"""A cluster.toml that leaves out what the nodes know, made whole by what they say. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import Any
+
+from attrs import evolve
+
+from orchestrator.config import Config, ResourceSection
+from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
+from orchestrator.drbd.adopt.node_survey import NodeSurvey
+from orchestrator.drbd.definitions.parse_dump import DefinedHost, DefinedResource, is_same_host_name
+from orchestrator.errors import ConfigError
+
+SETTINGS = {
+    "protocol": "protocol",
+    "verify_alg": "verify-alg",
+    "after_sb_0pri": "after-sb-0pri",
+    "after_sb_1pri": "after-sb-1pri",
+    "after_sb_2pri": "after-sb-2pri",
+}
+"""Keys of [resource.NAME] and the connection settings that they stand for."""
+
+
+def complete_config_from_surveys(config: Config, surveys: Collection[NodeSurvey]) -> Config:
+    """The same cluster.toml, with what it leaves out as the nodes define it. Raises ConfigError if no node defines a
+    resource."""
+    defined = definitions_by_resource(surveys)
+    names = config.resources_without_disk_keys or tuple(defined)
+    sections, found = dict(config.resource), dict(config.found)
+    for name in names:
+        one = defined.get(name)
+        if one is None:
+            raise ConfigError(_undefined_resource_message(config, name, surveys, defined))
+        hosts = hosts_by_node_name(one, surveys, config.node_names)
+        missing = [node for node in config.storage_nodes if node not in hosts]
+        if missing:
+            raise ConfigError(
+                f"{config.path}: {name} is defined for {' and '.join(host.name for host in one.hosts)}, not for "
+                f"{' and '.join(missing)}. Node names are what `uname -n` prints there"
+            )
+        section = config.resource.get(name, ResourceSection(primaries=0))
+        sections[name] = _fill_resource_section(section, one, config.given.get(name, frozenset()))
+        found[name] = {node: volumes_and_address_of(hosts[node]) for node in config.node_names if node in hosts}
+    return evolve(config, resource=sections, found=found)
+
+
+def definitions_by_resource(surveys: Iterable[NodeSurvey]) -> dict[str, DefinedResource]:
+    """Every resource that a node defines; the first node that has a section for itself counts."""
+    found: dict[str, DefinedResource] = {}
+    for survey in surveys:
+        for one in survey.defined:
+            if not one.ignored or one.name not in found:
+                found.setdefault(one.name, one)
+    return found
+
+
+def is_surveyed_node(host: DefinedHost, survey: NodeSurvey) -> bool:
+    """A definition means this node, by its name or by an address that it has."""
+    return is_same_host_name(host.name, survey.name) or _split_address_and_port(host.address)[0] in survey.addresses
+
+
+def peer_hosts_of(survey: NodeSurvey) -> list[str]:
+    """The nodes with which this one has a resource, as one may type them for ssh."""
+    hosts = [
+        host
+        for one in survey.defined
+        if not (one.ignored or one.stacked)
+        for host in one.hosts
+        if not is_surveyed_node(host, survey)
+    ]
+    return sorted(
+        {_split_address_and_port(host.address)[0] if host.name == host.address else host.name for host in hosts}
+    )
+
+
+def hosts_by_node_name(
+    defined: DefinedResource, surveys: Iterable[NodeSurvey], nodes: Collection[str]
+) -> dict[str, DefinedHost]:
+    """The hosts of a definition by the names of the nodes. `floating` hosts have only an address: a node that has it is
+    meant."""
+    found = {node: host for host in defined.hosts for node in nodes if is_same_host_name(host.name, node)}
+    rest = [host for host in defined.hosts if host not in found.values()]
+    for survey in surveys:
+        for host in rest:
+            if survey.name in nodes and survey.name not in found and is_surveyed_node(host, survey):
+                found[survey.name] = host
+    left, unnamed = [node for node in nodes if node not in found], [host for host in rest if host not in found.values()]
+    if len(left) == 1 == len(unnamed) and unnamed[0].name == unnamed[0].address:
+        found[left[0]] = unnamed[0]  # the node that did not answer
+    return found
+
+
+def volumes_and_address_of(host: DefinedHost) -> ResourcePlacement:
+    """Where a node has a resource, as its definition says."""
+    address, port = _split_address_and_port(host.address)
+    volumes = tuple(
+        VolumePlacement(int(one.number), int(one.minor or 0), one.disk, one.metadata) for one in host.volumes
+    )
+    return ResourcePlacement(tuple(sorted(volumes, key=lambda one: one.number)), address, port)
+
+
+def _split_address_and_port(text: str) -> tuple[str, int]:
+    """`10.0.0.1:7789` or `[fd00::1]:7789`."""
+    address, _, port = text.rpartition(":")
+    return address.strip("[]"), int(port) if port.isdecimal() else 0
+
+
+def _fill_resource_section(
+    section: ResourceSection, defined: DefinedResource, given: frozenset[str]
+) -> ResourceSection:
+    """What cluster.toml does not name is as DRBD has it. How many Primaries are wanted no definition says: as many as
+    there are."""
+    told: dict[str, Any] = {
+        key: defined.options[("net", name)]
+        for key, name in SETTINGS.items()
+        if key not in given and ("net", name) in defined.options
+    }
+    if "primaries" not in given:
+        told["primaries"] = 0
+    if "quorum" not in given:
+        told["quorum"] = "off" if defined.options.get(("options", "quorum"), "off") == "off" else "majority"
+    if "on_no_quorum" not in given:
+        told["on_no_quorum"] = defined.options.get(("options", "on-no-quorum"), "suspend-io")
+    if "manage_firewall" not in given:
+        told["manage_firewall"] = False
+    return evolve(section, **told)
+
+
+def _undefined_resource_message(
+    config: Config, name: str, surveys: Collection[NodeSurvey], defined: Collection[str]
+) -> str:
+    unread = next((survey for survey in surveys if survey.unreadable), None)
+    if unread is not None and not defined:
+        words = " ".join(unread.unreadable.split())
+        return (
+            f"drbdadm on {unread.name} cannot read its files: {words}\n  Correct them until `drbdadm dump` works there"
+        )
+    there = f"The nodes define: {', '.join(sorted(defined))}" if defined else "The nodes define no resource"
+    return (
+        f"{config.path}: resource.{name} has no `disk`, and no node defines {name}. {there}\n"
+        f"  To use one of these, write [resource.ITS-NAME]. To make a new resource, write its `disk`"
+    )

@@ -1,0 +1,161 @@
+"""A cluster described from what its nodes say, and the short cluster.toml that is enough for it. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+
+from attrs import evolve, frozen
+
+from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, SshSection
+from orchestrator.drbd.adopt.complete_config import (
+    complete_config_from_surveys,
+    definitions_by_resource,
+    hosts_by_node_name,
+    is_surveyed_node,
+)
+from orchestrator.drbd.adopt.node_survey import NodeSurvey
+from orchestrator.errors import ConfigError
+
+
+@frozen
+class SshDestination:
+    """A node as somebody types it for ssh: USER@HOST:PORT. `user` "" and `port` 0: not typed."""
+
+    host: str
+    user: str = ""
+    port: int = 0
+
+    @classmethod
+    def parse(cls, text: str) -> SshDestination:
+        """Split what was typed. An IPv6 address with a port has brackets."""
+        user, _, rest = text.rpartition("@")
+        found = re.fullmatch(r"\[(.+)\](?::(\d+))?|([^:]+):(\d+)|(.+)", rest)
+        assert found is not None  # noqa: S101 - the last branch takes anything that is not empty
+        return cls(found[1] or found[3] or found[5], user, int(found[2] or found[4] or 0))
+
+
+def ssh_only_config(nodes: Mapping[str, SshDestination]) -> Config:
+    """How to reach these nodes, by the names that they are to have; nothing of DRBD yet."""
+    user = next((one.user for one in nodes.values() if one.user), "")
+    given = {name: frozenset({"port"}) if one.port else frozenset[str]() for name, one in nodes.items()}
+    return Config(
+        ClusterSection("-".join(nodes)),
+        resource={},
+        ssh=SshSection(user=user) if user else SshSection(),
+        node={
+            name: NodeSection(one.host, port=one.port) if one.port else NodeSection(one.host)
+            for name, one in nodes.items()
+        },
+        ssh_given={"": frozenset({"user"} if user else ()), **given},
+    )
+
+
+def resolve_node_names(
+    typed: Mapping[str, SshDestination], surveys: Mapping[str, NodeSurvey], silent: Collection[str] = ()
+) -> dict[str, str]:
+    """What each typed node calls itself. One that did not answer is known by the definitions of the others, or not at
+    all. If they have only its address (`floating`), and it is `silent`, it is called as it was typed."""
+    found = {text: survey.name for text, survey in surveys.items()}
+    hosts = {
+        "" if host.name == host.address else host.name
+        for one in definitions_by_resource(surveys.values()).values()
+        for host in one.hosts
+        if not any(is_surveyed_node(host, survey) for survey in surveys.values())
+    }
+    unseen = [text for text in typed if text not in found]
+    for text in unseen:
+        host = typed[text].host
+        alike = [name for name in hosts - {*found.values()} if host in (name, name.partition(".")[0])]
+        found |= {text: alike[0]} if len(alike) == 1 else {}
+    left, unnamed = hosts - {*found.values()}, [text for text in unseen if text not in found]
+    if len(left) == len(unnamed) == 1 and (left != {""} or unnamed[0] in silent):
+        found[unnamed[0]] = left.pop() or typed[unnamed[0]].host
+    return {text: found[text] for text in typed if text in found}
+
+
+def config_from_surveys(
+    nodes: Mapping[str, SshDestination], surveys: Collection[NodeSurvey]
+) -> tuple[Config, tuple[str, ...]]:
+    """The cluster of these nodes, with every resource that all of them have; and why the other resources are left
+    out."""
+    config = ssh_only_config(nodes)
+    hosts = [host for one in definitions_by_resource(surveys).values() for host in one.hosts]
+    have_disks = {host.name for host in hosts if any(volume.disk not in ("", "none") for volume in host.volumes)}
+    diskless = {host.name for host in hosts} - have_disks
+    config = evolve(
+        config, node={name: evolve(node, storage=name not in diskless) for name, node in config.node.items()}
+    )
+    if len(config.storage_nodes) < 2:
+        raise ConfigError(
+            f"DRBD on {' and '.join(config.quorum_only_nodes)} has no disk. Type two nodes that have the data"
+        )
+    named = next(
+        (survey.cluster for survey in surveys if re.fullmatch(r"[\w.-]+", survey.cluster)), config.cluster.name
+    )
+    resources, left = {}, []
+    for name, one in definitions_by_resource(surveys).items():
+        missing = [
+            node for node in config.storage_nodes if node not in hosts_by_node_name(one, surveys, config.storage_nodes)
+        ]
+        if one.stacked or any(
+            host.name in definitions_by_resource(surveys) and host.name not in config.node for host in one.hosts
+        ):
+            left.append(
+                f"{name} is left out: it is stacked on another resource, and stacked resources are not supported"
+            )
+        elif missing:
+            left.append(f"{name} is left out: {' and '.join(missing)} has no part in it")
+        else:
+            resources[name] = ResourceSection()
+    config = evolve(config, cluster=ClusterSection(named), resource=resources)
+    return (complete_config_from_surveys(config, surveys) if resources else config), tuple(left)
+
+
+def render_minimal_toml(config: Config, primaries: Mapping[str, int], command: str) -> str:
+    """The cluster.toml that says what no node can tell. `primaries`: of each resource that no other program manages."""
+    lines = [
+        f"# Written by `{command}`.",
+        "# Everything else is read from DRBD's own configuration on the nodes, which stays as it is.",
+        "# All keys: orchestrate explain configuration",
+        "",
+        "[cluster]",
+        f"name = {_quote_toml_string(config.cluster.name)}",
+        "",
+    ]
+    if "user" in config.ssh_given.get("", ()):
+        lines += ["[ssh]", f"user = {_quote_toml_string(config.ssh.user)}", ""]
+    for name, node in config.node.items():
+        lines += [
+            f"[node.{_quote_toml_key(name)}]",
+            f"address = {_quote_toml_string(node.address)}",
+            *([f"port = {node.port}"] if "port" in config.ssh_given.get(name, ()) else ()),
+            *([] if node.storage else ["storage = false  # it has no disk, and only votes"]),
+            "",
+        ]
+    for name in config.resource:
+        places = {
+            f"{volume.disk}"
+            for node in config.storage_nodes
+            for volume in config.resource_placement(name, node).volumes
+        }
+        lines.append(
+            f"[resource.{_quote_toml_key(name)}]  # /dev/drbd{config.minor_of(name, config.storage_nodes[0])} on "
+            f"{', '.join(sorted(places))}"
+        )
+        if name in primaries:
+            lines.append(f"primaries = {primaries[name]}")
+        lines.append("")
+    return "\n".join(lines)
+
+
+def _quote_toml_key(name: str) -> str:
+    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else _quote_toml_string(name)
+
+
+def _quote_toml_string(value: str) -> str:
+    """A string as TOML has it."""
+    escaped = "".join(
+        f"\\u{ord(one):04x}" if one < " " or one == "\x7f" else f"\\{one}" if one in '"\\' else one for one in value
+    )
+    return f'"{escaped}"'

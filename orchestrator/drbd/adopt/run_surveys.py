@@ -1,0 +1,85 @@
+"""Asks the nodes of a cluster that exists already, and fills in what its cluster.toml leaves out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import anyio
+from attrs import define, field
+
+from orchestrator.config import Config
+from orchestrator.drbd.adopt.complete_config import complete_config_from_surveys
+from orchestrator.drbd.adopt.node_survey import SCRIPT, NodeSurvey, parse_node_survey
+from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, Transport
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advice
+
+SURVEY_TIMEOUT_SECONDS = 60.0
+"""Seconds that a node may take to answer."""
+
+
+@define
+class SurveyResults:
+    """What the nodes have said so far, by the names they were asked by. `silent`: why a node has not answered."""
+
+    surveys: dict[str, NodeSurvey] = field(factory=dict)
+    silent: dict[str, str] = field(factory=dict)
+
+
+async def survey_nodes(
+    transport: Transport, names: tuple[str, ...], enough: Callable[[SurveyResults], bool] = lambda _: False
+) -> SurveyResults:
+    """Ask all at once, until all have answered or `enough` is satisfied."""
+    answers = SurveyResults()
+
+    async def survey_one_node(name: str, scope: anyio.CancelScope) -> None:
+        outcome = await transport.run(Command(name, ("sh", "-c", SCRIPT), CommandEffect.READ, SURVEY_TIMEOUT_SECONDS))
+        survey = (
+            parse_node_survey(name, decode_and_sanitize(outcome.stdout)) if isinstance(outcome, CommandExited) else None
+        )
+        if survey is None:
+            answers.silent[name] = str(outcome)
+            return
+        answers.surveys[name] = survey
+        if enough(answers):
+            scope.cancel()
+
+    async with anyio.create_task_group() as group:
+        for name in names:
+            group.start_soon(survey_one_node, name, group.cancel_scope)
+    return answers
+
+
+async def survey_and_complete_config(config: Config, transport: Transport) -> Config:
+    """The configuration with what it leaves out, as the first nodes that answer define it. Raises ConfigError if they
+    do not define it, RefusedError if none answers."""
+    if not config.resources_without_disk_keys:
+        return config
+
+    def can_complete_config(answers: SurveyResults) -> bool:
+        try:
+            complete_config_from_surveys(config, answers.surveys.values())
+        except ConfigError:
+            return False
+        return True
+
+    answers = await survey_nodes(transport, config.storage_nodes, can_complete_config)
+    if not answers.surveys:
+        raise RefusedError(no_node_answers_refusal(answers))
+    return complete_config_from_surveys(config, answers.surveys.values())
+
+
+def no_node_answers_refusal(answers: SurveyResults) -> Refused:
+    """No node has answered."""
+    seen = "; ".join(f"{name}: {why}" for name, why in answers.silent.items())
+    first = next(iter(answers.silent), "NODE")
+    return Refused(
+        "unknown-is-not-down",
+        "reading DRBD's configuration on the nodes",
+        f"no node answers: {seen}",
+        task_then_retry_advice(ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make `ssh {first}` work", first)),
+        RefusalKind.UNREACHABLE,
+    )

@@ -1,0 +1,4 @@
+# Letting the other nodes in.
+open_port() { # COMMAND...: each argument is one whole command that was shown in the plan
+	for command; do sh -c "$command" || return; done
+}

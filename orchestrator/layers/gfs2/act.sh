@@ -1,0 +1,98 @@
+# Making, starting, growing and stopping a shared file system, from LVM's lock daemon to the mount.
+lvm_reads() { # FILE: alone, as LVM's only configuration; in a shell of its own
+	export LVM_SYSTEM_DIR="/run/orchestrate.lvm.$$"
+	mkdir -p $LVM_SYSTEM_DIR && cp "$1" $LVM_SYSTEM_DIR/lvm.conf || return
+	asked lvm dumpconfig --validate || case $said in
+	*'"devices/use_devicesfile" unknown'*) # before 2.03.12 there is no such file, and each command would complain
+		sed 's/use_devicesfile = /# &/' $LVM_SYSTEM_DIR/lvm.conf >"$1"
+		cp "$1" $LVM_SYSTEM_DIR/lvm.conf
+		asked lvm dumpconfig --validate ;;
+	*) false ;;
+	esac
+	set -- $?
+	rm -rf $LVM_SYSTEM_DIR
+	[ "$1" = 0 ] || printf '%s\n' "$said"
+	return "$1"
+}
+start_lvmlockd() { service start lvmlockd && await 10 test -S /run/lvm/lvmlockd.socket; }
+stop_lvmlockd() { service stop lvmlockd; }
+
+create_vg() { # VG MINOR: only over nothing
+	at_primary "$2" || return
+	label "/dev/drbd$2" >/dev/null
+	[ "$held" = blank ] || [ "$held" = bare ] || { # bare: an earlier one was cut short
+		printf '/dev/drbd%s is no longer blank: %s\n' "$2" "$(label "/dev/drbd$2")"; return 76; }
+	vgcreate --shared -y "$1" "/dev/drbd$2"
+}
+
+start_lockspace() { at_primary "$2" && vgchange --lock-start "$1" && await 20 test -d "/sys/kernel/dlm/lvm_$1"; } # VG MINOR
+stop_lockspace() { vgchange --lock-stop "$1"; } # VG
+
+create_lv() { # VG LV SIZE MINOR
+	at_primary "$4" || return
+	case $3 in *%*) how=-l ;; *) how=-L ;; esac
+	lvcreate -an -Wn -Zn $how "$3" -n "$2" "$1"
+}
+
+start_active() { at_primary "$3" && lvchange -asy "$1/$2"; } # VG LV MINOR
+stop_active() { lvchange -an "$1/$2"; } # VG LV
+
+make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole device takes longest, and it is blank
+	at_primary "$6" || return
+	seen=$(blkid -p -o export "/dev/$1/$2" 2>&1; first_mib "/dev/$1/$2")
+	[ "$seen" = blank ] || { printf '/dev/%s/%s is no longer blank: %s\n' "$1" "$2" "$seen"; return 76; }
+	mkfs.gfs2 -q -O -K -p lock_dlm -t "$3" -j "$4" -J "$5" "/dev/$1/$2"
+}
+
+# VG LV MOUNT OPTIONS MINOR NODES MIB: a GFS2 that was not made here may have fewer journals than nodes that mount it. Only who has
+# it mounted can add some: the first one does, and who finds none free tries again meanwhile.
+start_mount() {
+	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
+	there=$(journals "/dev/$1/$2")
+	if [ "$there" -ge "$6" ] || [ "$there" -eq 0 ]; then # 0: it cannot be counted; mount says what is wrong
+		mount_gfs2 "$@"
+		return
+	fi
+	await 100 mount_gfs2 "$@" || {
+		printf 'it has %s journals for %s nodes; where it is mounted: gfs2_jadd -j %s -J %s %s\n' "$there" "$6" $(($6 - there)) "$7" "$3"
+		return 1
+	}
+	there=$(journals "/dev/$1/$2") # another node may have added them
+	[ "$there" -ge "$6" ] || detached 100 gfs2_jadd -j $(($6 - there)) -J "$7" "$3"
+}
+
+mount_gfs2() { (detached 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"); } # a shell of its own: both it and its caller wait
+
+journals() { gfs2_edit -p journals "$1" 2>/dev/null | grep -c '^journal[0-9]'; } # DEVICE: read from the disk, without a lock
+
+stop_mount() { detached 200 umount "$1"; } # MOUNT: gigabytes may still have to be written to both disks
+
+# VG LV SIZE BYTES MINOR: -L is the whole size, and never a smaller one. lvextend takes a shared lock as it is; the other nodes'
+# kernels keep the old size until a refresh (seen: LVM 2.03.16), so who comes second only reads the new one.
+start_extended() {
+	at_primary "$5" || return
+	there=$(lvs --noheadings --nosuffix --units b -o lv_size "$1/$2") || return
+	if [ "$((there))" -lt "$4" ]; then
+		lvextend -L "$3" "$1/$2" || { code=$?; no_room "$1" "$there"; return $code; }
+	fi
+	lvchange --refresh "$1/$2"
+}
+
+no_room() { # VG BYTES
+	room=$(vgs --noheadings --nosuffix --units b -o vg_free "$1") || return
+	printf 'group %s has room for %s MiB in all: write that or less as `size`\n' "$1" $((($2 + room) / 1048576))
+}
+
+start_grown() { at_primary "$2" && detached 250 gfs2_grow "$1"; } # MOUNT MINOR
+
+in_fstab() { # VG LV MOUNT OPTIONS: for people and tools that look there; noauto: only orchestrate mounts it
+	grep -q "^[^#]*[[:space:]]$3[[:space:]]" /etc/fstab 2>/dev/null && return
+	uuid=$(blkid -p -o value -s UUID "/dev/$1/$2") || return
+	rm -f /etc/fstab.new
+	[ ! -e /etc/fstab ] || cp -p /etc/fstab /etc/fstab.new || return
+	{ # a last line without its end is legal, and would take ours in
+		[ -z "$(tail -c 1 /etc/fstab.new 2>/dev/null)" ] || echo
+		printf 'UUID=%s %s gfs2 noauto,_netdev,%s 0 0\n' "$uuid" "$3" "$4"
+	} >>/etc/fstab.new &&
+		sync /etc/fstab.new && mv /etc/fstab.new /etc/fstab && sync /etc
+}

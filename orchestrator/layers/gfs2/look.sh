@@ -1,0 +1,83 @@
+# The volume group, the logical volume and the GFS2 of a shared file system. After `say_locks`, which sets $stopped.
+look_volume() { # NAME VG LV MOUNT MINOR DISK SIZE: 0: nobody asks how large it is
+	say volume "$1"
+	active=no mounted=no
+	while read -r what where type _; do
+		[ "$where" = "$4" ] && printf 'mounted %s %s\n' "$type" "$what" && mounted=yes
+	done </proc/mounts
+	for dm in /sys/block/dm-*; do
+		[ -r "$dm/dm/name" ] && read -r line <"$dm/dm/name" && [ "$line" = "$(mapped "$2")-$(mapped "$3")" ] || continue
+		active=yes
+		printf 'sectors '; first "$dm/size"
+		for below in "$dm"/slaves/*; do [ -e "$below" ] && printf 'active on %s\n' "${below##*/}"; done
+	done
+	if [ $mounted = yes ]; then # what is mounted need not be read, and must not be where its locks are stopped
+		[ "$7" = 0 ] || [ $stopped = yes ] || is_suspended "$5" || filled "$4"
+		return 0
+	fi
+	device=/dev/drbd$5
+	if is_suspended "$5"; then printf 'suspended\n'; return; fi
+	if ! is_primary "$5"; then
+		[ $active = no ] || return 0
+		resolve "$6"
+		printf 'primary no\n'; label "$disk"
+		return
+	fi
+	printf 'primary yes\n'
+	if [ $active = yes ]; then
+		signature "/dev/$2/$3"
+		first_mib "/dev/$2/$3"
+		return
+	fi
+	label $device
+	[ "$held" = lvm ] || return
+	rows pv
+	rows lv
+}
+
+rows() { # pv|lv: what LVM's tool says, and how it ended: one that was cut short has not said that something is not there
+	said=$("${1}_rows"); code=$?
+	printf '%s\n' "$said" | while read -r line; do printf '%s %s\n' "$1" "$line"; done
+	printf '%s-code %s\n' "$1" $code
+}
+
+pv_rows() { timeout -k 1 5 pvs --nolocking --noheadings --separator '|' -o pv_name,vg_name,vg_lock_type 2>&1; } # locks: none may be there
+lv_rows() { timeout -k 1 5 lvs --nolocking --noheadings --separator '|' -o vg_name,lv_name 2>&1; }
+
+filled() { aside stat -f -c 'blocks %b %S' "$1"; } # MOUNT: its blocks and their size
+
+aside() { # COMMAND...: what it says of a mounted file system. It may take a lock, as where another node has just grown it: nobody waits for that
+	counted=/run/orchestrate.$$.blocks
+	rm -f $counted
+	("$@" >$counted.new 2>&1 </dev/null; mv $counted.new $counted) >/dev/null 2>&1 </dev/null &
+	for _ in 1 2 3 4 5 6 7 8 9 10; do
+		[ ! -e $counted ] || { copy $counted; rm -f $counted; return; }
+		sleep 0.1
+	done
+}
+
+mapped() { # device mapper doubles the dashes of a name
+	case $1 in *-*) printf '%s' "$1" | sed 's/-/--/g' ;; *) printf '%s' "$1" ;; esac
+}
+
+# DEVICE: what its head says, into $held too: bare (a physical volume without a group), lvm, blank, data, or unread: it did not answer
+# in time, or not at all.
+label() {
+	held=data
+	sign=$(timeout -k 1 5 dd if="$1" bs=8 skip=64 count=1 2>/dev/null) || held=unread
+	if [ "$sign" = LABELONE ]; then # LVM's tools hide a shared group when its locks are not there
+		held=bare
+		{ timeout -k 1 5 dd if="$1" bs=1048576 count=1 2>/dev/null || printf 'seqno = '; } | grep -q 'seqno = ' && held=lvm # unread: never bare
+	fi
+	if [ $held = data ]; then
+		timeout -k 1 5 cmp -s -n 1048576 "$1" /dev/zero
+		case $? in 0) held=blank ;; 1) ;; *) held=unread ;; esac
+	fi
+	printf 'held %s\n' $held
+	[ $held = data ] && signature "$1"
+}
+
+uses_devicesfile() { # then LVM sees what is listed there, and ignores every filter (lvmdevices(8))
+	[ -r /etc/lvm/devices/system.devices ] && ! grep -qs '^[[:space:]]*use_devicesfile = 0' /etc/lvm/lvmlocal.conf || return
+	case $(timeout -k 1 5 lvmconfig --typeconfig full devices/use_devicesfile 2>/dev/null) in *=0) return 1 ;; esac
+}

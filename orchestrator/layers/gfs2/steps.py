@@ -1,0 +1,50 @@
+"""The calls of `look.sh` and `act.sh` for the layers of one shared file system."""
+
+from __future__ import annotations
+
+from orchestrator.config import Config
+from orchestrator.config.stack_sections import lvm_size_in_bytes
+from orchestrator.layers.expected import ExpectedVolume
+from orchestrator.layers.subject import Call, LayerStep
+from states.model.goal import Action
+
+MIN_ADDED_JOURNAL_MIB = 32
+"""MiB. For a smaller journal gfs2_jadd says "bad journal size", although mkfs.gfs2 accepts 8."""
+
+
+def expected_volume(config: Config, name: str, node: str) -> ExpectedVolume:
+    """One file system as it has to be on a node."""
+    section = config.filesystem[name]
+    vg, lv = config.lvm_group_and_volume(name)
+    minor, disk = config.minor_of(section.resource, node), config.backing_disk_of(section.resource, node)
+    size = lvm_size_in_bytes(section.size) or 0
+    return ExpectedVolume(name, vg, lv, section.mount, minor, disk, f"{config.cluster.name}:{name}", size)
+
+
+def look_at_volume(one: ExpectedVolume) -> Call:
+    """The call that looks at all layers of a file system."""
+    return "look_volume", one.name, one.vg, one.lv, one.mount, str(one.minor), one.disk, str(one.size)
+
+
+def volume_step(kind: str, to: LayerStep) -> Call:
+    """The call that starts or stops one layer of a file system. Raises KeyError if the layer has none."""
+    section, one = to.config.filesystem[to.instance], expected_volume(to.config, to.instance, to.step.node)
+    vg, lv, minor = one.vg, one.lv, str(one.minor)
+    journals = str(len(to.config.wanted_resource_state(section.resource).nodes))
+    options, added_mib = section.options or "defaults", str(max(section.journal, MIN_ADDED_JOURNAL_MIB))
+    starts: dict[str, Call] = {
+        "vg": ("create_vg", vg, minor),
+        "lockspace": ("start_lockspace", vg, minor),
+        "lv": ("create_lv", vg, lv, section.size, minor),
+        "active": ("start_active", vg, lv, minor),
+        "gfs2": ("make_gfs2", vg, lv, one.table, journals, str(section.journal), minor),
+        "mount": ("start_mount", vg, lv, one.mount, options, minor, journals, added_mib),
+        "extended": ("start_extended", vg, lv, section.size, str(one.size), minor),
+        "grown": ("start_grown", one.mount, minor),
+    }
+    stops: dict[str, Call] = {
+        "mount": ("stop_mount", one.mount),
+        "active": ("stop_active", vg, lv),
+        "lockspace": ("stop_lockspace", vg),
+    }
+    return (starts if to.step.do is Action.START_LAYER else stops)[kind]

@@ -1,0 +1,2 @@
+# How many threads the NFS server has in the kernel.
+look_nfs() { say nfs; [ ! -r /proc/fs/nfsd/threads ] || first /proc/fs/nfsd/threads; }

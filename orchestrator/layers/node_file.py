@@ -1,0 +1,64 @@
+"""A file that a node has to have, and how the file that is there compares with it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from attrs import field, frozen
+
+
+@frozen
+class NodeFile:
+    """A file that a node has to have. `mode`: as chmod takes it. `secret`: its lines are never shown. `ours`: a
+    program of this package, which a newer one replaces without a question. `earlier`: what an earlier release
+    wrote, which is replaced in the same way."""
+
+    path: str
+    text: str = field(repr=False)  # with a password in it, some of them
+    mode: str = "0644"
+    secret: bool = False
+    ours: bool = False
+    earlier: tuple[str, ...] = field(default=(), repr=False)
+
+    def matches_text(self, text: str) -> bool:
+        """True if the text is as it has to be."""
+        said = text.replace(f"# {NO_DEVICES_FILE}", NO_DEVICES_FILE) if self.path == LVM_CONF else text
+        return said.strip() == self.text.strip()
+
+    def may_overwrite(self, text: str) -> bool:
+        """True if the text differs and can be replaced, because no administrator wrote it."""
+        older = self.ours or text.strip() in map(str.strip, self.earlier) or is_package_default_file(self.path, text)
+        return older and not self.matches_text(text)
+
+
+LVM_CONF = "/etc/lvm/lvmlocal.conf"
+NO_DEVICES_FILE = "use_devicesfile = 0"
+"""Written as a comment for an LVM before 2.03.12, which does not know the setting and would complain."""
+
+
+def is_package_default_file(path: str, text: str) -> bool:
+    """True for a file that only contains the defaults of a distribution's package, so it can be replaced.
+
+    Debian's corosync.conf makes every node a cluster of its own on 127.0.0.1; its lvmlocal.conf has comments only,
+    its ctdb.conf logs to syslog.
+    """
+    said = [line.strip() for line in text.splitlines() if line.strip() and not line.lstrip().startswith("#")]
+    if path.endswith("/corosync.conf"):
+        return "cluster_name: debian" in said and "ring0_addr: 127.0.0.1" in said
+    if path.endswith("/ctdb.conf"):
+        return all(line.startswith("[") or line in ("location = syslog", "log level = NOTICE") for line in said)
+    return all(line.endswith("{") or line == "}" for line in said)  # sections, and nothing in them
+
+
+def summarize_file_diff(found: str, wanted: str) -> str:
+    """The lines that differ between a node's file and the wanted one, in few words."""
+    import difflib  # for what differs, which is seldom
+
+    diff = difflib.unified_diff(found.strip().splitlines(), wanted.strip().splitlines(), n=0, lineterm="")
+    lines = [line for line in diff if not line.startswith(("---", "+++", "@@"))]
+    return " | ".join(line.replace("\t", " ") for line in lines[:6]) + (" ..." if len(lines) > 6 else "")
+
+
+def file_arguments(files: Iterable[NodeFile]) -> tuple[str, ...]:
+    """These files as the arguments of `write_files` on a node."""
+    return tuple(word for file in files for word in (file.path, file.mode, file.text))

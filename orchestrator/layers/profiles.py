@@ -1,0 +1,110 @@
+"""Lists the subjects of each profile, chooses the profile of a cluster, and asks it for looks and steps."""
+
+from __future__ import annotations
+
+import shlex
+
+from attrs import evolve
+
+from orchestrator.config import Config
+from orchestrator.layers.cluster import CLUSTER
+from orchestrator.layers.cluster.parse import uptime_when_locks_hung
+from orchestrator.layers.fencing import FENCING
+from orchestrator.layers.fencing.files import FENCE_FOLDER
+from orchestrator.layers.gfs2 import GFS2
+from orchestrator.layers.gfs2.steps import expected_volume
+from orchestrator.layers.nfs import NFS
+from orchestrator.layers.node_file import file_arguments
+from orchestrator.layers.rhcs import RHCS
+from orchestrator.layers.samba import SAMBA
+from orchestrator.layers.service import SERVICE
+from orchestrator.layers.service.steps import expected_service
+from orchestrator.layers.setup import SETUP
+from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.subject import ExpectedStack, LayerStep, Profile
+from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.output_sections import OutputSections
+from states.model.facts import LayerFact
+from states.model.goal import Action, Step
+from states.model.state_enums import Layer
+
+MODERN_PROFILE = Profile((SETUP, CLUSTER, GFS2, SAMBA, NFS, FENCING))
+RHCS_PROFILE = Profile((RHCS,), base=MODERN_PROFILE, reboot_command=("/sbin/shutdown", "-r", "now"))
+SERVICE_PROFILE = Profile((SERVICE,), base=MODERN_PROFILE)
+PROFILES_BY_NAME = {"modern": MODERN_PROFILE, "rhcs": RHCS_PROFILE}
+"""What `profile` in cluster.toml chooses from."""
+
+
+def named_profile(config: Config) -> Profile:
+    """The profile that cluster.toml names. It says how a node is rebooted or power-cycled, also without its layers."""
+    return PROFILES_BY_NAME[config.cluster.profile]
+
+
+def profile_of(config: Config) -> Profile:
+    """The profile that the layers of this cluster belong to."""
+    return SERVICE_PROFILE if config.service else named_profile(config)
+
+
+def expected_stack(config: Config, node: str) -> ExpectedStack | None:
+    """What a look at one node is compared with; None for a cluster without a stack."""
+    stack, profile = config.build_layer_stack(), profile_of(config)
+    if stack is None:
+        return None
+    placed = [layer for layer in stack.layers if node in layer.nodes]
+    volumes = tuple(
+        expected_volume(config, name, node)
+        for name in config.filesystem
+        if node in stack.layer_by_name(f"mount {name}").nodes
+    )
+    moving = tuple(expected_service(config, name, node) for name in config.service if node in config.storage_nodes)
+    daemons = [profile.drivers[layer.spec.name].daemon for layer in placed]
+    daemons += [unit.removesuffix(".service") for one in moving for unit in one.units if unit.endswith(".service")]
+    return ExpectedStack(
+        profile,
+        config,
+        node,
+        tuple(layer.name for layer in placed),
+        tuple(filter(None, daemons)),
+        profile.programs(config, node),
+        profile.files(config, node),
+        volumes,
+        moving,
+    )
+
+
+def stack_look_calls(expected: ExpectedStack | None) -> str:
+    """The calls that make a look include the layers above DRBD, and what must not start at boot; "" without a
+    stack."""
+    if expected is None:
+        return ""
+    subjects = expected.profile.subjects
+    above = " ".join(f"{shlex.join(one)};" for subject in subjects for one in subject.look_calls(expected))
+    links = " ".join(dict.fromkeys(link for subject in subjects for link in subject.boot_links(expected)))
+    more = "".join(f"{shlex.join(one)}; " for subject in subjects for one in subject.boot_link_calls(expected))
+    return f"above() {{ {above} }}; more_units='{links}'; {more}"
+
+
+def read_stack_layer_facts(sections: OutputSections, expected: ExpectedStack) -> tuple[LayerFact, ...]:
+    """One fact for every layer this node has, in its order."""
+    drivers = expected.profile.drivers
+    facts = (drivers[name.partition(" ")[0]].read(name, sections, expected) for name in expected.layers)
+    return tuple(
+        evolve(fact, since=uptime_when_locks_hung(sections)) if fact.state is Layer.HUNG else fact for fact in facts
+    )
+
+
+def layer_step_argv(step: Step, sender: StepContext) -> list[str]:
+    """The function on the node for one step, with its arguments. Raises KeyError if the layer has no such step."""
+    profile = profile_of(sender.config)
+    kind, _, instance = step.layer.partition(" ")
+    driver = profile.drivers[kind]
+    make_call = driver.start if step.do is Action.START_LAYER else driver.stop
+    if make_call is None:
+        raise KeyError(step.layer)
+    return list(make_call(LayerStep(step, sender, profile, instance)))
+
+
+def fence_file_arguments(config: Config, node: str) -> tuple[str, ...]:
+    """The files with which this node switches another one off, as arguments of `write_files` on the node."""
+    files = named_profile(config).files(config, node)
+    return file_arguments(file for file in files if file.path == FENCE_PATH or file.path.startswith(FENCE_FOLDER))

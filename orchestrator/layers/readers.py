@@ -1,0 +1,57 @@
+"""What the readers of all layers share. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from orchestrator.layers.subject import ExpectedStack, FactReader, LayerDriver, StepCall
+from orchestrator.text.output_sections import OutputSections
+from states.model.distributions import UNITS
+from states.model.facts import LayerFact
+from states.model.state_enums import Layer
+
+UP, DOWN, FAILED, HUNG = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG
+STARTING, UNKNOWN = Layer.STARTING, Layer.UNKNOWN
+StateAndDetail = tuple[Layer, str]
+StateReader = Callable[[OutputSections, ExpectedStack], StateAndDetail]
+
+TIMED_OUT_CODE = re.compile(r"^code (?:124|137)$", re.MULTILINE)
+"""Exit codes of timeout(1) for a tool that did not answer: 124, or 137 if it had to be killed."""
+
+
+def is_daemon_running(sections: OutputSections, service: str) -> bool | None:
+    """Whether a daemon runs; None if that was not seen."""
+    text = sections.get("services")
+    return None if text is None else f"running {service}" in text.splitlines()
+
+
+def fact_reader(read_state: StateReader) -> FactReader:
+    """The reader of a layer that a node has only once."""
+    return lambda name, sections, expected: LayerFact(name, *read_state(sections, expected))
+
+
+def debian_unit_of(layer: str) -> str:
+    """systemd's unit for a layer, by Debian's name. The scripts on the nodes know the other names."""
+    return UNITS[layer][0].split()[0]
+
+
+def daemon_layer(
+    unit: str,
+    start: StepCall,
+    stop: StepCall,
+    running: Callable[[OutputSections], StateAndDetail] | None = None,
+    ended: Callable[[OutputSections], StateAndDetail | None] | None = None,
+) -> LayerDriver:
+    """A layer that is a unit of systemd. `running`: reads what the daemon says of itself. `ended`: finds what it has
+    left behind."""
+
+    def read_daemon_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+        runs = is_daemon_running(sections, unit)
+        if runs is None:
+            return UNKNOWN, "not seen"
+        if not runs:
+            return (ended(sections) if ended is not None else None) or (DOWN, f"{unit} does not run")
+        return running(sections) if running is not None else (UP, f"{unit} runs")
+
+    return LayerDriver(fact_reader(read_daemon_state), start, stop, unit)

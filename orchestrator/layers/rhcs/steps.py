@@ -1,0 +1,61 @@
+"""The calls of `look.sh` and `act.sh` that differ from those of the modern profile."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from orchestrator.layers.gfs2.steps import look_at_volume
+from orchestrator.layers.node_file import file_arguments
+from orchestrator.layers.rhcs.cluster_conf import with_config_version
+from orchestrator.layers.rhcs.files import CLUSTER_CONF, render_lvm_filter, rhcs_config_files
+from orchestrator.layers.subject import Call, ExpectedStack, LayerStep
+from states.model.facts import ClusterFacts
+from states.model.state_enums import Layer
+from states.rules.stack_layers import parse_cluster_conf_version
+
+
+def rhcs_look_calls(expected: ExpectedStack) -> Iterator[Call]:
+    """The calls that look at all layers of a node. No file system grows here, so its size is not asked for."""
+    yield (
+        "look_stack",
+        " ".join(expected.programs),
+        " ".join(expected.services),
+        " ".join(expected.config.storage_nodes),
+    )
+    yield "look_files", *(file.path for file in expected.files)
+    yield from (look_at_volume(evolve(one, size=0)) for one in expected.volumes)
+
+
+def write_checked_files(to: LayerStep) -> Call:
+    """Write all files, cluster.conf with its next version."""
+    version = next_config_version(to.context.facts)
+    return "write_checked", *file_arguments(
+        evolve(file, text=with_config_version(file.text, version)) if file.path == CLUSTER_CONF else file
+        for file in rhcs_config_files(to.config)
+    )
+
+
+def edit_lvm_conf(to: LayerStep) -> Call:
+    """Set LVM's locking and its filter."""
+    return "start_lvmconf", render_lvm_filter(to.config, to.step.node)
+
+
+def start_cman(to: LayerStep) -> Call:
+    """Start cman, which must not wait for nodes that are off."""
+    return "start_cman", *(name for name in to.config.node_names if name in to.context.facts.nodes_known_off)
+
+
+def next_config_version(facts: ClusterFacts) -> int:
+    """The config_version for a new cluster.conf: the version of a node that has this file already, else one more
+    than the highest on any node."""
+    seen = [(parse_cluster_conf_version(node.layer("files").detail), node.layer("files").state) for node in facts.nodes]
+    ready = [version for version, state in seen if version is not None and state is Layer.UP]
+    there = [version for version, _ in seen if version is not None]
+    running = [
+        version
+        for node in facts.nodes
+        if (version := parse_cluster_conf_version(node.layer("cman").detail)) is not None
+    ]
+    return max(ready) if ready and max(ready) >= max([*there, *running]) else max([0, *there, *running]) + 1

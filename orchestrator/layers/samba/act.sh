@@ -1,0 +1,61 @@
+# Starting and stopping ctdb and smbd, and including our shares in smb.conf.
+samba_reads() { # FILE [yes]: yes: it is ours, so that what Samba would only ignore is wrong, too. All it says is on stderr, but for the shares
+	asked testparm -s "$1"
+	case $?$said in
+	0*) ;;
+	*"Loaded services file OK"*) ;; # its other complaints are the user's
+	*) printf '%s\n' "$said"; return 1 ;;
+	esac
+	[ -z "${2:-}" ] || ! printf '%s\n' "$said" | grep -iE 'unknown parameter|invalid value'
+}
+
+SHARES=/etc/samba/orchestrate.conf MODULES=/etc/samba/orchestrate.modules.conf
+include_shares() { # SMB_CONF MOUNT...: a line at its end for each file of ours, the rest is the user's. MOUNTs: file systems that ctdb shares
+	conf=$1; shift
+	mkdir -p "${conf%/*}" && [ -e "$conf" ] || : >"$conf"
+	new_smb_conf "$@" && samba_reads "$conf.test" || {
+		forget_new "$conf" $MODULES; rm -f "$conf.test"
+		printf 'smbd is not started with this %s\n' "$conf"
+		return 1
+	}
+	rm -f "$conf.test"
+	[ ! -e $MODULES.new ] || { sync $MODULES.new && mv $MODULES.new $MODULES; } || return
+	if cmp -s "$conf" "$conf.new"; then rm -f "$conf.new"; return; fi
+	sync "$conf.new" && cp -p "$conf" "$conf.before" && mv "$conf.new" "$conf" && sync "${conf%/*}"
+}
+
+new_smb_conf() { # MOUNT...: into $conf.new; and into $conf.test, which reads the new list of modules before that one is in its place
+	cp -p "$conf" "$conf.new" && { cat "$conf" && included $SHARES "$conf"; } >"$conf.new" || return
+	if [ $# = 0 ] && [ ! -e $MODULES ]; then cp "$conf.new" "$conf.test"; return; fi # one from a time with ctdb is emptied
+	share_modules "$conf.new" "$@" >$MODULES.new && included $MODULES "$conf" >>"$conf.new" || return
+	{ grep -v "include = $MODULES" "$conf.new"; printf '\n[global]\n\tinclude = %s.new\n' $MODULES; } >"$conf.test"
+}
+included() { grep -q "^[[:space:]]*include = $1" "$2" || printf '\n[global]\n\tinclude = %s\n' "$1"; } # FILE SMB_CONF
+
+# SMB_CONF MOUNT...: on a file system that several smbd serve each share needs the module fileid, or they lock different files; and a
+# share's `vfs objects` is one list, the last one written. So each of these gets a list of its own: fileid, then what it has by smb.conf.
+share_modules() {
+	plain=$1.plain; shift
+	grep -v 'vfs objects = fileid$' $SHARES >$SHARES.plain
+	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' $SHARES; } >"$plain"
+	shown=$(testparm -s "$plain" 2>/dev/null)
+	case "$? $shown" in
+	[01]' '*'[global]'*) ;; # 1: it has complaints, too
+	*) # without the list two nodes may serve a share without fileid
+		{ printf 'testparm does not list the shares\n'; samba_reads "$plain"; } >&2
+		rm -f $SHARES.plain "$plain"
+		return 1 ;;
+	esac
+	printf '# written by orchestrate whenever it starts smbd: fileid before the modules that smb.conf gives to each share\n'
+	printf '%s\n' "$shown" | shares_below "$@" | while IFS='|' read -r share modules; do
+		case " $modules " in *" fileid "*) continue ;; esac
+		printf '\n[%s]\n\tvfs objects = fileid%s\n' "$share" "${modules:+ $modules}"
+	done
+	rm -f $SHARES.plain "$plain"
+}
+
+start_ctdb() { mkdir -p "${1%/*}" && service start ctdb && await 110 ctdb_healthy; } # RECOVERY-LOCK
+ctdb_healthy() { ctdb nodestatus >/dev/null 2>&1; } # 0: this node is OK
+stop_ctdb() { service stop ctdb; }
+start_samba() { include_shares "$@" && service start "$(called_here smbd)" && await 20 running smbd && await 30 smbd_listens; } # SMB_CONF MOUNT...
+stop_samba() { service stop "$(called_here smbd)"; }

@@ -1,0 +1,17 @@
+"""The calls of `act.sh` that start ctdb and smbd."""
+
+from __future__ import annotations
+
+from orchestrator.layers.samba.files import ctdb_recovery_lock_path
+from orchestrator.layers.subject import Call, LayerStep
+
+
+def start_ctdb(to: LayerStep) -> Call:
+    """Start ctdb, and make the folder of its recovery lock."""
+    return "start_ctdb", ctdb_recovery_lock_path(to.config)
+
+
+def start_samba(to: LayerStep) -> Call:
+    """Start smbd. With ctdb, the shares in these mounts get the module fileid."""
+    shared = to.config.samba.clustering == "ctdb"
+    return "start_samba", to.config.samba.smb_conf, *(one.mount for one in to.config.filesystem.values() if shared)

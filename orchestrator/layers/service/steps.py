@@ -1,0 +1,99 @@
+"""The calls of `look.sh` and `act.sh` for the layers of a [service.NAME]."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from orchestrator.config import Config
+from orchestrator.config.service import full_systemd_unit_name
+from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.service.parse import HUNG_SECONDS
+from orchestrator.layers.subject import Call, ExpectedStack, LayerStep
+from orchestrator.text.shell_scripts import read_scripts
+from states.model.goal import Action
+from states.model.profiles import NEARLY_FULL_PERCENT
+
+WATCH_SCRIPT = read_scripts("layers/service/look_mount.sh")
+NONE = "-"
+"""What the scripts get for something that a service does not have."""
+
+
+def expected_service(config: Config, name: str, node: str) -> ExpectedService:
+    """One service as it has to be on a node."""
+    section = config.service[name]
+    minor = config.minor_of(section.resource, node)
+    return ExpectedService(
+        name,
+        minor,
+        config.backing_disk_of(section.resource, node),
+        section.mount,
+        section.address.partition("/")[0],
+        section.interface,
+        tuple(map(full_systemd_unit_name, section.units)),
+        section.vg,
+        section.device_to_mount(minor) if section.lv else "",
+        writes="ro" not in section.options.split(","),
+        node=node,
+        address_first=section.address_first,
+    )
+
+
+def service_look_calls(expected: ExpectedStack) -> Iterator[Call]:
+    """The calls that look at all services of a node."""
+    yield ("look_serving",)
+    yield "look_files", *(file.path for file in expected.files)
+    for one in expected.moving:
+        places = (word or NONE for word in (one.mount, one.address, one.interface))
+        yield "look_service", one.name, str(one.minor), one.disk, *places, *one.units
+
+
+def units_of_services(expected: ExpectedStack) -> list[str]:
+    """The units of all services of a node."""
+    return [unit for one in expected.moving for unit in one.units]
+
+
+def service_watch_script(config: Config) -> str:
+    """A script whose output changes when a mount or an address of a service does."""
+    calls = (
+        (
+            "service_sign",
+            one.mount or NONE,
+            one.address.partition("/")[0] or NONE,
+            one.interface or NONE,
+            str(NEARLY_FULL_PERCENT),
+            str(HUNG_SECONDS),
+        )
+        for one in config.service.values()
+    )
+    return "\n".join((WATCH_SCRIPT, *map(shlex.join, calls)))
+
+
+def service_step(kind: str, to: LayerStep) -> Call:
+    """The call that starts or stops one layer of a service. Raises KeyError if the layer has none."""
+    section, forced = to.config.service[to.instance], to.step.forced
+    number = to.config.minor_of(section.resource, to.step.node)
+    minor, device = str(number), section.device_to_mount(number)
+    units, mount = list(map(full_systemd_unit_name, section.units)), section.mount or NONE
+    address = section.address.partition("/")[0]
+    vetoed = not forced and not (section.address_first and units)  # only the first step may refuse
+    starts: dict[str, Call] = {
+        "sealed": ("seal", mount),
+        "formatted": ("make_file_system", minor, section.type),
+        "group": ("activate_group", minor, section.vg, device),
+        "mount": ("mount_service", minor, mount, section.options or "defaults", device),
+        "units": ("start_units", device, mount, *units),
+        "address": (
+            "add_address",
+            section.address,
+            section.interface or NONE,
+            *(() if section.address_first else units),
+        ),
+    }
+    stops: dict[str, Call] = {
+        "group": ("deactivate_group", minor, section.vg),
+        "mount": ("free_device", device) if forced else ("unmount_service", mount),
+        "units": ("force_units", *units) if forced else ("stop_units", mount, *units),
+        "address": ("remove_address", address, *((mount, *units) if vetoed else (NONE,))),
+    }
+    return (starts if to.step.do is Action.START_LAYER else stops)[kind]

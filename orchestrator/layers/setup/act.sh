@@ -1,0 +1,42 @@
+# Writing the files of the layers.
+write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first takes its place; what was there is kept beside it
+	paths='' folders=''
+	while [ $# -ge 3 ]; do
+		paths="$paths $1"
+		case " $folders " in *" ${1%/*} "*) ;; *) folders="$folders ${1%/*}"; [ -d "${1%/*}" ] || mkdir -p "${1%/*}" ;; esac
+		[ ! -e "$1.new" ] || rm -f "$1.new" # of a run that was killed, with a mode of its own
+		(case $2 in 0644) umask 022 ;; *) umask 077 ;; esac; printf '%s' "$3" >"$1.new") || { unwritten "$1" $paths; return 1; }
+		case $2 in 0600 | 0644) ;; *) chmod "$2" "$1.new" || return ;; esac
+		shift 3
+	done
+	for path in $paths; do
+		words=$(accepted "$path" 2>&1) || { printf '%s was not replaced, its program refuses the new one: %s\n' "$path" "$words"; forget_new $paths; return 1; }
+	done
+	for path in $paths; do
+		cmp -s "$path.new" "$path" || [ ! -e "$path" ] || cp -p "$path" "$path.before" || { unwritten "$path" $paths; return 1; }
+	done
+	sync $(for path in $paths; do printf '%s.new ' "$path"; done) || return
+	for path in $paths; do # corosync.conf keeps its time if nothing in it is new: a corosync that began before that has an older one
+		if [ "${path##*/}" = corosync.conf ] && cmp -s "$path.new" "$path"; then rm -f "$path.new"; else mv "$path.new" "$path" || return; fi
+	done
+	sync $folders
+}
+
+unwritten() { # PATH [PATH...]: dash's printf says "I/O error" for whatever it was
+	printf '%s could not be written; there: %s\n' "$1" "$(df -P "${1%/*}" | tail -n 1)"
+	forget_new "$@"
+}
+forget_new() { for path; do rm -f "$path.new"; done; }
+
+accepted() { # PATH: the program that is to read PATH.new can read it; else its words. What is not there has no say
+	case $1 in
+	/etc/corosync/corosync.conf) ! have corosync || corosync_reads "$1.new" ;;
+	/etc/lvm/lvmlocal.conf) ! have lvm || lvm_reads "$1.new" ;;
+	/etc/samba/orchestrate.conf) ! have testparm || samba_reads "$1.new" yes ;;
+	esac
+}
+
+asked() { # COMMAND...: what it says goes into $said. One that cannot run, or does not answer in time on a busy node, has refused nothing
+	said=$(timeout -k 1 10 "$@" 2>&1)
+	case $? in 0 | 12[4-7] | 137) ;; *) return 1 ;; esac
+}

@@ -1,0 +1,138 @@
+"""The values with which a folder describes its layers, and the profile that several such folders make together.
+
+`states/model/profiles.py` says which layers exist and what they need. A `Subject` says how they are read, started and
+stopped on a node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property
+
+from attrs import field, frozen
+
+from orchestrator.config import Config
+from orchestrator.layers.expected import ExpectedService, ExpectedVolume
+from orchestrator.layers.node_file import NodeFile
+from orchestrator.layers.step_context import StepContext
+from orchestrator.text.output_sections import OutputSections
+from states.model.facts import LayerFact
+from states.model.goal import Step
+
+Call = tuple[str, ...]
+"""A function of the scripts on a node, with its arguments."""
+
+
+@frozen
+class ExpectedStack:
+    """What one node's look is compared with. `layers`: names of the layers that this node has. `services`: their
+    daemons."""
+
+    profile: Profile = field(repr=False)
+    config: Config = field(repr=False)
+    node: str
+    layers: tuple[str, ...]
+    services: tuple[str, ...]
+    programs: tuple[str, ...]
+    files: tuple[NodeFile, ...]
+    volumes: tuple[ExpectedVolume, ...]
+    moving: tuple[ExpectedService, ...]  # what one node serves: [service.NAME]
+
+
+@frozen
+class LayerStep:
+    """A step that starts or stops a layer. `instance`: the name of its file system or service, else ""."""
+
+    step: Step
+    context: StepContext
+    profile: Profile
+    instance: str
+
+    @property
+    def config(self) -> Config:
+        """The cluster's cluster.toml."""
+        return self.context.config
+
+
+FactReader = Callable[[str, OutputSections, ExpectedStack], LayerFact]
+"""Reads the layer of this name, such as "mount opt", from a look."""
+StepCall = Callable[[LayerStep], Call]
+
+
+def call(function: str) -> StepCall:
+    """A step that is a function on the node without arguments."""
+    return lambda _: (function,)
+
+
+@frozen
+class LayerDriver:
+    """How one kind of layer is read, started and stopped. `daemon`: its unit or process, which a look asks for and a
+    supervisor watches."""
+
+    read: FactReader
+    start: StepCall | None = None
+    stop: StepCall | None = None
+    daemon: str = ""
+
+
+def _nothing(*_: object) -> tuple[()]:
+    return ()
+
+
+@frozen
+class Subject:
+    """All that one folder of `orchestrator/layers` knows about its layers."""
+
+    layers: Mapping[str, LayerDriver] = field(factory=dict)
+    look_script: str = ""
+    act_script: str = ""
+    look_calls: Callable[[ExpectedStack], Iterable[Call]] = _nothing
+    files: Callable[[Config, str], Iterable[NodeFile]] = _nothing
+    """The files of one node."""
+    programs: Callable[[Config, str], Iterable[str]] = _nothing
+    """The programs and libraries that one node needs. `states/model/distributions.py` has their packages."""
+    boot_links: Callable[[ExpectedStack], Iterable[str]] = _nothing
+    """Patterns for the node's shell, of links by which a boot would start the layers."""
+    boot_link_calls: Callable[[ExpectedStack], Iterable[Call]] = _nothing
+    """Calls that find further such links on the node."""
+
+
+def systemd_boot_links(*units: str) -> tuple[str, ...]:
+    """The links by which a boot starts these units, each given with its kind."""
+    patterns = (unit.replace("\\", r"\\") for unit in units)  # a pattern for the node's shell, as `*` is
+    return tuple(f"/etc/systemd/system/*.wants/{pattern}" for pattern in patterns)
+
+
+@frozen(eq=False)
+class Profile:
+    """The subjects of one kind of cluster, in the order in which they are looked at. `base`: its scripts are sent
+    first, so that those of this profile can call and replace their functions."""
+
+    subjects: tuple[Subject, ...]
+    base: Profile | None = None
+    reboot_command: Call = ("systemctl", "reboot")
+
+    @cached_property
+    def drivers(self) -> dict[str, LayerDriver]:
+        """Each kind of layer by its name."""
+        return {kind: driver for subject in self.subjects for kind, driver in subject.layers.items()}
+
+    @cached_property
+    def look_scripts(self) -> tuple[str, ...]:
+        """The functions that look: those of the base, then its own."""
+        own = "\n".join(subject.look_script for subject in self.subjects)
+        return (*(self.base.look_scripts if self.base else ()), own)
+
+    @cached_property
+    def act_scripts(self) -> tuple[str, ...]:
+        """The functions that start and stop: those of the base, then its own."""
+        own = "\n".join(subject.act_script for subject in self.subjects)
+        return (*(self.base.act_scripts if self.base else ()), own)
+
+    def files(self, config: Config, node: str) -> tuple[NodeFile, ...]:
+        """Every file of the layers on one node, except the cluster's key."""
+        return tuple(file for subject in self.subjects for file in subject.files(config, node))
+
+    def programs(self, config: Config, node: str) -> tuple[str, ...]:
+        """The programs and libraries that one node needs."""
+        return tuple(program for subject in self.subjects for program in subject.programs(config, node))

@@ -1,0 +1,1 @@
+"""Following a node: streams that report its changes without being asked."""

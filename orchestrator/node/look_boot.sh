@@ -1,0 +1,84 @@
+# What a boot of this node would start, and in which order: for `check` only, so it may take a second. Reads only. Sent after
+# the looks at the node and its layers, whose `say`, `have`, `resolve` and `is_suspended` it uses.
+# Arguments: MOUNT... -- then for each resource NAME MINOR DISK. $clustered: the smb.conf of shares that several nodes serve; $shared: mounts
+# that Samba serves; $ports: DRBD's, a filter as `ss` takes it.
+# The limits are for a busy node: systemd was seen to take more than 10 s for its answer.
+look_boot() {
+	say init
+	if [ -d /run/systemd/system ]; then printf 'systemd\n'; else printf 'sysv\n'; fi
+	have chkconfig && printf 'chkconfig\n'
+	say units
+	if [ -d /run/systemd/system ]; then
+		all=$(timeout -k 1 60 systemctl list-dependencies --plain --all --no-pager default.target | while read -r unit; do
+			case $unit in *.service | *.target | *.mount | *.automount) printf '%s\n' "$unit" ;; esac
+		done)
+		timeout -k 1 60 systemctl show --no-pager -p Id -p Names -p Wants -p Requires -p After -- $all
+	fi
+	say links
+	for link in /etc/rc[S0-6].d/[SK][0-9][0-9]*; do [ -L "$link" ] && printf '%s\n' "${link#/etc/}"; done
+	say fstab
+	mounts=' '
+	while [ $# -gt 0 ] && [ "$1" != -- ]; do mounts="$mounts$1 "; shift; done
+	shift
+	[ -r /etc/fstab ] && while read -r what where type how _; do # only what is ours: other lines may hold passwords
+		case "$what $type $mounts" in
+		'#'*) ;;
+		*" gfs "* | *" gfs2 "* | *" ocfs2 "* | /dev/drbd* | *" $where "*) printf '%s %s %s %s\n' "$what" "$where" "$type" "$how" ;;
+		esac
+	done </etc/fstab
+	say scripts
+	for script in /etc/rc.local /etc/rc.d/rc.local /etc/rc.d/rc.sysinit; do
+		[ -x "$script" ] && [ ! -L "$script" ] && grep -HE '^[^#]*\<(drbdadm|drbdsetup|vgchange|lvchange)\>' "$script" </dev/null
+	done
+	say shares
+	[ -z "${clustered:-}" ] || ! running smbd || timeout -k 1 60 testparm -s "$clustered" 2>/dev/null | shares_below $mounts
+	! unit_runs firewalld || look_firewall
+	say selinux
+	[ ! -r /sys/fs/selinux/enforce ] || look_selinux $shared
+	say devicesfile; uses_devicesfile && printf 'yes\n'
+	while [ $# -ge 3 ]; do sees_backing "$1" "$2" "$3"; shift 3; done
+	say stops # corosync writes down when it could not run for 0.8 times its token
+	if have corosync && have journalctl; then
+		timeout -k 1 60 journalctl -q -b -o cat -u corosync 2>/dev/null | while read -r line; do
+			case $line in *'not scheduled'*) printf '%s\n' "$line" ;; esac
+		done
+		printf 'end\n'
+	fi
+	say round-trips
+	[ -z "${ports:-}" ] || ! have ss || timeout -k 1 30 ss -tinH "$ports" 2>/dev/null
+	say clock; date +%s.%N # last, for it is compared with the moment at which this answer comes
+	read -r uptime _ </proc/uptime
+	say end "$uptime"
+}
+
+look_selinux() { # MOUNT...: may smbd use what is mounted there. These files have no end of a line: `read` fails, and has read it
+	read -r line </sys/fs/selinux/enforce || :
+	printf 'enforce %s\n' "$line"
+	read -r line </sys/fs/selinux/booleans/samba_export_all_rw || :
+	printf 'samba_export_all_rw %s\n' "$line"
+	spaces
+	while read -r _ where _; do
+		case " $* " in *" $where "*) [ $stopped = yes ] || aside stat -c 'label %C %n' "$where" ;; esac
+	done </proc/mounts
+}
+
+sees_backing() { # NAME MINOR DISK: what LVM knows of the disk below DRBD; nothing, if it is hidden from it
+	say lvm "$1"
+	have pvs || { printf 'no LVM\n'; return; }
+	is_suspended "$2" && { printf 'suspended\n'; return; }
+	resolve "$3"
+	printf 'disk %s\n' "$disk"
+	seen=$(pvs_of vg_autoactivation "$disk") # a name that LVM has known since 2.03.12
+	case $seen in *nrecognised*) seen=$(pvs_of vg_attr "$disk") ;; esac
+	printf '%s\n' "$seen"
+	group=${seen#*"$disk|"} # of a disk that LVM sees twice, here and through DRBD, pvs does not show the lock type
+	case $group in "$seen" | '|'*) ;; *'||'*) printf 'lock %s\n' "$(lock_type "${group%%|*}")" ;; esac
+}
+
+lock_type() { # GROUP
+	timeout -k 1 30 vgs --config global/use_lvmlockd=1 --nolocking --noheadings -o vg_lock_type "$1" 2>/dev/null
+}
+
+pvs_of() { # FIELD DISK; a shared group is shown only where the lock daemon is configured
+	timeout -k 1 30 pvs --config global/use_lvmlockd=1 --nolocking --noheadings --separator '|' -o "pv_name,vg_name,vg_lock_type,$1" "$2" 2>&1
+}

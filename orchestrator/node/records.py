@@ -1,0 +1,60 @@
+"""Reads and writes a node's records of services and of unguarded peers. Pure. The script on the node is
+`look_records.sh`."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from states.model.running_config import SERVICE_PART_KINDS, RecordsOnNode, ServicePart, ServiceRecord
+
+
+@lru_cache(256)
+def parse_node_records(text: str | None) -> RecordsOnNode | None:
+    """The records in a look; None if it has no such section. A line that cannot be read is left out."""
+    if text is None:
+        return None
+    notes, *services = f"\n{text}".split("\nstarted ")
+    lines = (line.split(maxsplit=3) for line in notes.splitlines())
+    return RecordsOnNode(
+        tuple(filter(None, map(_parse_service_record, services))),
+        tuple((words[1], words[2], words[3]) for words in lines if len(words) == 4 and words[0] == "unguarded"),
+    )
+
+
+def _parse_service_record(text: str) -> ServiceRecord | None:
+    resource, *rest = text.splitlines() or [""]
+    lines = [line.partition(" ")[::2] for line in rest]
+    head = dict(lines)
+    if not (resource and head.get("service") and head.get("minor", "").isdecimal()):
+        return None
+
+    def parse_service_parts(found: list[tuple[str, str]]) -> tuple[ServicePart, ...]:
+        return tuple(ServicePart(kind, name) for kind, name in found if kind in SERVICE_PART_KINDS and name)
+
+    retired, running = (
+        parse_service_parts([words.partition(" ")[::2] for first, words in lines if first == mark])
+        for mark in ("retired", "running")
+    )
+    return ServiceRecord(
+        resource,
+        head.get("cluster", ""),
+        head["service"],
+        int(head["minor"]),
+        parse_service_parts(lines),
+        retired,
+        running,
+        ("running", f"minor {head['minor']}") in lines,
+    )
+
+
+def format_service_record(record: ServiceRecord) -> str:
+    """A record as the node keeps it."""
+    return "\n".join(
+        (
+            f"cluster {record.cluster}",
+            f"service {record.service}",
+            f"minor {record.minor}",
+            *(f"{part.kind} {part.name}" for part in record.parts),
+            *(f"retired {part.kind} {part.name}" for part in record.retired),
+        )
+    )

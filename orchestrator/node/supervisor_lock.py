@@ -1,0 +1,38 @@
+"""Reads which supervisor watches a node (`look_supervisor_lock.sh`), and renews a supervisor's lock there.
+
+The lock itself is taken by the follower (`watching` in follow/follow.sh), and ends with it.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from orchestrator.remote_command import Command, CommandEffect
+from states.model.supervisor_status import LOCK_EXPIRES_SECONDS, SupervisorIdentity
+
+SCRIPT = Path(__file__).with_name("look_supervisor_lock.sh").read_text("utf-8")
+
+
+def parse_supervisor_lock(text: str) -> SupervisorIdentity | None:
+    """The supervisor of the section `watcher`. None if there is none, or if its lock has run out."""
+    words = text.split()
+    if len(words) < 3:
+        return None
+    holder, age, digest, *who = words
+    if age.isascii() and age.isdecimal() and int(age[:12]) > LOCK_EXPIRES_SECONDS:
+        return None
+    return SupervisorIdentity(holder, who[1] if len(who) > 1 else "", "" if digest == "-" else digest)
+
+
+RENEW_SECONDS = 2.5
+"""Between two signs of life, so that two of them may be lost before the lock runs out."""
+RENEW_SCRIPT = """\
+read -r holder _ </run/orchestrate/watching && [ "$holder" = "$1" ] || exit 75
+read -r uptime _ </proc/uptime
+printf '%s %s %s\\n' "$1" "${uptime%.*}" "$2" 1<>/run/orchestrate/watching.alive"""
+"""Arguments: HOLDER DIGEST. The file is overwritten and not emptied, so that a reader always finds a line."""
+
+
+def renew_lock_command(node: str, holder: str, digest: str) -> Command:
+    """The command that renews a supervisor's lock on a node. It fails if another supervisor has the lock."""
+    return Command(node, ("sh", "-c", RENEW_SCRIPT, "sign", holder, digest), CommandEffect.IDEMPOTENT, RENEW_SECONDS)

@@ -1,1 +1,0 @@
-"""The layers above DRBD: their files, and the commands that start and stop them. Their probes are in `probes`."""
