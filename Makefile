@@ -82,7 +82,7 @@ ON_KERNELS := tests/lab tests/conformance/test_lab.py
 SECOND := $(wildcard tests/lab/test_stack*.py) tests/lab/test_service.py tests/lab/test_page.py tests/lab/test_debian_12.py # the two lab parts take as long
 SIMULATED := tests/sim
 
-CHECKS := tests/unit/test_architecture.py tests/unit/test_rooms.py tests/unit/test_shell_scripts.py
+CHECKS := tests/project/test_architecture.py tests/project/test_rooms.py tests/project/test_shell_scripts.py
 CHECK = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
 
 test: $(TOOLS) ## check, and every test, the lab's real kernels included (told at the end: they run beside the others)
@@ -137,9 +137,9 @@ conformance: $(INSTALLED) ## the lab's recorded scenarios on the simulator; LAB=
 ssh-matrix: $(INSTALLED) $(TOOLS) ## every fault of real sshds at every moment, 20 times over
 	$(PY) -m tests.ssh.matrix --times 20
 
-BENCHES := fixtures.bench fixtures.bench_pairs fixtures.bench_events fixtures.bench_repairs fixtures.bench_watchers \
-	fixtures.bench_storm fixtures.bench_page fixtures.bench_day tests.bench.at_rest tests.bench.recovery tests.bench \
-	tests.bench.service tests.bench.file_server
+BENCHES := tests.bench.critical_path tests.bench.many_pairs tests.bench.event_latency tests.bench.repair_latency \
+	tests.bench.many_clusters tests.bench.event_storm tests.bench.page tests.bench.memory_over_a_day tests.bench.at_rest \
+	tests.bench.recovery tests.bench tests.bench.service tests.bench.file_server
 
 bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an hour); RUNS=10: each fault so often
 	@trap 'exit 130' INT
@@ -153,16 +153,16 @@ bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an
 
 growth: $(INSTALLED) ## how time and memory grow with resources, journal, files and clusters: at the usual size, 10 and 100 times it
 	$(PY) -m tests.bench.growth
-	for pairs in 4 40 400; do $(PY) -m fixtures.bench_watchers --pairs $$pairs --rest 10; done
+	for pairs in 4 40 400; do $(PY) -m tests.bench.many_clusters --pairs $$pairs --rest 10; done
 
 rooms: $(INSTALLED) ## which folder of the code imports which others
-	$(PY) -m tests.unit.test_rooms
+	$(PY) -m tests.project.test_rooms
 
 docs: $(INSTALLED) ## draw docs/machines.md and the tables of layers from the state tables, make the schema of cluster.toml
 	$(PY) -m orchestrator.graph >docs/machines.md
 	$(PY) -m orchestrator.config.schema >docs/cluster.schema.json
-	$(PY) -m tests.unit.test_docs
-	$(PY) -m tests.telling.test_pages
+	$(PY) -m tests.project.test_docs
+	$(PY) -m tests.supervisor.test_monitoring_docs
 
 pictures: $(INSTALLED) $(TOOLS) ## make the pictures that README and docs/ show: of the page, and of a terminal
 	@eval "$$SHELL_HELPERS"

@@ -1,6 +1,6 @@
 """structlog, set up once: JSON lines into a file where one is asked for, nothing on the screen (that is `watch`'s).
 
-What runs for ever tells its story to a stream instead, as JSON lines or for people's eyes (`Told`).
+What runs for ever tells its story to a stream instead, as JSON lines or for people's eyes (`BackgroundLogWriter`).
 Secrets are never bound: configuration values reach the log only by name.
 """
 

@@ -1,7 +1,7 @@
 """How a command reaches a node, and the only four things that can come of it.
 
 There is no boolean in here: a command that exited 0 has not thereby changed anything (look), and one whose connection
-broke may have run, may be running, or may never have started (Unknown: look).
+broke may have run, may be running, or may never have started (OutcomeUnknown: look).
 """
 
 from __future__ import annotations
@@ -102,12 +102,12 @@ class OutputLineStream(Protocol):
 
 class OutputByteStream(Protocol):
     """The bytes of a command's stdout, in pieces of any size. What is not asked for waits on the node: nothing is read
-    ahead but a few MiB. When the iteration has ended, for whatever reason, `outcome` says how: only Exited(0) is all of
-    it."""
+    ahead but a few MiB. When the iteration has ended, for whatever reason, `outcome` says how: only CommandExited(0) is
+    all of it."""
 
     @property
     def outcome(self) -> Outcome | None:
-        """None while bytes may still come. An Exited has no stdout (it was given out) and the end of stderr."""
+        """None while bytes may still come. A CommandExited has no stdout (it was given out) and the end of stderr."""
         ...
 
     def __aiter__(self) -> AsyncIterator[bytes]:
@@ -133,8 +133,8 @@ class Transport(Protocol):
 
     def stream_bytes(self, command: Command, most: int) -> AbstractAsyncContextManager[OutputByteStream]:
         """Start a READ command and take its stdout as bytes, at our own pace, within `command.limit` seconds. More than
-        `most` bytes are Unknown(TOO_LONG). Leaving the context ends the command on the node, and so does the end of the
-        connection."""
+        `most` bytes are OutcomeUnknown(TOO_LONG). Leaving the context ends the command on the node, and so does the end
+        of the connection."""
         ...
 
     async def aclose(self) -> None:

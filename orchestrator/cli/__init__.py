@@ -238,7 +238,7 @@ def cli(ctx: click.Context, config: Path, log: Path | None) -> None:
 
 def main(argv: list[str] | None = None) -> None:
     """Run a command, and turn every error into a message and an exit code. The traceback of a bug goes to a file."""
-    copy_context().run(_run_and_report_errors, argv)  # so that TYPED_FILE ends with the command
+    copy_context().run(_run_and_report_errors, argv)  # so that GIVEN_CONFIG_PATH ends with the command
 
 
 def _run_and_report_errors(argv: list[str] | None) -> None:

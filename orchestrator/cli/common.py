@@ -104,7 +104,8 @@ def new_holder_and_run_id() -> tuple[str, str]:
 
 
 def confirm_or_abort(question: str) -> None:
-    """Ask, and return if the answer is yes. Raises NotAgreedError if it is no, ConfigError if stdin is no terminal."""
+    """Ask, and return if the answer is yes. Raises UserDeclinedError if it is no, ConfigError if stdin is no
+    terminal."""
     if not sys.stdin.isatty():
         raise ConfigError(
             f"stdin is no terminal, so nobody can answer: {question}\n  To answer yes: type the same with --yes"

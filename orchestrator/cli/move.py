@@ -32,13 +32,13 @@ class DowntimeMeasuringScreen(ProgressScreen):
     _first: str = ""
 
     def on_step_sent(self, step: Step) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         super().on_step_sent(step)
         if step.do is Action.STOP_LAYER and self.began is None:
             self.began, self._first = time.monotonic(), step.key
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         super().on_step_finished(key, code, seconds)
         self.ended = time.monotonic()
         if key == self._first and self.began is not None:  # clients are served until the address is gone

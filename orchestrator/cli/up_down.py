@@ -80,7 +80,7 @@ def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, risks: b
 
 
 def _confirm_old_data_risk(refused: Refused) -> None:
-    """Returns if the person takes the risk. Raises NotAgreedError."""
+    """Returns if the person takes the risk. Raises UserDeclinedError."""
     advice = refused.advice
     safe = f"\n{advice.first.words[0].upper()}{advice.first.words[1:]}." if advice.first is not None else ""
     print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")

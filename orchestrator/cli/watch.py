@@ -191,10 +191,10 @@ class JsonLinesDisplay(WatchDisplay):
         self._config = config
 
     def print_picture(self, picture: ClusterSnapshot) -> None:
-        """See Shown."""
+        """See WatchDisplay."""
         verified = {one.resource: one for one in picture.verified}
         click.echo(json.dumps(status_to_json(self._config, picture.facts, verified)))
 
     def print_state_change(self, move: StateTransition) -> None:
-        """See Shown."""
+        """See WatchDisplay."""
         click.echo(json.dumps(move.to_json_dict()))

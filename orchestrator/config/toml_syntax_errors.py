@@ -96,7 +96,7 @@ def read_toml_leniently(text: str) -> TomlReadResult:
 
 
 def _parse_toml_strictly(text: str) -> dict[str, Any]:
-    """Raises UnreadableError, and no other exception."""
+    """Raises TomlSyntaxError, and no other exception."""
     endless = line_of_overlong_key(text)
     if endless:
         raise TomlSyntaxError(endless, 0, f"a name with fewer than {MOST_PARTS} dots was expected")

@@ -38,7 +38,7 @@ class AddressRecordUpdate:
 
 
 class NamePublishingBackEnd(Protocol):
-    """One place where a name is published. Both calls raise NotPublishedError, and nothing else a network can cause."""
+    """One place where a name is published. Both calls raise NamePublishError, and nothing else a network can cause."""
 
     async def read_addresses(self) -> frozenset[Address] | None:
         """Every address the name has there, ours and others'. None: this back end cannot tell."""

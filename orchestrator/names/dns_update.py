@@ -54,12 +54,12 @@ class DnsUpdateBackEnd:
     key_file: Path | None = None
 
     async def read_addresses(self) -> frozenset[Address] | None:
-        """See BackEnd. None: this server takes updates, and answers no questions."""
+        """See NamePublishingBackEnd. None: this server takes updates, and answers no questions."""
         async with self._connect_to_server() as server:
             return await self._query_addresses(server)
 
     async def publish_records(self, records: AddressRecordUpdate) -> None:
-        """See BackEnd."""
+        """See NamePublishingBackEnd."""
         update = dns.update.UpdateMessage(dns.name.from_text(self.names.zone))
         name = dns.name.from_text(records.name)
         for address in sorted_addresses(records.unwanted):
@@ -101,7 +101,7 @@ class DnsUpdateBackEnd:
     async def _send_and_check_answer(
         self, server: _DnsTcpConnection, message: dns.message.Message
     ) -> dns.message.Message:
-        """One question and its answer, both signed where there is a key. Raises NotPublishedError."""
+        """One question and its answer, both signed where there is a key. Raises NamePublishError."""
         key = self._load_tsig_key()
         if key is not None:
             message.use_tsig(key, algorithm=key.algorithm)

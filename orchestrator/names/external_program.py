@@ -31,11 +31,11 @@ class ExternalProgramBackEnd:
     folder: Path
 
     async def read_addresses(self) -> frozenset[Address] | None:
-        """See BackEnd: a program is told, never asked."""
+        """See NamePublishingBackEnd: a program is told, never asked."""
         return None
 
     async def publish_records(self, records: AddressRecordUpdate) -> None:
-        """See BackEnd."""
+        """See NamePublishingBackEnd."""
         program = self.names.command[0]
         try:
             # No pipes: it need not read what it is told, and a daemon that it leaves behind may hold its stderr for

@@ -24,12 +24,12 @@ class HostsFileBackEnd:
     path: Path
 
     async def read_addresses(self) -> frozenset[Address] | None:
-        """See BackEnd."""
+        """See NamePublishingBackEnd."""
         entries = (_parse_hosts_line(line) for line in self._read_lines())
         return frozenset(address for address, names in entries if address is not None and self.names.name in names)
 
     async def publish_records(self, records: AddressRecordUpdate) -> None:
-        """See BackEnd."""
+        """See NamePublishingBackEnd."""
         lines = self._read_lines()
         ours = records.wanted | records.unwanted
         kept = [

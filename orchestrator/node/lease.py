@@ -18,8 +18,8 @@ from pathlib import Path
 from attrs import frozen
 
 LEASE_TTL_SECONDS = 20
-"""Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every TTL/4 while
-waiting."""
+"""Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every LEASE_TTL_SECONDS/4
+while waiting."""
 
 SUPERVISOR_SUFFIX = ":supervise"
 """The end of a supervisor's name as a holder. A supervisor yields its lease to a command."""
@@ -102,7 +102,7 @@ def describe_this_run(command: str, now: float) -> str:
 
 
 def describe_other_run(who: str) -> str:
-    """The run that `who_we_are` describes, as the subject of a sentence. "" for a version that does not say."""
+    """The run that `describe_this_run` describes, as the subject of a sentence. "" for a version that does not say."""
     command, _, rest = who.partition(" ")
     where, _, since = rest.rpartition(" ")
     if not re.fullmatch("[0-9]{1,11}", since):  # with more it is no time

@@ -114,7 +114,7 @@ class _RedactedLineStream:
 
     @property
     def why_ended(self) -> CommandNotSent | OutcomeUnknown | None:
-        """See Followed."""
+        """See OutputLineStream."""
         return self._lines.why_ended
 
     def __aiter__(self) -> AsyncIterator[str]:
@@ -133,7 +133,7 @@ class _RedactedByteStream:
 
     @property
     def outcome(self) -> Outcome | None:
-        """See Pulled."""
+        """See OutputByteStream."""
         return None if self._pulled.outcome is None else self._secrets.redact_outcome(self._pulled.outcome)
 
     def __aiter__(self) -> AsyncIterator[bytes]:

@@ -1,7 +1,7 @@
 """Round trips to one node: a look, or steps and the look that follows them, in one far-side shell each.
 
-`Answer` is what came back: facts (UNREACHABLE if nothing trustworthy came), the steps' codes and node-side times, and
-the lease. An answer never says that a step "worked".
+`NodeReply` is what came back: facts (UNREACHABLE if nothing trustworthy came), the steps' codes and node-side times,
+and the lease. An answer never says that a step "worked".
 """
 
 from __future__ import annotations
@@ -96,16 +96,16 @@ class NodeReply:
 
 
 class LookAfterSteps(Protocol):
-    """Looks at a node after steps, for several calls of `act` at once."""
+    """Looks at a node after steps, for several calls of `run_steps` at once."""
 
     async def __call__(self, node: str, *, connected: bool) -> NodeReply:
-        """See Remote.look_after."""
+        """See NodeScriptRunner.look_after_steps."""
         ...
 
 
 class NodeScriptRunner:
     """Builds the far-side scripts for a cluster and reads what they print. `clock`: monotonic seconds. `who`: the text
-    that others see about our lease (`lease.who_we_are`)."""
+    that others see about our lease (`lease.describe_this_run`)."""
 
     def __init__(
         self, config: Config, transport: Transport, clock: Callable[[], float], compare: bool = True, who: str = ""
@@ -330,7 +330,7 @@ class NodeScriptRunner:
         return evolve(await look(node, connected=connected), results=answer.results)
 
     async def look_after_steps(self, node: str, holder: str, *, connected: bool) -> NodeReply:
-        """Renew the lease and look as `act` does after its steps. `connected`: a connection was among them."""
+        """Renew the lease and look as `run_steps` does after its steps. `connected`: a connection was among them."""
         lines = [
             self._script,
             shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-")),

@@ -59,8 +59,8 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
     flushed.
 
     The bitmaps are read as they are on disk, which on 8.4 is how they were when the link was lost: files may be
-    missing, and `approximate` says so. A tree that hangs is said in `unmapped`. Raises as `report`. Of a resource with
-    several volumes all are looked into, unless the request names one.
+    missing, and `approximate_file_report` says so. A tree that hangs is said in `unmapped`. Raises as
+    `exact_file_report`. Of a resource with several volumes all are looked into, unless the request names one.
     """
     volumes = volume_numbers(remote.config, request.resource, request.victim)
     if request.volume is None and volumes != (None,):

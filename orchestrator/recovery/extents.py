@@ -30,8 +30,8 @@ def _validate_runs(_: object, __: object, runs: tuple[BlockRun, ...]) -> None:
 
 @frozen
 class Extents:
-    """Blocks as runs (first, count): sorted, disjoint, none touching the next. ValueError for anything else; `of` takes
-    any."""
+    """Blocks as runs (first, count): sorted, disjoint, none touching the next. ValueError for anything else;
+    `from_runs` takes any."""
 
     runs: tuple[BlockRun, ...] = field(default=(), validator=_validate_runs)
 
@@ -134,7 +134,7 @@ class Extents:
                 yield first * BLOCK_BYTES, length
 
     def size_bytes(self, size: int) -> int:
-        """Bytes that `spans` covers."""
+        """Bytes that `byte_ranges` covers."""
         return sum(length for _, length in self.byte_ranges(size))
 
     def to_text(self) -> str:

@@ -158,7 +158,7 @@ class NodeDisk:
     # -- opening and closing -------------------------------------------------------------------------------------------
 
     async def find_mounts_or_make_view(self) -> None:
-        """Find what is mounted, or make a view. Afterwards `close`, whatever came of it."""
+        """Find what is mounted, or make a view. Afterwards `remove_views`, whatever came of it."""
         try:
             await self._find_mounted_file_systems()
             if self.mounted:
@@ -272,7 +272,7 @@ class NodeDisk:
 
     async def block_digests(self, part: str, blocks: Extents, unit: int) -> list[bytes]:
         """Of every `unit` blocks, one after the other as they are in `blocks`, what their contents are known by; `unit`
-        divides AT_ONCE. Unseen if the node cannot say it of every one."""
+        divides DIGEST_BATCH_BLOCKS. Unseen if the node cannot say it of every one."""
         found: list[bytes] = []
         for runs in _split_runs_into_batches(blocks.runs):
             table, at = [], 0
@@ -326,7 +326,7 @@ def describe_outcome(outcome: Outcome | None) -> str:
 
 
 def _split_runs_into_batches(runs: tuple[BlockRun, ...]) -> list[list[BlockRun]]:
-    """Runs in portions of AT_ONCE blocks, the last one maybe fewer."""
+    """Runs in portions of DIGEST_BATCH_BLOCKS blocks, the last one maybe fewer."""
     found: list[list[BlockRun]] = []
     room = 0
     for first, count in runs:

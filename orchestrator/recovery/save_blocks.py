@@ -47,7 +47,7 @@ async def read_survivor_extents(remote: NodeScriptRunner, request: SaveRequest) 
     """What the survivor changed while it was alone. It may be Primary, mounted and serving: it stands still for a
     moment (`fsfreeze`), while DRBD is made to write its bitmap down, with the replication port closed on it. Its
     identifiers are the same before and after, or it raises. Raises RefusedError and SaveFailedError, as
-    `victim_extents`."""
+    `read_victim_extents`."""
     return await save_commands.flush_and_read_extents(remote, request)
 
 
@@ -55,7 +55,7 @@ async def hash_victim_changes(
     remote: NodeScriptRunner, request: SaveRequest, victim: ChangedBlocks, watch: ProgressListener
 ) -> str:
     """The SHA-256 of the blocks that the victim has changed, as they are now. Its identifiers stay the same if it
-    serves and writes again. Raises as `victim_extents`."""
+    serves and writes again. Raises as `read_victim_extents`."""
     extents = victim.extents.coalesced_to_limit(MAX_RUNS)
     told = _progress_callback(
         watch, f"{request.volume_name}: reading what was changed", extents.size_bytes(victim.size)
@@ -68,9 +68,10 @@ async def save_victim_blocks(
 ) -> Manifest:
     """Save what the victim has and the survivor has not, into the folder `into`; back only when it is verified.
 
-    Calls `victim_extents` and `survivor_extents` itself. Until it is verified the archive is called `into`.partial; a
-    second call goes on with the chunks that are there, if blocks and identifiers are the same. An archive of that name
-    that is complete and of the same split is verified again and returned. Raises RefusedError (rule
+    Calls `read_victim_extents` and `read_survivor_extents` itself. Until it is verified the archive is called
+    `into`.partial; a second call goes on with the chunks that are there, if blocks and identifiers are the same. An
+    archive of that name that is complete and of the same split is verified again and returned. Raises RefusedError
+    (rule
     save-before-discard: no room, the nodes are not as the request says, the name is taken) and SaveFailedError (a tool,
     a connection, a full disk).
     """

@@ -136,8 +136,8 @@ async def save_changed_files(
 
 
 def move_files_into_archive(archive: Archive, beside: Path) -> None:
-    """Move what `save_files` has put into the folder `beside`, if anything, into the archive, which then says that it
-    is there. Broken off, it is done again."""
+    """Move what `save_changed_files` has put into the folder `beside`, if anything, into the archive, which then says
+    that it is there. Broken off, it is done again."""
     for name in (TAR, FILE_LIST_NAME):
         if (beside / name).exists():
             (beside / name).rename(archive.folder / name)

@@ -29,7 +29,8 @@ class BrokenPipeSafeConsole(Console):
 
 
 class ProgressScreen:
-    """A `Watch` that writes to stderr: a line per event, and a bar while blocks are copied (on a terminal)."""
+    """A `ProgressListener` that writes to stderr: a line per event, and a bar while blocks are copied (on a
+    terminal)."""
 
     def __init__(self, *, quiet: bool, log: Any) -> None:
         self._out = make_console(sys.stderr, BrokenPipeSafeConsole)
@@ -65,18 +66,18 @@ class ProgressScreen:
                 self._quiet = True
 
     def on_step_sent(self, step: Step) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         self._log.info("step", key=step.key, because=step.because)
         self._print_unless_quiet(f"  {step.node}: {step.resource or step.layer}: {describe_step(step)}: {step.because}")
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         self._log.info("done", key=key, code=code, seconds=round(seconds, 2))
         if code:
             self._print_unless_quiet(f"  {key}: exit {code}", "yellow")
 
     def on_state_change(self, moved: StateChanged) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         machine, before, after = moved.machine, moved.before, moved.after
         self._log.info(
             "moved",
@@ -92,7 +93,7 @@ class ProgressScreen:
             self._bars.remove_task(self._tasks.pop(machine))
 
     def on_progress(self, resource: str, progress: ResyncProgress) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         rate = f"{progress.rate / 1024:.0f} MiB/s" if progress.rate else "- MiB/s"
         eta = f"ETA {progress.eta:.0f} s" if progress.eta is not None else "ETA ?"
         words = f"{progress.percent:.0f} %, {format_size(progress.left)} left, {rate}, {eta}"
@@ -108,6 +109,6 @@ class ProgressScreen:
             self._print_unless_quiet(f"{what}: {words}")
 
     def show_message(self, text: str) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         self._log.info("note", text=text)
         self._print_unless_quiet(text, "yellow")

@@ -83,10 +83,10 @@ class CurrentWait:
 
 @define
 class Engine:
-    """One run towards one goal. Raises RefusedError, LeaseHeldError, JournalError; returns what was Reached.
+    """One run towards one goal. Raises RefusedError, LeaseHeldError, JournalError; returns GoalReached.
 
     A run that nobody asked for (`goal.unasked`) waits for nothing but its own steps, and yields to a command
-    (YieldedError). `leave_within`: seconds that giving the lease back may take. `unseen`: see Tenure.
+    (LeaseYieldedError). `leave_within`: seconds that giving the lease back may take. `unseen`: see LeaseHolder.
     """
 
     remote: NodeScriptRunner
@@ -224,7 +224,7 @@ class Engine:
         )
 
     def _end_repair_early(self, decision: Decision) -> GoalReached | None:
-        """End a repair that would only wait, because the supervisor sees what comes next. Raises YieldedError if a
+        """End a repair that would only wait, because the supervisor sees what comes next. Raises LeaseYieldedError if a
         command wants the lease."""
         if self._tenure.wanted:
             raise LeaseYieldedError(f"a command ({self._tenure.wanted}) asked for the lease")

@@ -226,9 +226,9 @@ def close_unfinished_steps(journal: Journal) -> tuple[UnfinishedStep, ...]:
 
 
 def records_to_carry_over(records: Iterable[Record], since: float) -> Iterator[Record]:
-    """Those that later runs read, in their order: what LAST_COUNTS says, steps without an outcome, those that discarded
-    something, and `since` then all steps. Of a consent that was written again, the first counts: with it the recovery
-    began."""
+    """Those that later runs read, in their order: what KEEP_LATEST_BY_KIND says, steps without an outcome, those that
+    discarded something, and `since` then all steps. Of a consent that was written again, the first counts: with it the
+    recovery began."""
     kept: dict[tuple[Any, ...], Record] = {}
     for record in records:
         kind = record["kind"]

@@ -33,16 +33,16 @@ class SilentProgressListener:
     """Tells nothing: for scripts and tests."""
 
     def on_step_sent(self, step: Step) -> None:
-        """See Watch."""
+        """See ProgressListener."""
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
-        """See Watch."""
+        """See ProgressListener."""
 
     def on_state_change(self, moved: StateChanged) -> None:
-        """See Watch."""
+        """See ProgressListener."""
 
     def on_progress(self, resource: str, progress: ResyncProgress) -> None:
-        """See Watch."""
+        """See ProgressListener."""
 
     def show_message(self, text: str) -> None:
-        """See Watch."""
+        """See ProgressListener."""

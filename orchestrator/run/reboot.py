@@ -21,7 +21,7 @@ POLL_SECONDS = 1.0
 async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
     """Reboot one node and wait until it answers with a new boot id.
 
-    Raises RefusedError if that takes longer than LIMIT, or if the node has no boot id to compare. Raises
+    Raises RefusedError if that takes longer than BOOT_TIMEOUT_SECONDS, or if the node has no boot id to compare. Raises
     StepFailedError if it refuses."""
     facts = (await remote.look_at_node(node)).facts
     before = facts.boot_id

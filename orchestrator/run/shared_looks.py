@@ -11,7 +11,7 @@ from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 
 @define
 class _PendingLook:
-    """A look that has not begun. `connected`: see Remote.look_after."""
+    """A look that has not begun. `connected`: see NodeScriptRunner.look_after_steps."""
 
     connected: bool = False
     seen: anyio.Event = field(factory=anyio.Event)

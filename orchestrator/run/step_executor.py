@@ -70,7 +70,7 @@ class StepExecutor:
         facts, stack = sender.facts, self._goal.stack
         for step in steps:
             self._refuse_if_rule_violated(step, facts, ledger)
-            if stack is not None and any(one.follows for one in steps):  # see `at_one_go`
+            if stack is not None and any(one.follows for one in steps):  # see `batch_follow_up_steps`
                 facts = facts_after_step(facts, step, self._goal.resources.find(step.resource), stack)
         named = tuple((step, self._next_operation_id(step)) for step in steps)
         self._journal.write(*(self._intent_record(step, op) for step, op in named))

@@ -64,7 +64,7 @@ class PrivateKeyCache:
 @asynccontextmanager
 async def collect_login_keys(identity: Identity, files: PrivateKeyCache) -> AsyncIterator[LoginKeys]:
     """What to offer a node, usable only while inside. If somebody chose the files, they come before the agent's other
-    keys. Raises NoKey."""
+    keys. Raises NoPrivateKeyError."""
     keys = LoginKeys()
     found, locked = files.load(identity, keys)
     certificates = list(_read_certificates(identity, keys))

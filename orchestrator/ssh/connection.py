@@ -49,7 +49,8 @@ class SshConnection:
     """An open connection, its slots, and the commands that use it.
 
     A link is `spoiled` when a channel on it leaked: it takes no new command, and hangs up when the last one is through.
-    It is `full` while it has as many sessions as sshd gives one connection, which a refusal tells (MaxSessions).
+    It is `is_at_session_limit` while it has as many sessions as sshd gives one connection, which a refusal tells
+    (MaxSessions).
     """
 
     def __init__(
@@ -254,7 +255,7 @@ class SshConnection:
 
     @staticmethod
     def new_line_session() -> Follower:
-        """What `start_lines` and `stop_lines` take."""
+        """What `start_line_stream` and `stop_stream` take."""
         return Follower()
 
     async def start_line_stream(self, command: Command, session: Follower) -> CommandNotSent | OutcomeUnknown | None:
@@ -265,7 +266,7 @@ class SshConnection:
         )
 
     def new_byte_session(self, command: Command, most: int) -> ByteStreamSession:
-        """What `start_bytes` and `stop_lines` take."""
+        """What `start_byte_stream` and `stop_stream` take."""
         return ByteStreamSession(
             most, command.limit + 5 + self._timing.answer
         )  # `timeout -k 5` ends it on the node first
@@ -273,7 +274,7 @@ class SshConnection:
     async def start_byte_stream(
         self, command: Command, session: ByteStreamSession
     ) -> CommandNotSent | OutcomeUnknown | None:
-        """As `start_lines`, for a command with a limit."""
+        """As `start_line_stream`, for a command with a limit."""
         return await self._start_ending_with_stdin(command.shell_command_line(), session)
 
     async def _start_ending_with_stdin(

@@ -8,7 +8,8 @@ MAX_LINE_BYTES = 256 * 1024
 
 
 class LineSplitter:
-    """Collects bytes and gives out whole lines, without their line ends; a line longer than LONGEST bytes is cut there.
+    """Collects bytes and gives out whole lines, without their line ends; a line longer than MAX_LINE_BYTES is cut
+    there.
 
     Bytes that are not UTF-8 become U+FFFD: a tool's garbage must not end the watch.
     """

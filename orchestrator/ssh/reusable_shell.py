@@ -31,13 +31,13 @@ from orchestrator.transport import CommandExited, KilledBySignal, Outcome, Outco
 
 START = "exec /bin/sh"  # understood by every login shell that lets us at all
 
-# What the shell is told first. READs must end with their connection (as `link.TIED` has it), without a fork for each:
-# the shell is fed by a `cat`, which sees the end of our stream when the shell, waiting for a command, would not; the
-# shell is then told by USR1, and passes it on to a READ's `timeout` as ALRM, which is "time is up" to it. (Not by HUP:
-# where whoever started us ignores that, as nohup does, no shell can trap it. Not as TERM: the shell has a trap for
-# TERM, and what it has just forked would lose it in there.) TERM to the shell is what sshd sends where it passes
-# signals on; it ends any command. The pipe from `cat`: dash and busybox have here-documents in pipes, bash has
-# coprocesses; where there is neither, there is no warm shell.
+# What the shell is told first. READs must end with their connection (as `connection.END_WITH_STDIN_SCRIPT` has it),
+# without a fork for each: the shell is fed by a `cat`, which sees the end of our stream when the shell, waiting for a
+# command, would not; the shell is then told by USR1, and passes it on to a READ's `timeout` as ALRM, which is "time is
+# up" to it. (Not by HUP: where whoever started us ignores that, as nohup does, no shell can trap it. Not as TERM: the
+# shell has a trap for TERM, and what it has just forked would lose it in there.) TERM to the shell is what sshd sends
+# where it passes signals on; it ends any command. The pipe from `cat`: dash and busybox have here-documents in pipes,
+# bash has coprocesses; where there is neither, there is no warm shell.
 PRELUDE = b"""{ exec 3<&0
 LC_ALL=C; export LC_ALL
 _w_over= _w_busy= _w_tied= _w_again=
@@ -185,7 +185,7 @@ class ReusableShell(CommandSession):
         return not self.has_ended
 
     def send_command(self, command: Command) -> None:
-        """Send the command. Only after `greet`."""
+        """Send the command. Only after `confirm_responsive`."""
         self.sent = True
         self._changing = command.effect is not CommandEffect.READ
         self._write_to_channel(encode_shell_command(command, self._words[1]))
@@ -198,7 +198,8 @@ class ReusableShell(CommandSession):
                 await self.closed.wait()
 
     def outcome(self) -> Outcome:
-        """What became of the command, after `finished` or when time is up. If it is complete, the shell is fresh."""
+        """What became of the command, after `wait_until_finished` or when time is up. If it is complete, the shell is
+        fresh."""
         out, err = self._streams or (Stream(b"", b""), Stream(b"", b""))
         if self.too_long:
             most = self._timing.most_output
@@ -241,9 +242,9 @@ class ReusableShell(CommandSession):
 
 
 def _outcome_from_exit_code(out: Stream, err: Stream, *, changing: bool) -> Outcome:
-    """A shell says 128+n for signal n. Of READs that is passed on, as by `link.TIED`; of the others a session of their
-    own would have said which signal, and so do we (a command that itself exits with such a code is told as
-    signalled)."""
+    """A shell says 128+n for signal n. Of READs that is passed on, as by `connection.END_WITH_STDIN_SCRIPT`; of the
+    others a session of their own would have said which signal, and so do we (a command that itself exits with such a
+    code is told as signalled)."""
     code = out.code or 0
     if changing and code > 128 and code - 128 in signal.valid_signals():
         return KilledBySignal(_signal_name(code - 128), out.output_so_far, err.output_so_far)

@@ -146,7 +146,7 @@ class OutputCollector(CommandSession):
                 return
 
     def outcome(self) -> Outcome:
-        """What the channel tells, after `finished` or when time is up."""
+        """What the channel tells, after `wait_until_finished` or when time is up."""
         stdout, stderr = b"".join(self._stdout), b"".join(self._stderr)
         if self.too_long:
             most = self._timing.most_output
@@ -252,7 +252,7 @@ class ByteStreamSession(CommandSession):
         data, self._waiting, self._size = b"".join(self._waiting), [], 0
         self._given += len(data)
         if len(data) > self.MOST_WAITING and self.channel is not None:
-            self.channel.resume_reading()  # calls `take` at once with what it held back, which may pause again
+            self.channel.resume_reading()  # calls `store_output` at once with what it held back, which may pause again
         return data
 
     def outcome(self) -> Outcome:

@@ -61,7 +61,7 @@ class _NodeConnections:
 
 
 class SshLineStream(AsyncIterator[str]):
-    """The lines of a followed command; implements `orchestrator.transport.Followed`."""
+    """The lines of a followed command; implements `orchestrator.transport.OutputLineStream`."""
 
     def __init__(self, session: Follower | None, why: CommandNotSent | OutcomeUnknown | None) -> None:
         self._session = session
@@ -79,7 +79,7 @@ class SshLineStream(AsyncIterator[str]):
 
 
 class SshByteStream:
-    """The stdout of a pulled command; implements `orchestrator.transport.Pulled`."""
+    """The stdout of a pulled command; implements `orchestrator.transport.OutputByteStream`."""
 
     def __init__(self, session: ByteStreamSession | None, failed: Outcome | None) -> None:
         self._session = session
@@ -207,7 +207,7 @@ class SshTransport:
         return link if isinstance(link, CommandNotSent) else None
 
     async def aclose(self) -> None:
-        """Close every connection, a bounded time even when cancelled. Commands under way become Unknown."""
+        """Close every connection, a bounded time even when cancelled. Commands under way become OutcomeUnknown."""
         async with anyio.create_task_group() as closing:
             for node in self._nodes.values():
                 links = [*node.left, *node.full, *([node.current] if node.current else [])]

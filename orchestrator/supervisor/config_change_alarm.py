@@ -30,7 +30,7 @@ class ConfigChangeAlarm:
 
     @property
     def counts(self) -> Mapping[str, int]:
-        """See Complains."""
+        """See ListenerWithAlarms."""
         return {}
 
     def on_picture(self, picture: ClusterSnapshot) -> None:

@@ -429,8 +429,8 @@ async def collect_garbage_forever() -> None:
 
 
 async def run_with_forced_disconnect(work: Callable[[], Awaitable[None]], transport: Transport) -> None:
-    """Do `work`. If it is cancelled and does not end within HANG_UP seconds, close the connections. Raises what `work`
-    raises."""
+    """Do `work`. If it is cancelled and does not end within FORCE_CLOSE_SECONDS, close the connections. Raises
+    what `work` raises."""
     over = anyio.Event()
     failed: list[OrchestrateError] = []
 

@@ -66,13 +66,13 @@ class RepairStepReporter(SilentProgressListener):
     steps: list[Step]
 
     def on_step_sent(self, step: Step) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         self.steps.append(step)
         if not step.follows:  # one that stands on others is told when it is known to have begun
             self.tell(f"repairing: {step.description}")
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         if had_no_effect(key, code):
             self.steps[:] = [
                 step for step in self.steps if step.key != key or not (step.follows or step.do is Action.FENCE_PEER)
@@ -83,7 +83,7 @@ class RepairStepReporter(SilentProgressListener):
             self.tell(f"repairing: {step.description}")
 
     def show_message(self, text: str) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         self.tell(text)
 
 

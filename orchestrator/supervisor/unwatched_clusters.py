@@ -139,7 +139,7 @@ class UnwatchedReporter:
             await sender.alerts.run()
 
     async def wait_until_delivered(self) -> None:
-        """Wait until the alerts are delivered, but no longer than LAST_WORDS_SECONDS."""
+        """Wait until the alerts are delivered, but no longer than FINAL_DELIVERY_SECONDS."""
         with anyio.move_on_after(FINAL_DELIVERY_SECONDS):
             for sender in self._senders.values():
                 await sender.alerts.wait_until_delivered()

@@ -77,7 +77,7 @@ def unwatched_cluster_status(board: PictureBoard, name: str) -> tuple[str, str, 
 def cluster_list_row(
     name: str, shown: PublishedPicture | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
 ) -> Document:
-    """One line of the list of clusters. `absent`: see `absence`."""
+    """One line of the list of clusters. `absent`: see `unwatched_cluster_status`."""
     if shown is None:
         return {"name": name, "need": absent[0], "served": "unknown", "copies": "unknown", "words": absent[1]}
     picture = shown.picture

@@ -37,8 +37,8 @@ HEADERS = (
 
 
 class StatusWebSite:
-    """The Site of one board. `clock`: seconds since the epoch. `own`: the clock in which the board's facts are dated.
-    What it needs is loaded when somebody first opens the page."""
+    """The RequestHandler of one board. `clock`: seconds since the epoch. `own`: the clock in which the board's facts
+    are dated. What it needs is loaded when somebody first opens the page."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class StatusWebSite:
         self._rows: ClusterRowCache | None = None
 
     async def answer(self, request: HttpRequest) -> HttpResponse | EventStreamResponse | None:
-        """See Site."""
+        """See RequestHandler."""
         name = request.path.removeprefix("/") or "page.html"
         if name not in ("events", "machines.json", *static_file_names()):
             return None

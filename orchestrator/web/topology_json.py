@@ -31,7 +31,8 @@ NO_LINK = {ConnectionState.MISSING: "not connected", ConnectionState.UNKNOWN: "n
 
 
 def _state_machine_to_json(picture: ClusterSnapshot, name: str, state: Enum) -> Document:
-    """A machine that can be clicked on. `since` is None if it was in this state when the watch began."""
+    """A machine that can be clicked on. `since` is None if it was in this state when the watch
+    began."""
     state = picture.state_of_machine(name) or state
     return {
         "machine": name,

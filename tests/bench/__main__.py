@@ -3,7 +3,7 @@
 `orchestrate up`, an Ansible playbook, and a shell script over ssh: one node after the other, and each step on both at
 once. The script and the playbook are this folder's; on the nodes they do the very same (at_a_node.sh), with the very
 files `up` writes. Every run has new disks, and is done a second time: then nothing may change. The critical path is
-that of `fixtures.bench`.
+that of `tests.bench.critical_path`.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ from pathlib import Path
 import click
 from attrs import define, field
 
-from fixtures.bench import NODES, Run, measured, orchestrate, words
-from fixtures.bench_progress import Progress
 from fixtures.lab import Lab, LabSpec
 from orchestrator.config import load
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.layers.profiles import MODERN_PROFILE
 from states.model.facts import DrbdGeneration
+from tests.bench.critical_path import NODES, Run, measured, orchestrate, words
+from tests.bench.progress import Progress
 
 HERE = Path(__file__).parent
 SPEC = LabSpec(memory=400, disk=256, flavour="full")
@@ -215,7 +215,7 @@ def repeated(way: Way, lab: Lab, folder: Path) -> None:
 
 
 def up(lab: Lab, journal: Path, way: Way) -> Run:
-    """`orchestrate up`, with the measurements of `fixtures.bench`, then once more."""
+    """`orchestrate up`, with the measurements of `tests.bench.critical_path`, then once more."""
     found = measured(lab, journal)
     way.cold.append(found.wall)
     serves(lab)

@@ -14,8 +14,8 @@ from pathlib import Path
 import click
 from attrs import frozen
 
-from fixtures.bench_progress import Progress, table
 from fixtures.lab import Lab
+from tests.bench.progress import Progress, table
 from tests.lab.stack_cluster import SPEC, StackCluster
 from tests.lab.supervised import Supervised, supervising
 

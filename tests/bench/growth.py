@@ -37,7 +37,7 @@ from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.watch.repair_limits import RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
-from tests.unit.test_plan_size import cluster
+from tests.states.test_plan_size import cluster
 
 Work = Callable[[], object]
 TOML = """\

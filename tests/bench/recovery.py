@@ -14,10 +14,10 @@ from typing import Any
 
 import click
 
-from fixtures.bench import longest
-from fixtures.bench_progress import Progress, table
 from fixtures.lab import Lab, LabSpec
+from tests.bench.critical_path import longest
 from tests.bench.eta import eta_errors
+from tests.bench.progress import Progress, table
 from tests.bench.saving import share_of_dd
 from tests.lab.cluster import N2, Cluster
 from tests.lab.test_recover import LONG, split

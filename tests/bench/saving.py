@@ -28,12 +28,12 @@ class Clock(SilentProgressListener):
         self.began = self.last = 0.0
 
     def on_progress(self, resource: str, progress: ResyncProgress) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         if "saving" in resource:
             self.last = time.monotonic()
 
     def show_message(self, text: str) -> None:
-        """See Watch."""
+        """See ProgressListener."""
         if "saving" in text:
             self.began = time.monotonic()
 

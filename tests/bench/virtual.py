@@ -10,16 +10,16 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
-from fixtures.bench import NODES, durations, longest
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.stage import QUICK, Scene, play
 from fixtures.sim.runs import Life, MortalTransport
-from fixtures.sim.stack.stage import QUICK, Scene, play
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.cli.plan import plan_to_json
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
 from states.model.goal import Direction
 from states.planning.plan import build_plan
+from tests.bench.critical_path import NODES, durations, longest
 
 FORK = 0.08
 """Seconds a process costs a node: what was measured in the lab's kernels."""

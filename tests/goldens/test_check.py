@@ -26,7 +26,7 @@ EXPECTED_WRONG: dict[str, set[str]] = {
     # who goes down is expected to be remembered by the one that stays
     "stack-down-one-node": {"peer-role-needs-a-link", "good-peer-needs-a-link"},
 }
-"""Known to be wrong until expect.py is mended; then the line goes."""
+"""Known to be wrong until expected_effects.py is mended; then the line goes."""
 
 
 @every_situation

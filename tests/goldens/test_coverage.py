@@ -33,7 +33,7 @@ ROWS_NEVER_TAKEN = {
     "take_down_inconsistent",
 }
 RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests/recovery/test_three_copies.py
-RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/unit/test_in_force.py
+RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
 STEPS_NEVER_PLANNED = {
     Action.VERIFY,
     Action.POWER_CYCLE,  # a command's own: no goal leads there
@@ -43,9 +43,9 @@ STEPS_NEVER_PLANNED = {
     Action.NOTE_GUARDS,
     Action.RECORD_SERVICE,
     Action.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
-    Action.COPY_GROWTH,  # tests/unit/test_in_force.py
+    Action.COPY_GROWTH,  # tests/drbd/test_adjust_steps.py
     Action.TIE,
-    Action.UNTIE,  # of a third node: tests/unit/test_tie_breaker.py
+    Action.UNTIE,  # of a third node: tests/states/test_tie_breaker.py
 }
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}

@@ -193,7 +193,7 @@ class Cluster:
                 out, err = process.communicate()
                 raise AssertionError(f"orchestrate {' '.join(words)} did not end:\n{out}\n{err}") from None
         assert isinstance(process.args, list)
-        # test_advice.py holds that every suggested command has it
+        # test_next_step_advice.py holds that every suggested command has it
         named = f"orchestrate -c {process.args[len(self.program) + 1]!s} "
         return Said(process.returncode, out.replace(named, "orchestrate "), err.replace(named, "orchestrate "))
 

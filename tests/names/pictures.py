@@ -12,7 +12,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Direction
 from states.model.state_enums import Layer
 from states.watch.cluster_snapshot import ClusterSnapshot
-from tests.unit.stack_cluster import FENCED, ONE, OTHER, facts_of, loaded, with_layer
+from tests.support.stack_cluster import FENCED, ONE, OTHER, facts_of, loaded, with_layer
 
 NAME = "nas.example.org"
 FIRST, SECOND, SECOND6 = "192.0.2.11", "192.0.2.12", "2001:db8::12"

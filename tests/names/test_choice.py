@@ -16,7 +16,7 @@ from states.model.state_enums import DiskState, Layer, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish, nodes_meant_to_serve
 from tests.names.pictures import configured, picture, without
-from tests.unit.stack_cluster import (
+from tests.support.stack_cluster import (
     CTDB,
     FENCED,
     ONE,

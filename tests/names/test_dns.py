@@ -19,7 +19,7 @@ from orchestrator.config.supervise import ALGORITHMS, NamesSection
 from orchestrator.names import Address, AddressRecordUpdate, NamePublishError
 from orchestrator.names.dns_update import DnsUpdateBackEnd, parse_tsig_secret
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured
-from tests.unit.stack_cluster import PLAIN, loaded
+from tests.support.stack_cluster import PLAIN, loaded
 
 pytestmark = pytest.mark.anyio
 FOREIGN = "198.51.100.7"

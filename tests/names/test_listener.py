@@ -18,7 +18,7 @@ from orchestrator.names.dns_update import DnsUpdateBackEnd
 from orchestrator.supervisor.listeners.dns_updater import DnsUpdater
 from tests.names.lines import Lines
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured, picture, without
-from tests.unit.stack_cluster import ONE, OTHER, away, facts_of
+from tests.support.stack_cluster import ONE, OTHER, away, facts_of
 
 pytestmark = pytest.mark.anyio
 EVERY = {FIRST, SECOND, SECOND6}

@@ -17,8 +17,8 @@ from orchestrator.recovery.print_file_report import _format_timestamp
 from orchestrator.recovery.saved_files import SavedFiles, extract_all_files
 from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.run.journal import Journal, intents_without_outcome, read_records
-from tests.unit.damage import damaged
-from tests.unit.strategies import STEADY
+from tests.support.damage import damaged
+from tests.support.strategies import STEADY
 
 STORED = Path(__file__).parent / "released"
 ARCHIVE = "archives/r0-linux-nas02-cfe0d2b3b1"

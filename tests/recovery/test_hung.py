@@ -16,7 +16,7 @@ from orchestrator.run.journal import Journal, close_unfinished_steps, intents_wi
 from states.model.goal import Direction, Goal
 from states.model.state_enums import ConnectionState, Role
 from states.planning.split_brain_assessment import assess_split_brain
-from tests.unit.test_recovery_rules import NAMES, hung
+from tests.states.test_recovery_rules import NAMES, hung
 
 GOAL = Goal(Direction.UP, (WANTED,), stack=read_stack({}, NAMES))
 

@@ -8,12 +8,12 @@ import anyio
 from attrs import evolve
 
 from fixtures.sim.clock import on_virtual_clock
+from fixtures.sim.layers.stack import SimStack
+from fixtures.sim.layers.stage import QUICK, stack_config
 from fixtures.sim.oracles import Oracles
 from fixtures.sim.past import blank
 from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stack import SimStack
-from fixtures.sim.stack.stage import QUICK, stack_config
 from fixtures.sim.world import World
 from orchestrator.config import ResourceSection
 from orchestrator.config.stack_sections import FilesystemSection, ShareSection

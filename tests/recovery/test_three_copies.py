@@ -21,7 +21,7 @@ from states.planning.plan import build_plan
 from states.planning.split_brain_assessment import build_consent
 from states.planning.split_brain_links import goal_narrowed_to_link
 from states.rules.invariants import find_step_violation
-from tests.unit.test_three_links import ONE, THREE, TWO, seen, unseen, with_side, words, written
+from tests.states.test_three_copies_planning import ONE, THREE, TWO, seen, unseen, with_side, words, written
 
 
 @pytest.fixture
@@ -131,9 +131,7 @@ def test_the_target_of_a_coming_resync_is_not_promoted(config, bitmap, then):
     facts = seen(config, "01-healthy")
     for node in facts.nodes:
         calm = evolve(node.side("r0").identifiers, flags=Identifiers.parse(gi(32, 0, 0)).flags)
-        links = tuple(
-            evolve(one, peer_role=Role.SECONDARY, identifiers=calm) for one in node.side("r0").node_pair_links
-        )
+        links = tuple(evolve(one, peer_role=Role.SECONDARY, identifiers=calm) for one in node.side("r0").links)
         facts = with_side(facts, node.name, role=Role.SECONDARY, peer="", links=links)
     facts = apart(facts, ONE, THREE, ConnectionState.CONNECTING, calm.current, 0, 16)
     facts = apart(facts, THREE, ONE, ConnectionState.CONNECTING, calm.current, bitmap, 0)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from attrs import define, field
 
-from fixtures.sim.rhcs.stack import RhcsStack
-from fixtures.sim.stack.stage import Scene, play
+from fixtures.sim.layers.rhcs.stack import RhcsStack
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config, load

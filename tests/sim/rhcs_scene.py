@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.rhcs.stack import RhcsStack
-from fixtures.sim.stack.stage import Scene, play, stack_config
+from fixtures.sim.layers.rhcs.stack import RhcsStack
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from fixtures.bench_pairs import main
+from tests.bench.many_pairs import main
 
 
 @pytest.mark.parametrize("way", [["--processes", "2"], ["--direct"]])

@@ -9,7 +9,10 @@ import sys
 
 def test_every_event_is_answered() -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "fixtures.bench_repairs", "--events", "3"], capture_output=True, text=True, check=False
+        [sys.executable, "-m", "tests.bench.repair_latency", "--events", "3"],
+        capture_output=True,
+        text=True,
+        check=False,
     )
     found = [float(median) for median in re.findall(r"^  \S.*?  +([\d.]+) ms", done.stdout, re.MULTILINE)]
     assert done.stdout.startswith("3 faults;"), done.stderr

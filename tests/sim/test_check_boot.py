@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.stage import Scene, play
+from fixtures.sim.layers.stage import Scene, play
 from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node import boot, look
 from states.advice.boot_facts import BootFacts

@@ -12,7 +12,7 @@ import anyio
 import pytest
 from attrs import define, field
 
-from fixtures.sim.coreutils_firewall import NftChain, Packet
+from fixtures.sim.coreutils.firewall import NftChain, Packet
 from fixtures.sim.machine import Finished, Machine, Module
 from orchestrator.layers.firewall.parse import firewall_state_of_port
 from states.model.state_enums import Layer

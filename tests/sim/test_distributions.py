@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import pytest
 
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.machine import Machine
 from fixtures.sim.runs import Said
-from fixtures.sim.stack.stage import Scene, play
 from tests.os_releases import RHEL_9, SLES_15
 
 

@@ -21,7 +21,7 @@ from states.model.facts import DrbdGeneration
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
 from tests.sim.drbd_stage import BOTH, Stage, run
-from tests.unit.captures import captured
+from tests.support.captures import captured
 
 V84, V9 = BOTH
 C, D, R = ConnectionState, DiskState, ReplicationState

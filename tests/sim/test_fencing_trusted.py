@@ -7,9 +7,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import service_config
 from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.serving import service_config
 from orchestrator.cli import check, fence
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.fence import FenceDeviceSection

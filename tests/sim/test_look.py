@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner

@@ -12,10 +12,10 @@ from attrs import evolve
 
 from fixtures.search.crash import End, Ran, play
 from fixtures.sim.clock import on_virtual_clock, sleep
+from fixtures.sim.layers.stage import Scene, stack_config
+from fixtures.sim.layers.stage import play as play_scene
 from fixtures.sim.managers import SimManager
 from fixtures.sim.runs import KILLED, Operator
-from fixtures.sim.stack.stage import Scene, stack_config
-from fixtures.sim.stack.stage import play as play_scene
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo, World

@@ -12,8 +12,8 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
+from fixtures.sim.layers.stage import Scene
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene
 from orchestrator.config import Config
 from orchestrator.config.supervise import NamesSection
 from orchestrator.supervisor.listeners.dns_updater import DnsUpdater

@@ -8,7 +8,7 @@ import sys
 SCRIPT = """
 import fixtures.sim.seeds as seeds
 seeds.NAMES = ("fs1.example.com", "fs2.example.com")  # before anybody takes them from there
-from fixtures.sim.stack.stage import Scene, play
+from fixtures.sim.layers.stage import Scene, play
 
 async def act(scene: Scene) -> None:
     print((await scene.up()).code, (await scene.down()).code, *scene.operator.world.config.names)

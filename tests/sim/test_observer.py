@@ -12,8 +12,8 @@ import anyio
 import pytest
 from attrs import evolve
 
+from fixtures.sim.layers.stage import QUICK, Scene, play
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import QUICK, Scene, play
 from fixtures.sim.transport import Fault, SimTransport
 from fixtures.sim.world import Tempo
 from orchestrator.errors import LeaseHeldError

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.stage import Scene, play, stack_config
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
 from orchestrator.node import look
 from orchestrator.node import steps as node_steps

@@ -7,8 +7,8 @@ import anyio
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import UNITS, service_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.serving import UNITS, service_config
 from orchestrator.config.supervise import SuperviseSection
 from states.model.alarm import Severity
 from states.model.remedy import ManualTaskKind

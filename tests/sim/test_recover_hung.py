@@ -9,10 +9,10 @@ import anyio
 import pytest
 from attrs import define, evolve, field
 
+from fixtures.sim.layers.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.runs import Said
 from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config

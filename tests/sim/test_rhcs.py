@@ -12,11 +12,11 @@ from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd.kernel import Written
-from fixtures.sim.rhcs.stack import RhcsStack
+from fixtures.sim.layers.rhcs.stack import RhcsStack
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.runs import Life, Said
 from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo
 from orchestrator.cli.common import look_at_all_nodes

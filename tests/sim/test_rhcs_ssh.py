@@ -125,7 +125,7 @@ async def test_up_then_nothing_then_down(tmp_path: Path) -> None:
 
 
 async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
-    """Both sides wrote while they did not hear each other. Blocks are saved in test_save.py and in the lab
+    """Both sides wrote while they did not hear each other. Blocks are saved in test_save_blocks.py and in the lab
     (test_sysv.py): the simulator has no device mapper, through which they are read, and no bitmap on disk: no file is
     named."""
     async with pair(tmp_path, "a forced dump") as nodes:

@@ -7,11 +7,11 @@ import anyio
 import pytest
 from attrs import evolve
 
-from fixtures.sim.rhcs.services import MANAGED
-from fixtures.sim.rhcs.stack import RhcsStack
+from fixtures.sim.layers.rhcs.services import MANAGED
+from fixtures.sim.layers.rhcs.stack import RhcsStack
+from fixtures.sim.layers.stage import Scene
 from fixtures.sim.runs import Said
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.drbd.files import render_resource_file

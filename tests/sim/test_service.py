@@ -8,10 +8,10 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd import kernel
+from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE, ServiceStack, service_config
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.runs import Life
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, ServiceStack, service_config
-from fixtures.sim.stack.stage import Scene, play
 from orchestrator.config.service_move_goal import goal_for_service_move
 
 ONE, OTHER = NAMES

@@ -7,8 +7,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.checks import Clients
-from fixtures.sim.stack.serving import UNITS, service_config
+from fixtures.sim.layers.service.health_checks import Clients
+from fixtures.sim.layers.service.serving import UNITS, service_config
 from orchestrator.config.service_checks import CheckSection
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.run_health_checks import add_health_check_results

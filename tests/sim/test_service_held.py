@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.serving import UNITS, WHERE, service_config
+from fixtures.sim.layers.service.serving import UNITS, WHERE, service_config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from tests.sim.test_service import served
 from tests.sim.test_service_quorum import replication, voted

@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.serving import WHERE
+from fixtures.sim.layers.service.serving import WHERE
 from orchestrator.config.service_move_goal import goal_for_service_move
 from tests.sim.test_service import OTHER, served
 from tests.sim.test_service_supervised import supervised

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.stack.serving import service_config
+from fixtures.sim.layers.service.serving import service_config
 from orchestrator.config import NodeSection
 from orchestrator.config.load import apply_service_defaults
 from tests.sim.test_service_supervised import supervised, until_answered

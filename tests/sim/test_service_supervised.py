@@ -10,8 +10,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import UNITS, service_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.serving import UNITS, service_config
 from fixtures.sim.supervising import Watchman
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fixtures.sim.stack.stage import Scene, play
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from orchestrator.remote_command import Command
 from orchestrator.transport import CommandExited, Outcome, TransportFailure

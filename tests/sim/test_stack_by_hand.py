@@ -10,8 +10,8 @@ from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd.kernel import Written
+from fixtures.sim.layers.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import pytest
 
+from fixtures.sim.layers.fencing.parting import Parting, parting
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.parting import Parting, parting
-from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner

@@ -6,10 +6,10 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from fixtures.sim.layers.gfs2.contents import FileSystem, content_of, token_of
+from fixtures.sim.layers.gfs2.volumes import HEAD
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.runs import Life
-from fixtures.sim.stack.contents import FileSystem, content_of, token_of
-from fixtures.sim.stack.stage import Scene, play, stack_config
-from fixtures.sim.stack.volumes import HEAD
 from orchestrator.config import Config
 from states.rules import stack_layers as stack_rules
 

@@ -10,9 +10,9 @@ import anyio
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd.kernel import Written
+from fixtures.sim.layers.fencing.shooting import Bmc
+from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.machine import Finished
-from fixtures.sim.stack.shooting import Bmc
-from fixtures.sim.stack.stage import Scene, play
 from states.model.state_enums import DiskState
 
 CAPTURES = Path(__file__).parents[2] / "fixtures" / "captures" / "stack"

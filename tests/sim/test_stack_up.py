@@ -9,10 +9,10 @@ import anyio
 import pytest
 from attrs import evolve
 
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.machine import Call
 from fixtures.sim.runs import KILLED, Life, Said
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene, play, stack_config
 from orchestrator.config.stack_sections import NfsSection
 
 STARTS = (

@@ -17,8 +17,8 @@ from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd import kernel
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene, play, stack_config
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.config import Config

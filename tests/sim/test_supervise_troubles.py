@@ -13,8 +13,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.stage import Scene, stack_config
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene, stack_config
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.config.supervise import SuperviseSection
@@ -24,8 +24,8 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.supervisor import repair_history_from_journal
 from states.advice.serving_summary import ServingState, summarize_serving
 from states.watch.cluster_snapshot import ClusterSnapshot
+from tests.run.test_journal import file_size_limit
 from tests.sim.test_supervise import supervised, until_whole, until_whole_again
-from tests.unit.test_journal import file_size_limit
 
 SOMEBODY = "somebody:9:9"
 

@@ -22,8 +22,8 @@ import anyio
 import pytest
 from attrs import define
 
+from fixtures.sim.layers.stage import Scene
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.stage import Scene
 from orchestrator.cli.watch import WatchDisplay
 from orchestrator.render import make_console
 from tests.sim.test_observer import Watched, watching

@@ -8,9 +8,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE, service_config
 from fixtures.sim.machine import Call
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.stack.serving import ADDRESS, UNITS, WHERE, service_config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.goal import Direction
 from tests.sim.test_service import on, served

@@ -11,7 +11,7 @@ import pytest
 
 from fixtures.torture.history import Alert, ClientLog, History, KernelState, Sighting, Span, StatusRun, Write
 from fixtures.torture.judge import both_served, findings, missing_writes, untold_outages, untrue_statuses
-from tests.unit.test_rooms import named
+from tests.project.test_rooms import named
 
 ROOT = Path(__file__).parents[2]
 SERVES = KernelState("Primary", "Connected", "UpToDate", True, ("10.99.0.50",))

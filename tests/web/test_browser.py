@@ -17,8 +17,8 @@ from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBo
 from states.model.facts import ClusterFacts
 from states.model.state_enums import ConnectionState, Layer
 from states.watch.cluster_snapshot import StateTransition
-from tests.telling.pictures import SPLIT, START, cluster, picture
-from tests.unit.stack_cluster import ONE, OTHER, facts_of, off, with_layer, with_side
+from tests.supervisor.pictures import SPLIT, START, cluster, picture
+from tests.support.stack_cluster import ONE, OTHER, facts_of, off, with_layer, with_side
 
 EVIL = "<img src=x onerror=alert(1)>"
 

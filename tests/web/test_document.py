@@ -26,8 +26,8 @@ from states.model.goal import Direction, RunLedger, RunState
 from states.model.state_enums import Layer, Role
 from states.watch.alarms import cluster_alarms
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
-from tests.telling.pictures import picture
-from tests.unit.stack_cluster import ONE, OTHER, SERVICE, facts_of, loaded, with_layer, with_side
+from tests.supervisor.pictures import picture
+from tests.support.stack_cluster import ONE, OTHER, SERVICE, facts_of, loaded, with_layer, with_side
 
 GOLDEN = Path(__file__).with_name("situations.txt")
 UP = [each for each in situations() if each.goal.direction is Direction.UP]

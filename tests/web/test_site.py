@@ -30,8 +30,8 @@ from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServe
 from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from orchestrator.web.site import static_file_names
-from tests.telling.pictures import SPLIT, START, cluster, picture
-from tests.unit.stack_cluster import away, facts_of
+from tests.supervisor.pictures import SPLIT, START, cluster, picture
+from tests.support.stack_cluster import away, facts_of
 
 pytestmark = pytest.mark.anyio
 PASSWORD = "correct horse battery"  # noqa: S105 - of a server that lives as long as its test

@@ -38,7 +38,8 @@ class Heartbeat:
 
 @frozen
 class OtherSupervisorFound:
-    """Another supervisor watches this node already. `who`: see `who_we_are`; "" for a version that does not say."""
+    """Another supervisor watches this node already. `who`: see `describe_this_run`; "" for a version that does not
+    say."""
 
     node: str
     holder: str

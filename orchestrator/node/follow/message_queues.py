@@ -46,7 +46,7 @@ class NodeMessageQueues:
     _news: anyio.Event = field(factory=anyio.Event)
 
     def put_line(self, said: FollowerMessage | UnparsedDrbdLine) -> bool:
-        """Add a line. If the queue is full, replace all of it by a Gap and return False."""
+        """Add a line. If the queue is full, replace all of it by a StreamBroken and return False."""
         queue = self._queues.setdefault(said.node, deque())
         room = len(queue) < MAX_QUEUED_LINES
         if room:
@@ -84,7 +84,7 @@ class NodeMessageQueues:
             await self._news.wait()
 
     def take_batch(self) -> list[Message]:
-        """Take all answers, and up to BATCH lines of each node."""
+        """Take all answers, and up to BATCH_LINES lines of each node."""
         found: list[Message] = [*self._answers]
         self._answers.clear()
         for queue in self._queues.values():

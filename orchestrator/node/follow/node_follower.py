@@ -44,8 +44,8 @@ SCRIPT = f"{SWEEP_SCRIPT}\n{FOLLOW_SCRIPT}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'
 """bash, if there is one, because it can wait a second without starting a process. Else any sh."""
 HEARTBEAT_SECONDS, QUICK_HEARTBEAT_SECONDS = 3, 1
-"""Seconds between two signs of life of a follower. `QUICK_BEAT`: where another node takes over from one that is
-lost."""
+"""Seconds between two signs of life of a follower. `QUICK_HEARTBEAT_SECONDS`: where another node takes over from one
+that is lost."""
 IGNORE_OLD_LOG_SECONDS = 2.0
 """Seconds after the start in which log lines are old, because dmesg first prints what it has. A full look finds
 what matters of them."""
@@ -61,7 +61,7 @@ NO_HOLDER = "-"
 
 @frozen
 class FollowerSettings:
-    """What a follower has to report. `holder`: the name for the lock, or NOBODY. `services`: systemd units whose
+    """What a follower has to report. `holder`: the name for the lock, or NO_HOLDER. `services`: systemd units whose
     processes are compared every `sweep` seconds. `units`: those whose lines in the journal are passed on. `beat`:
     seconds between two signs of life. `places`: where services are mounted. `digest`: of the holder's cluster.toml."""
 

@@ -37,7 +37,7 @@ MAX_QUEUED_ALERTS = 200
 """Alerts that may wait for one channel. If there are more, the least severe and oldest are dropped, and the next
 message says how many."""
 MESSAGE_GAP_SECONDS = (1.0, 2.0, 5.0, 10.0, 30.0, 60.0)
-"""Seconds between two messages of one channel. They grow with each message, and start again after QUIET seconds
+"""Seconds between two messages of one channel. They grow with each message, and start again after QUIET_SECONDS
 without one."""
 QUIET_SECONDS = 300.0
 PAUSES = (1.0, 2.0, 5.0, 10.0, 30.0, 60.0)
@@ -379,7 +379,8 @@ def load_alert_state(
     memory: Path, now: float, log: Any
 ) -> tuple[tuple[ActiveAlarm, ...], dict[str, tuple[Alert, ...]]]:
     """Read the alarms that were raised when the supervisor ended, and the unsent alerts. An alarm counts as
-    cleared after GRACE at the earliest. If the file cannot be read, that is logged and its alarms are sent again."""
+    cleared after STARTUP_GRACE_SECONDS at the earliest. If the file cannot be read, that is logged and its alarms are
+    sent again."""
     try:
         found = _check_state_version(json.loads(memory.read_bytes()))
         standing = tuple(_raised_alarm_from_json(now, **row) for row in found["standing"])

@@ -20,8 +20,8 @@ def create_listeners(
     config: Config, board: PictureBoard | None, clock: Callable[[], float], log: Any, memory: Path | None = None
 ) -> tuple[PictureListener, ...]:
     """The listeners of one cluster. `board`: the process's, None where nobody may ask for metrics; `log`: a structlog
-    logger (`orchestrator.logs.Told`); `memory`: the file in which standing alarms outlive a restart; `clock`: seconds
-    since the epoch.
+    logger (`orchestrator.logs.BackgroundLogWriter`); `memory`: the file in which standing alarms outlive a restart;
+    `clock`: seconds since the epoch.
     """
     name, section = config.cluster.name, config.supervise.alerts
     told: list[PictureListener] = [LogListener(name, log, config.path.absolute()), ResyncStallAlarms()]

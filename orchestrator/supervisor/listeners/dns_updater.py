@@ -30,8 +30,8 @@ from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choos
 RETRY_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0)
 """Seconds before a failed attempt is repeated. The last value is repeated. A new choice is tried at once."""
 REPUBLISH_SOON_SECONDS, REPUBLISH_SECONDS = 10.0, 300.0
-"""Seconds until the same records are published again, in case somebody has changed them. `SOON` after a failure,
-because the server may have carried out an abandoned attempt after the one that followed it."""
+"""Seconds until the same records are published again, in case somebody has changed them. `REPUBLISH_SOON_SECONDS` after
+a failure, because the server may have carried out an abandoned attempt after the one that followed it."""
 
 
 class DnsUpdater:

@@ -17,8 +17,8 @@ _LEVEL = {Severity.NOTICE: "info", Severity.WARNING: "warning", Severity.CRITICA
 
 
 class LogListener:
-    """A Listener. `log`: a structlog logger, such as `orchestrator.logs.Told` has. `file`: the cluster.toml that
-    commands name."""
+    """A Listener. `log`: a structlog logger, such as `orchestrator.logs.BackgroundLogWriter` has. `file`: the
+    cluster.toml that commands name."""
 
     def __init__(self, cluster: str, log: Any, file: Path | None = None) -> None:
         self._file = file

@@ -73,8 +73,8 @@ GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
     "orchestrate_alarm": ("1 for each raised alarm", ("cluster", "alarm", "about", "severity")),
 }
 COUNTERS: dict[str, str] = {
-    # `Picture.counts` by name; each is exported as orchestrate_NAME_total{cluster}. A name not listed has only its name
-    # for a help text.
+    # `ClusterSnapshot.counts` by name; each is exported as orchestrate_NAME_total{cluster}. A name not listed has only
+    # its name for a help text.
     "lines": "Lines received from the nodes",
     "events": "Events of DRBD",
     "logged": "Relevant lines of kernel log and journal",

@@ -34,12 +34,12 @@ class VerifyAlarms:
 
     @property
     def alarms(self) -> tuple[Alarm, ...]:
-        """See Complains."""
+        """See ListenerWithAlarms."""
         return tuple(blocks_differ_alarm(found) for found in self.last_verify_results if found.blocks)
 
     @property
     def counts(self) -> Mapping[str, int]:
-        """See Complains."""
+        """See ListenerWithAlarms."""
         return {}
 
     async def run(self) -> None:

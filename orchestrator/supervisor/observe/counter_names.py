@@ -1,4 +1,4 @@
-"""Names of the totals in `Picture.counts`: how many lines, events and looks there were since the start."""
+"""Names of the totals in `ClusterSnapshot.counts`: how many lines, events and looks there were since the start."""
 
 from __future__ import annotations
 

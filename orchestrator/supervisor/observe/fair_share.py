@@ -32,7 +32,7 @@ class FairShareScheduler:
         return ClusterTurn(self, cluster, news)
 
     async def acquire_turn(self, cluster: str, news: Callable[[], int]) -> None:
-        """Wait for the turn. `turn` also ends it."""
+        """Wait for the turn. `turn_context` also ends it."""
         if self.taken:
             began = anyio.current_time()  # the longer it waits, the earlier its turn comes
             await self._wait_in_queue(

@@ -1,7 +1,7 @@
 """Events of every node in, one picture of the cluster out. It changes nothing, and decides nothing but when to look.
 
     observer = Observer(remote, goal, clock=wall_clock)
-    await observer.run(tell)            # tell(Picture), whenever something has changed
+    await observer.run(tell)            # tell(ClusterSnapshot), whenever something has changed
 
 What DRBD pushes is folded at once. What else a node says only means that it has to be looked at: a machine moves by
 what was seen. A broken stream means a look, too; until it is there the node's facts are not fresh.
@@ -91,7 +91,7 @@ def _discard_record(**record: Any) -> None:
 
 @define(eq=False)
 class Observer:
-    """Watches one cluster. `holder`: the supervisor, of which there may be one at a time; NOBODY only looks, at any
+    """Watches one cluster. `holder`: the supervisor, of which there may be one at a time; NO_HOLDER only looks, at any
     time. `clock`: seconds since the epoch. `write` takes notes for the journal. `ledger`: what earlier runs knew; kept
     up to date."""
 

@@ -1,0 +1,97 @@
+"""What `status` says while something hangs: since when, why, and what to type."""
+
+from __future__ import annotations
+
+import io
+import re
+from pathlib import Path
+
+import pytest
+from attrs import evolve
+
+from orchestrator.cli.status import status_to_json
+from orchestrator.config import Config
+from orchestrator.render import print_status_and_next_step
+from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
+from states.model.state_enums import ConnectionState, Layer
+from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
+
+
+def frozen(config: Config, said: str = "") -> ClusterFacts:
+    """One node waits until the other is off; both times are its own clock's."""
+    seen = away(facts_of(config))
+    node = seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "its lockspace is stopped", 570.0))
+    node = node.with_side("r0", evolve(node.side("r0"), connection=ConnectionState.CONNECTING))
+    return seen.with_node(evolve(node, ended=600.0, fencing=(PendingFenceFact(OTHER, 566.0, said),)))
+
+
+def drawn(config: Config, facts: ClusterFacts) -> str:
+    out = io.StringIO()
+    print_status_and_next_step(config, facts, out)
+    return out.getvalue()
+
+
+def test_what_hangs_and_who_waits_for_whom_is_said_with_the_time(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    text = drawn(config, frozen(config, "fence_ipmilan off failed: Unable to connect"))
+    assert re.search(rf"{ONE}: mount opt is Hung since \d\d:\d\d:\d\d UTC \(30 s\): its lockspace is stopped", text), (
+        text
+    )
+    assert re.search(
+        rf"{ONE} waits until {OTHER} is off, since \S+ UTC \(34 s\): fence_ipmilan off failed: Unable to connect\n",
+        text,
+    )
+    assert f"orchestrate fence-ack {OTHER}" in text
+
+
+def test_where_no_agent_failed_the_human_is_asked(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    text = drawn(config, frozen(config))
+    assert text.endswith(f"type next: orchestrate fence {OTHER}\n")
+
+
+def test_a_healthy_cluster_waits_for_nobody(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    text = drawn(config, facts_of(config))
+    assert "waits until" not in text
+    assert "Hung" not in text
+
+
+def test_a_layer_that_is_down_because_of_a_lower_one_is_explained_only_on_demand(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    facts = with_layer(facts_of(config), "dlm", Layer.DOWN, "dlm does not run", (ONE,))
+    facts = with_layer(facts, "lvmlockd", Layer.DOWN, "no locks", (ONE,))
+    assert f"{ONE}: dlm is Down: dlm does not run" in drawn(config, facts)
+    assert "no locks" not in drawn(config, facts)
+    out = io.StringIO()
+    print_status_and_next_step(config, facts, out, why=True)
+    assert f"{ONE}: lvmlockd is Down: no locks" in out.getvalue()
+
+
+def test_scripts_are_told_the_same(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    document = status_to_json(config, frozen(config, "no answer"), {})
+    nodes = document["nodes"]
+    assert isinstance(nodes, dict)
+    assert nodes[ONE]["not_up"]["mount opt"] == "its lockspace is stopped"
+    assert nodes[OTHER]["not_up"] == {}
+    assert nodes[ONE]["hung"] == {"mount opt": {"why": "its lockspace is stopped", "seconds": 30.0}}
+    assert nodes[ONE]["fencing"] == [{"node": OTHER, "seconds": 34.0, "said": "no answer"}]
+    assert nodes[OTHER]["hung"] == {}
+
+
+class Terminal(io.StringIO):
+    """It has as many columns as $COLUMNS says."""
+
+    def isatty(self) -> bool:
+        return True
+
+
+def test_on_eighty_columns_both_nodes_have_their_whole_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    config, out = loaded(tmp_path), Terminal()
+    print_status_and_next_step(config, facts_of(config), out)
+    row = next(line for line in out.getvalue().splitlines() if "DualPrimary" in line)
+    assert ONE in row
+    assert all(word in out.getvalue() for word in (OTHER, "Connected", "UpToDate"))
+    assert "…" not in out.getvalue()

@@ -1,0 +1,165 @@
+"""A service's mount on this machine's kernel: whether it takes writes, who uses it, and its empty mount point."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+
+import pytest
+from attrs import define
+
+from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.service.parse import service_layer_fact
+from orchestrator.text.output_sections import OutputSections
+from states.model.state_enums import Layer
+from tests.layers.service.test_scripts import SCRIPT, run
+
+pytestmark = pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("losetup", "chattr", "setpriv"))),
+    reason="it needs root, loop devices, chattr and setpriv",
+)
+SHUT_DOWN = "python3 -c \"import fcntl, os, struct; fcntl.ioctl(os.open('$M', 0), 0x8004587d, struct.pack('I', 2))\""
+"""FS_IOC_SHUTDOWN without writing the journal, as after an error of the device."""
+
+
+@define
+class Node:
+    """A loop device that stands for DRBD's. Each script has mounts, processes and a /run of its own, which end with
+    it."""
+
+    minor: int
+    folder: str
+
+    @property
+    def where(self):
+        return f"{self.folder}/at"
+
+    def call(self, words, where=None, mounted=True):
+        before = (
+            "mount -t tmpfs run /run; mount --make-rshared /; is_primary() { :; }; is_suspended() { return 1; }\n"
+            f"SEALS={self.folder}/sealed D=/dev/drbd{self.minor} M={where or self.where} T={self.folder}\n"
+            f"see() {{ look_service x {self.minor} $D $M - -; }}; attach() {{ mount_service {self.minor} $M noatime "
+            "$D; }\n"
+            "logger() { :; }; is_stranger() { :; }\n"
+        )
+        script = f"{SCRIPT}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
+        return run("unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", script)
+
+    def layer(self, kind, words, **how):
+        one = ExpectedService("x", self.minor, "", self.where, "", "", ())
+        return service_layer_fact(f"{kind} x", OutputSections.parse(self.call(f"{words}\nsee; say end 1", **how)), one)
+
+
+@pytest.fixture
+def node(tmp_path):
+    disk, made = tmp_path / "disk", Node(2000 + os.getpid() % 1000, str(tmp_path))
+    with disk.open("wb") as file:
+        file.truncate(32 << 20)
+    try:
+        loop = run("losetup", "-f", "--show", str(disk)).strip()
+    except AssertionError as error:
+        pytest.skip(f"no loop device: {error}")
+    try:
+        run("cp", "-a", loop, f"/dev/drbd{made.minor}")
+        run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", loop)
+        yield made
+    finally:
+        subprocess.run(["chattr", "-R", "-f", "-i", made.where], capture_output=True)
+        run("losetup", "-d", loop)
+        run("rm", "-f", f"/dev/drbd{made.minor}")
+
+
+def test_a_look_writes_nothing_to_the_file_system(node):
+    said = node.call(
+        "state() { sync -f $M; stat -c '%u %x %y %z' $M; cksum <$T/disk; }\n"
+        'a=$(state); see; [ "$a" = "$(state)" ] && echo same'
+    )
+    assert {"used", "same"} <= set(said.split())
+
+
+def test_a_file_system_that_has_shut_down_is_failed_whatever_its_options_say(node):
+    said = node.call(f"{SHUT_DOWN}; mounted_at $M; mount_health $M $D")
+    assert said == "refuses Input/output error\n"
+    assert node.layer("mount", SHUT_DOWN).state is Layer.FAILED
+
+
+def test_a_full_file_system_is_up_and_says_so(node):
+    assert node.layer("mount", "").used < 10
+    fact = node.layer("mount", "cat /dev/zero >$M/large 2>/dev/null")
+    assert (fact.state, fact.used) == (Layer.UP, 100)
+
+
+def test_a_frozen_file_system_holds_no_look_and_hangs_after_a_minute(node):
+    trial = f"/run/orchestrate.trial.drbd{node.minor}"
+    said = node.call(f"fsfreeze -f $M; see; echo -100 >{trial}.since; see; fsfreeze -u $M; see")
+    first, second = (int(line.split()[1]) for line in said.splitlines() if line.startswith("waits"))
+    assert (first, second > 60, "used" in said) == (0, True, True)
+
+
+@pytest.mark.parametrize("path", ["link/at", "/at"])
+def test_a_mount_is_found_behind_a_link_or_two_slashes(node, tmp_path, path):
+    (tmp_path / "link").symlink_to(tmp_path)
+    assert node.layer("mount", "", where=f"{tmp_path}/{path}").state is Layer.UP
+    assert node.layer("mount", "unmount_service $M", where=f"{tmp_path}/{path}").state is Layer.DOWN
+
+
+@pytest.mark.parametrize("mounted", [False, True])
+def test_an_empty_mount_point_takes_no_write_until_it_is_unsealed(node, tmp_path, mounted):
+    (tmp_path / "at/share").mkdir(parents=True)
+    assert node.layer("sealed", "", mounted=mounted).state is Layer.DOWN
+    assert node.layer("sealed", "seal $M", mounted=mounted).state is Layer.UP
+    tried = "for file in $M/a $M/share/a; do touch $file 2>/dev/null && echo written; done"
+    assert node.call(tried, mounted=False) == ""
+    assert node.call(f"mkdir $M/share; {tried}").split() == ["written"] * 2
+    assert node.call(f"unseal $M; {tried}", mounted=False).split() == ["written"] * 2
+
+
+def test_a_mount_point_that_cannot_be_sealed_is_a_note(node):
+    fact = node.layer("sealed", "mkdir $T/ram; mount -t ramfs ram $T/ram; M=$T/ram/at; seal $M", mounted=False)
+    assert (fact.state, "cannot be protected" in fact.detail, len(fact.notes)) == (Layer.UP, True, 1)
+
+
+READY = "await 10 test -e $T/ready"
+MAPS = (
+    "import ctypes, os, time; file = os.open('$M/f', 0); ctypes.CDLL(None).mmap(None, 1, 1, 1, file, 0); "
+    "os.close(file); open('$T/ready', 'w'); time.sleep(60)"
+)
+USERS = {
+    "a shell": (f"(cd $M; touch $T/ready; exec sleep 60) & {READY}", "uses"),
+    "one that ignores SIGTERM": (f"(trap '' TERM; cd $M; touch $T/ready; exec sleep 60) & {READY}", "uses"),
+    "a mapped file": (f'echo x >$M/f; python3 -c "{MAPS}" & {READY}', "/at/f"),
+    "a bind mount": ("mkdir $T/bound $M/in; mount --bind $M/in $T/bound", "/bound is mounted from it"),
+    "a shell in a bind mount": (
+        f"mkdir $T/bound; mount --bind $M $T/bound; (cd $T/bound; touch $T/ready; exec sleep 60) & {READY}",
+        "uses",
+    ),
+    "a mount below it": ('mkdir "$M/a b"; mount -t tmpfs below "$M/a b"', "/at/a b is mounted from it or below it"),
+    "a loop device": ("truncate -s 1M $M/image; losetup -f $M/image", "is a file in it"),
+    "a container": (f'unshare -m sh -c "touch $T/ready; exec sleep 60" & {READY}', "a copy of the mount"),
+}
+
+
+@pytest.mark.parametrize("user", USERS)
+def test_a_user_refuses_a_typed_stop_and_is_ended_by_a_forced_one(node, user):
+    start, named = USERS[user]
+    free = "python3 -c \"import os; os.open('$D', os.O_EXCL)\""
+    said = node.call(f"{start}\nnobody_in $M || echo refused; free_device $D >/dev/null && await 5 {free} && echo free")
+    assert named in said
+    assert said.split()[-2:] == ["refused", "free"]
+
+
+def test_a_forced_stop_frees_the_device_of_a_frozen_file_system(node):
+    assert (
+        node.call("fsfreeze -f $M; free_device $D && python3 -c \"import os; os.open('$D', os.O_EXCL)\" && echo free")
+        == "free\n"
+    )
+
+
+def test_a_copy_that_goes_with_the_mount_is_nobody(node):
+    """Each unit with PrivateTmp has one."""
+    said = node.call(
+        f'unshare -m --propagation slave sh -c "touch $T/ready; exec sleep 60" & {READY}\n'
+        "nobody_in $M && free_device $D && kill -0 $! && echo spared"
+    )
+    assert said == "spared\n"

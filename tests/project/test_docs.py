@@ -1,0 +1,232 @@
+"""The pages say what the program knows: keys, rules, commands, exit codes, and every place an error message points to.
+
+`python -m tests.project.test_docs` writes the tables of layers again (part of `make docs`).
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import click
+import pytest
+from attrs import fields
+
+from orchestrator import config
+from orchestrator.cli import COMMANDS, cli
+from orchestrator.config import service as service_config
+from orchestrator.config import stack_sections as stack_config
+from orchestrator.config import supervise as supervise_config
+from states.diagnosis.stuck_refusals import WAY_OUT
+from states.model import distributions
+from states.model.goal import RefusalKind
+from states.model.profiles import MODERN, NFS, RHCS, SAMBA_LAYERS, LayerSpec
+from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
+from states.rules.invariants import RULES
+from states.rules.stack_layers import LAYER_RULES
+
+ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
+README = ROOT / "README.md"
+PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md")))
+SECTIONS = {
+    config.ClusterSection: "[cluster]",
+    config.SshSection: "[ssh]",
+    config.NodeSection: "[node.NAME]",
+    config.ResourceSection: "[resource.NAME]",
+    config.ResyncSection: "[resource.NAME.resync]",
+    config.VolumeSection: "[resource.NAME.volume.N]",
+    supervise_config.SuperviseSection: "[supervise]",
+    supervise_config.AlertsSection: "[supervise.alerts]",
+    stack_config.FenceSection: "[node.NAME.fence]",
+    stack_config.CorosyncSection: "[corosync]",
+    supervise_config.NamesSection: "[supervise.names]",
+    supervise_config.PageSection: "[supervise.page]",
+    stack_config.FilesystemSection: "[filesystem.NAME]",
+    stack_config.ShareSection: "[share.NAME]",
+    stack_config.SambaSection: "[samba]",
+    stack_config.NfsSection: "[nfs]",
+    service_config.ServiceSection: "[service.NAME]",
+}
+SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
+TABLE_OF_NAMES = re.compile(r"(?<=^<!-- names -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
+TABLE_OF_LAYERS = re.compile(r"(?<=^<!-- layers -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
+
+
+def slug(heading: str) -> str:
+    """The anchor a heading gets on a forge."""
+    kept = re.sub(r"[^\w\- ]", "", heading.lower())
+    return kept.replace(" ", "-")
+
+
+def anchors(page: Path) -> set[str]:
+    text = re.sub(r"^```.*?^```$", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
+    return {slug(heading) for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
+
+
+def section(page: str, heading: str) -> str:
+    """The text below one heading."""
+    found = re.search(
+        rf"^(#+) {re.escape(heading)}\n(.*?)(?=^#|\Z)", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL
+    )
+    assert found is not None, f"{page} has no heading {heading!r}"
+    return found[2]
+
+
+def default_words(value: object) -> str:
+    """A default as the tables write it."""
+    if isinstance(value, bool):
+        return f"`{str(value).lower()}`"
+    return f'`"{value}"`' if isinstance(value, str) else f"`{value}`"
+
+
+@pytest.mark.parametrize("kind", SECTIONS, ids=lambda kind: kind.__name__)
+def test_every_key_is_described_with_its_default(kind: type) -> None:
+    rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]+) \|", section("configuration.md", SECTIONS[kind]), re.MULTILINE))
+    sections = ("resync", "fence", "alerts", "names", "page", "volume", "check")  # of their own
+    known = [one for one in fields(kind) if one.name not in sections]
+    assert list(rows) == [one.name for one in known]
+    for one in known:
+        simple = one.default is None or isinstance(one.default, str | int | float)
+        if simple:
+            assert rows[one.name].strip() == default_words(one.default), one.name
+
+
+def test_the_examples_are_good_configurations(tmp_path: Path) -> None:
+    for page in (README, DOCS / "configuration.md"):
+        for number, text in enumerate(re.findall(r"^```toml\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)):
+            path = tmp_path / f"{page.stem}{number}.toml"
+            path.write_text(text)
+            assert config.load(path).node_names == ("linux-nas01", "linux-nas02")
+
+
+def names_of_refusals() -> set[str]:
+    """Every name that can stand behind `(rule ...)`."""
+    literal = re.compile(r"Refused\(\s*\"([a-z-]+)\"")
+    found = {name for path in SOURCES for name in literal.findall(path.read_text())}
+    found |= {name for path in SOURCES for name in re.findall(r"LayerViolation\(\s*\"([a-z-]+)\"", path.read_text())}
+    return (
+        found
+        | set(RULES)
+        | {rule.name for rule in LAYER_RULES}
+        | {rule for way in (WAY_OUT, LAYER_WAY_OUT) for rule, _ in way.values()}
+    )
+
+
+def test_every_rule_is_described() -> None:
+    described = re.findall(r"^\| `([a-z-]+)` \|", (DOCS / "safety.md").read_text(), re.MULTILINE)
+    assert sorted(described) == sorted({*names_of_refusals(), "no-row"})
+
+
+@pytest.mark.parametrize("path", SOURCES, ids=lambda path: str(path.relative_to(ROOT)))
+def test_every_place_a_message_points_to_is_there(path: Path) -> None:
+    for page, heading in re.findall(r"(docs/[\w-]+\.md)(?:, `([\w ]+)`)?", path.read_text()):
+        if page == "docs/machines.md":
+            continue  # drawn by `make docs`, with a test of its own
+        assert (ROOT / page).exists(), page
+        if heading:
+            assert slug(heading) in anchors(ROOT / page), heading
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_every_link_leads_somewhere(page: Path) -> None:
+    for target in re.findall(r"\]\(([^)\s]+)\)", page.read_text()):
+        file, _, anchor = target.partition("#")
+        if file.startswith(("http:", "https:")):
+            continue
+        there = (page.parent / file).resolve() if file else page
+        if there.name == "machines.md":
+            continue
+        assert there.exists(), target
+        assert not anchor or anchor in anchors(there), target
+
+
+def test_every_command_and_option_is_described() -> None:
+    assert set(re.findall(r"^## ([a-z-]+)$", (DOCS / "commands.md").read_text(), re.MULTILINE)) == set(COMMANDS)
+    for name in COMMANDS:
+        command = cli.get_command(click.Context(cli), name)
+        assert command is not None
+        text = section("commands.md", name) + section("commands.md", "Commands") + (DOCS / "lab.md").read_text()
+        for option in (one for one in command.params if isinstance(one, click.Option)):
+            assert any(f"`{word}" in text or f"[{word}]" in text for word in option.opts), (name, option.opts)
+
+
+def test_every_exit_code_is_described() -> None:
+    codes = {"0", "1", "2", "10", "75", *(str(kind.value) for kind in RefusalKind)}
+    assert codes <= set(re.findall(r"^\| (\d+) \|", section("commands.md", "Exit codes"), re.MULTILINE))
+
+
+PAGES_OF_LAYERS = {"layers.md": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS), "rhcs.md": (*RHCS, *SAMBA_LAYERS["plain"])}
+
+
+def layer_table(specs: tuple[LayerSpec, ...]) -> str:
+    """Every layer above DRBD, from the data."""
+    rows = ["\n| layer | needs | to start it | to stop it | |\n|---|---|---|---|---|\n"]
+    for one in specs:
+        about = [
+            ("each file system", one.volume),
+            ("made once", one.once),
+            ("data", one.data),
+            ("file", one.file),
+            ("copied", one.copied),
+            ("joint", one.joint),
+            ("sized", one.grows),
+            ("all at once", one.together),
+            ("no Primary without it", one.holds_role),
+        ]
+        cells = [
+            f"`{one.name}`",
+            ", ".join(one.needs) or "-",
+            one.start or "-",
+            one.stop or "stays",
+            ", ".join(text for text, holds in about if holds),
+        ]
+        rows.append(f"| {' | '.join(cells)} |\n")
+    return "".join(rows) + "\n"
+
+
+@pytest.mark.parametrize(("page", "specs"), PAGES_OF_LAYERS.items(), ids=list(PAGES_OF_LAYERS))
+def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]) -> None:
+    assert TABLE_OF_LAYERS.findall((DOCS / page).read_text()) == [layer_table(specs)], (
+        f"the table in docs/{page} is old: make docs"
+    )
+
+
+def test_the_snippets_of_the_walk_through_are_the_code() -> None:
+    page = (DOCS / "layers.md").read_text()
+    walk = page.partition("## Adding a layer")[2]
+    paths = [
+        ROOT / "states/model/profiles.py",
+        ROOT / "orchestrator/layers/profiles.py",
+        *(path for path in (ROOT / "orchestrator/layers/nfs").iterdir() if path.is_file()),
+    ]
+    assert len(paths) == 6
+    assert "**six files**" in walk
+    snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)
+    assert len(snippets) == 5
+    assert [one for one in snippets if not any(one in path.read_text() for path in paths)] == []
+
+
+def names_table() -> str:
+    """What each distribution calls the packages and units, as the page shows it."""
+    rows = [("to install them", *distributions.INSTALL_COMMANDS)]
+    rows += [(f"package with `{program}`", *names) for program, names in distributions.PACKAGES.items()]
+    main = {kind: [cell.split()[0] for cell in cells] for kind, cells in distributions.UNITS.items()}
+    rows += [(f"unit: {kind}", *names) for kind, names in main.items() if len(set(names)) > 1]
+    rows.append(("options of the services", *distributions.DAEMON_OPTION_FOLDERS))
+    head = f"\n| | {' | '.join(distributions.FAMILIES)} |\n|{'---|' * 4}\n"
+    return head + "".join(f"| {' | '.join(cell or '(the kernel)' for cell in row)} |\n" for row in rows) + "\n"
+
+
+def test_the_table_of_names_is_the_data() -> None:
+    assert TABLE_OF_NAMES.findall((DOCS / "layers.md").read_text()) == [names_table()], (
+        "the table in docs/layers.md is old: make docs"
+    )
+
+
+if __name__ == "__main__":
+    for name, specs in PAGES_OF_LAYERS.items():
+        page = DOCS / name
+        page.write_text(TABLE_OF_LAYERS.sub(layer_table(specs).replace("\\", r"\\"), page.read_text()))
+    layers = DOCS / "layers.md"
+    layers.write_text(TABLE_OF_NAMES.sub(names_table(), layers.read_text()))

@@ -1,0 +1,223 @@
+"""`status`, `check` and `up` name the real cause, and their next step can work."""
+
+import pytest
+from attrs import evolve
+
+from fixtures.looks import parse_node_facts
+from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
+from orchestrator.drbd.connection_log import parse_connection_log
+from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.look import ExpectedResource
+from orchestrator.drbd.stalled_resync import is_resync_stalled
+from orchestrator.manual_search import read_manual_pages, search_manual
+from states.advice.cluster_findings import collect_findings
+from states.diagnosis import Cause, diagnose
+from states.machines.resource_pair import Pair
+from states.model.facts import DefinitionFact, LayerFact
+from states.model.goal import Direction, Goal, Refused, RunLedger, Waiting
+from states.model.remedy import UP, ManualTaskKind
+from states.model.state_enums import (
+    NO_MODULE,
+    ConnectionEnding,
+    ConnectionState,
+    DiskState,
+    Layer,
+    MetadataState,
+    ReplicationState,
+    Role,
+)
+from states.planning.decide import decide
+from states.planning.next_step_advice import next_step
+from tests.support.captures import captured
+
+ONE, OTHER = NAMES
+TRYING = evolve(ATTACHED, connection=ConnectionState.CONNECTING, running=WANTED.net)
+HANDLER_LOG = """\
+[  101.100000] block drbd0: conn( WFBitMapT -> WFSyncUUID )
+[  101.200000] block drbd0: before-resync-target handler returned 1, dropping connection.
+[  101.300000] drbd r0: peer( Primary -> Unknown ) conn( WFSyncUUID -> Disconnecting ) pdsk( UpToDate -> DUnknown )
+[  101.400000] drbd r0: conn( Disconnecting -> StandAlone )
+"""
+OPENS = ("iptables -I INPUT 1 -p tcp --dport 7788 -j ACCEPT", "iptables -I INPUT 1 -p tcp --sport 7788 -j ACCEPT")
+BY_HAND = evolve(WANTED, layers=tuple(name for name in WANTED.layers if name != "port"), as_found=True)
+
+
+def seen(one, other, *layers, **of_other):
+    """Two sides. `layers` and `of_other` change the second node."""
+    facts = pair()
+    for name, side in zip(NAMES, (one, other), strict=True):
+        facts = facts.with_node(facts.node(name).with_side("r0", evolve(side, node=name)))
+    for layer in layers:
+        facts = facts.with_node(facts.node(OTHER).with_layer(layer))
+    return facts.with_node(evolve(facts.node(OTHER), **of_other))
+
+
+def diagnosed(facts, wanted=WANTED):
+    return diagnose(Pair.from_facts(facts, wanted, RunLedger()), facts)
+
+
+def up(wanted=WANTED):
+    return Goal(Direction.UP, (wanted,))
+
+
+CASES = {
+    Cause.HANDLER: (
+        seen(
+            TRYING,
+            evolve(ATTACHED, trouble=last_disconnect_reason(HANDLER_LOG), link=parse_connection_log(HANDLER_LOG)),
+        ),
+        f"before-resync-target on {OTHER} ended with exit code 1",
+    ),
+    Cause.NO_MODULE: (seen(TRYING, DOWN, LayerFact("module", Layer.DOWN, NO_MODULE)), f"{OTHER} has no DRBD module"),
+    Cause.OTHER_NAME: (seen(TRYING, DOWN, hostname="renamed"), "called renamed"),
+    Cause.NO_DEVICE: (
+        seen(
+            TRYING,
+            evolve(
+                DOWN,
+                signature="/dev/vg0/r0 does not exist",
+                backing_size=None,
+                metadata=MetadataState.UNKNOWN,
+                identifiers=None,
+            ),
+        ),
+        "/dev/vg0/r0 does not exist",
+    ),
+    Cause.DEFINITION: (
+        seen(
+            TRYING,
+            evolve(
+                DOWN,
+                defined=DefinitionFact(
+                    Layer.FAILED, rule="keep-definition", seen="it lacks an address", remedy="bring up its interface"
+                ),
+            ),
+        ),
+        "it lacks an address",
+    ),
+}
+
+
+@pytest.mark.parametrize("cause", CASES)
+def test_what_keeps_a_side_down_is_named_and_up_alone_is_not_advised(cause):
+    facts, words = CASES[cause]
+    found = diagnosed(facts)
+    assert (found.kind, words in found.summary) == (cause, True), found
+    advice = next_step(up(), facts)
+    assert advice.command != UP or advice.first is not None, advice
+    assert [one for one in collect_findings(up(), facts) if one.weight.value == "problem"]
+
+
+def test_a_handler_is_no_administrator():
+    assert parse_connection_log(HANDLER_LOG).ended is ConnectionEnding.GAVE_UP
+
+
+def blocked(*nodes):
+    facts = seen(TRYING, TRYING)
+    for name in nodes:
+        facts = facts.with_node(
+            facts.node(name).with_layer(LayerFact("port", Layer.DOWN, "iptables blocks it", commands=OPENS))
+        )
+    return facts
+
+
+def test_the_owners_firewall_gets_the_command_that_opens_it():
+    facts = blocked(*NAMES)
+    refused = decide(up(BY_HAND), facts, RunLedger())
+    assert isinstance(refused, Refused), "up does not wait first"
+    reported = [one.advice for one in collect_findings(up(BY_HAND), facts) if one.where == ONE]
+    for advice in (refused.advice, diagnosed(facts, BY_HAND).advice, next_step(up(BY_HAND), facts), *reported):
+        assert (advice.machine, advice.command) == (ONE, ("sh", "-c", "; ".join(OPENS)))
+    assert reported
+
+
+def test_up_waits_if_one_direction_is_open_or_the_sides_have_just_begun():
+    assert isinstance(decide(up(BY_HAND), blocked(ONE), RunLedger()), Waiting)
+    assert decide(up(BY_HAND), blocked(*NAMES), RunLedger(sent=((f"connect:r0:{ONE}", 1.0),))).deadline == 15
+
+
+PROC = """version: 8.4.11 (api:1/proto:86-101)
+ 0: cs:SyncSource ro:Primary/Secondary ds:UpToDate/Inconsistent C r-----
+    ns:2048 nr:0 dw:0 dr:2048 al:0 bm:0 lo:0 pe:1 ua:0 ap:0 ep:1 wo:f oos:38872
+\t[>...................] sync'ed: 10.0% (38872/40920)K
+\tfinish: 1:02:10 speed: 8 (8) K/sec{}
+"""
+
+
+@pytest.mark.parametrize(
+    ("proc", "progress", "stalled"),
+    [
+        (PROC.format(" (stalled)"), "", True),
+        (PROC.format(""), "", False),
+        ("", '"volume": 0,\n"volume": 0,\n"rs-dt1-ms": 200000,', True),
+        ("", '"volume": 0,\n"rs-dt1-ms": 4790,', False),
+        ("", '"volume": 0,\n"volume": 1,\n"rs-dt1-ms": 200000,', False),
+    ],
+)
+def test_drbds_own_word_for_a_stalled_resync_is_read(proc, progress, stalled):
+    assert is_resync_stalled(proc, 0, progress, 0) is stalled
+
+
+def test_a_resync_is_stalled_until_it_has_advanced():
+    source = evolve(
+        HEALTHY,
+        replication=ReplicationState.SYNC_SOURCE,
+        peer_disk=DiskState.INCONSISTENT,
+        out_of_sync=900,
+        stalled_at=900,
+    )
+    target = evolve(
+        HEALTHY,
+        role=Role.SECONDARY,
+        replication=ReplicationState.SYNC_TARGET,
+        disk=DiskState.INCONSISTENT,
+        out_of_sync=900,
+    )
+    found = diagnosed(seen(source, target))
+    assert (found.kind, found.advice.first.kind, found.advice.first.node) == (
+        Cause.STALLED,
+        ManualTaskKind.REPAIR_NODE,
+        OTHER,
+    )
+    assert diagnosed(seen(evolve(source, out_of_sync=800), target)).kind is Cause.RESYNCING
+
+
+def test_two_lost_disks_are_not_blamed_on_the_network():
+    bare = evolve(HEALTHY, disk=DiskState.DISKLESS, peer_disk=DiskState.DISKLESS, quorum=False, on_no_quorum="io-error")
+    found = diagnosed(seen(evolve(bare, role=Role.PRIMARY), evolve(bare, role=Role.SECONDARY)))
+    assert (found.kind, found.advice_text) == (Cause.NO_DISK, "orchestrate up")
+
+
+def test_what_runs_beside_cluster_toml_is_seen():
+    look = captured("drbd-8.4.11/look-healthy.nas01.txt")
+    expected = (ExpectedResource("r0", 1, "/dev/ubdb", None, "10.98.0.12", 7789),)
+    for devices, unwatched in (("drbd1", ()), ("drbd*", ()), ("drbd1\n/sys/class/block/drbd10", ("/dev/drbd10",))):
+        text = look.replace("==boot", f"==devices\n/sys/class/block/{devices}\n==boot")
+        assert parse_node_facts(ONE, text, expected, 0.0).unwatched == unwatched
+
+
+@pytest.mark.parametrize(
+    ("disks_kib", "noted"), [((40960, 40960), False), ((61440, 40960), False), ((61440, 61440), True)]
+)
+def test_check_offers_room_only_if_both_disks_have_it(disks_kib, noted):
+    facts = seen(*(evolve(HEALTHY, size=40920, backing_size=kib) for kib in disks_kib))
+    assert [one.advice.command for one in collect_findings(up(), facts) if "larger" in one.what] == [
+        ("drbdadm", "resize", "r0")
+    ] * noted
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        'Found meta data is "unclean", please apply-al first',
+        "Device size would be truncated",
+        "could not insert 'drbd': Key was rejected by service",
+        "Timed out waiting for device dev-drbd0.device",
+        "ambiguous node id",
+        "slow resync",
+        "BANNED",
+        "resize",
+    ],
+)
+def test_common_messages_are_explained(message):
+    assert "**what to type**" in search_manual(message, read_manual_pages())[0].text

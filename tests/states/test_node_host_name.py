@@ -1,0 +1,36 @@
+"""A machine whose name is not the one in cluster.toml: another machine, or the same name written in another way."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from fixtures.situations import NAMES, pair
+from states.model.facts import ClusterFacts
+from states.rules.node_reachability import refuse_wrong_machine
+from tests.states.test_invariants import WANTED
+from tests.support.stack_cluster import ONE, OTHER
+
+
+def renamed(hostname: str) -> ClusterFacts:
+    seen = pair()
+    return seen.with_node(evolve(seen.node(ONE), hostname=hostname))
+
+
+@pytest.mark.parametrize(("hostname", "evidence", "remedy"), [
+    (f"{ONE}.example.com", f"is called {ONE}.example.com", f'[node."{ONE}.example.com"]'),
+    (ONE.upper(),          f"is called {ONE.upper()}",     f"[node.{ONE.upper()}]"),
+    ("elsewhere",          "machine at its address is called elsewhere", "correct the `address`"),
+    (f"{ONE}2",            f"machine at its address is called {ONE}2",   "correct the `address`"),
+])  # fmt: skip
+def test_it_is_told_what_to_mend(hostname: str, evidence: str, remedy: str) -> None:
+    refused = refuse_wrong_machine(renamed(hostname), WANTED)
+    assert refused is not None
+    assert refused.rule == "right-node"
+    assert evidence in refused.evidence
+    assert remedy in refused.remedy
+
+
+def test_its_own_name_is_right() -> None:
+    assert refuse_wrong_machine(pair(), WANTED) is None
+    assert NAMES == (ONE, OTHER)

@@ -1,0 +1,1 @@
+"""Clusters, facts and recordings that tests of several folders use."""
