@@ -48,6 +48,7 @@ make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole 
 # it mounted can add some: the first one does, and who finds none free tries again meanwhile.
 start_mount() {
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
+	! have chattr || seal_mount_point "$3" || echo "$3 can be written to while nothing is mounted there"
 	there=$(journals "/dev/$1/$2")
 	if [ "$there" -ge "$6" ] || [ "$there" -eq 0 ]; then # 0: it cannot be counted; mount says what is wrong
 		mount_gfs2 "$@"
@@ -60,6 +61,10 @@ start_mount() {
 	there=$(journals "/dev/$1/$2") # another node may have added them
 	[ "$there" -ge "$6" ] || detached 100 gfs2_jadd -j $(($6 - there)) -J "$7" "$3"
 }
+
+# MOUNT: after an umount by hand, smbd would confirm writes onto the root disk. A mount that ends just now does not change
+# where `.` is, so the shared file system itself is never made immutable.
+seal_mount_point() { (cd "$1" && [ "$(stat -c %d .)" = "$(stat -c %d ..)" ] && chattr +i .); }
 
 mount_gfs2() { (detached 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"); } # a shell of its own: both it and its caller wait
 
