@@ -2,35 +2,9 @@
 
 from __future__ import annotations
 
-from states.machines import layer, node, resource, split_brain_recovery
-from states.model.goal import Action
-from states.model.state_enums import Resource, TransitionTrigger
-from states.model.state_table import OnNodes, Row
-from states.rules import backing_disk_repair
-
-SINGLE_NODE_ROWS = tuple(
-    Row(f"alone_{do.name.lower()}", source, target, TransitionTrigger.US, do, OnNodes.ONE)
-    for source, target, do in (
-        (Resource.DOWN, Resource.ATTACHED, Action.ATTACH),
-        (Resource.ATTACHED, Resource.DEGRADED, Action.PROMOTE_ALONE),
-        (Resource.DEGRADED, Resource.ATTACHED, Action.DEMOTE),
-        (Resource.ATTACHED, Resource.DOWN, Action.TAKE_DOWN),
-    )
-)
-"""The way of one side whose peer stays away (`states.planning.degraded`), in the pair's words: it is no table there,
-but a sequence."""
-MACHINES: dict[str, tuple[Row, ...]] = {
-    "resource": (
-        *resource.TABLE,
-        backing_disk_repair.NOTE_DISK_USE_ROW,
-        backing_disk_repair.RELEASE,
-        backing_disk_repair.DISTRUST,
-    ),
-    "alone": SINGLE_NODE_ROWS,
-    "recovery": split_brain_recovery.TABLE,
-    "layer": layer.TABLE,
-    "node": node.TABLE,
-}
+from states.machines.all_tables import MACHINES
+from states.model.state_enums import TransitionTrigger
+from states.model.state_table import Row
 
 
 def _rows_to_draw(table: tuple[Row, ...], feared: bool) -> list[Row]:

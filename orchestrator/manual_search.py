@@ -63,7 +63,8 @@ def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
             if place.is_row and place.found.page == GLOSSARY_PAGE
         ]
         return tuple(dict.fromkeys(place.found for place in rows))
-    named = _entries_with_name(topic, places)
+    any_name = re.sub(r"^\[(\w+)\.[^.\]]+", r"[\1.NAME", topic)  # the pages write [node.NAME] for [node.nas01]
+    named = _entries_with_name(topic, places) or _entries_with_name(any_name, places)
     if named or page:  # `Down` is a state, `down` a kind of trouble and a command
         named.sort(key=lambda place: (not place.is_row, topic not in place.names, place.found.page != GLOSSARY_PAGE))
         return (*(place.found for place in named), *page)

@@ -28,8 +28,7 @@ from states.advice.cluster_findings import collect_findings, exit_code_for_findi
 from states.advice.corosync_token import token_timeout_findings
 from states.advice.finding import Finding, FindingSeverity
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 
 FENCE_DELAY_MARGIN_SECONDS = 4.0
 """Seconds by which fence_delay has to exceed an agent's time: two nodes notice a cut at different moments, and

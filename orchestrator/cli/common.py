@@ -23,8 +23,9 @@ from orchestrator.ssh.connection_settings import SudoPassword
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from states.advice.serving_summary import why_unreachable
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Direction, RefusalKind
+from states.model.goal import RefusalKind
 from states.model.remedy import UP
+from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 
 if TYPE_CHECKING:

@@ -27,9 +27,9 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
 from orchestrator.run.journal import Journal, JournalError, last_known_identifiers
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Direction, Refused, RunLedger
+from states.model.goal import Refused, RunLedger
 from states.model.remedy import Advice
-from states.model.state_enums import Node
+from states.model.state_enums import Direction, Node
 from states.planning.next_step_advice import next_step
 
 

@@ -6,7 +6,8 @@ import json
 
 import click
 
-from orchestrator.graph import MACHINES, as_dot, as_mermaid
+from orchestrator.graph import as_dot, as_mermaid
+from states.machines.all_tables import MACHINES
 from states.model.state_enums import TransitionTrigger
 
 

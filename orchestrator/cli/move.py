@@ -19,9 +19,10 @@ from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, Ste
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
 from states.machines.layer_state import node_to_run_service
-from states.model.goal import Action, Refused, Step
+from states.model.goal import Refused, Step
 from states.model.service_checks import single_node_layers
 from states.model.state_enums import Layer
+from states.model.step_kinds import Action
 
 
 class DowntimeMeasuringScreen(ProgressScreen):

@@ -20,9 +20,9 @@ from orchestrator.errors import RefusedError
 from orchestrator.render import print_plan
 from states.advice.rhcs_migration import TARGET_PROFILES
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, Direction
 from states.model.profiles import layer_spec_by_name
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
+from states.model.step_kinds import Action
 from states.planning.plan import Plan, PlanItem
 from states.planning.plan import build_plan as make_plan
 

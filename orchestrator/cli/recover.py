@@ -47,10 +47,11 @@ from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, last_known_identifiers
 from states.diagnosis import REPAIR_BY_HAND_TEXT, diagnose_without_evidence
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, Goal, GoalReached, Refused, RunLedger
+from states.model.goal import Goal, GoalReached, Refused, RunLedger
+from states.model.state_enums import Direction
 from states.planning.split_brain_assessment import (
     SplitBrainAssessment,
     assess_split_brain,
@@ -363,7 +364,7 @@ def _show_and_record_assessments(
         for one in found:
             print_split_brain_assessment(one, sys.stdout)
             _, said, type_next = diagnose_without_evidence(
-                Pair.from_facts(facts, config.wanted_resource_state(one.resource), RunLedger()), facts
+                worst_pair(facts, config.wanted_resource_state(one.resource), RunLedger()), facts
             )
             if not one.split and str(type_next):
                 click.echo(f"{said}\n    type next: {type_next}")

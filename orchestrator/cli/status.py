@@ -23,12 +23,11 @@ from states.advice.service_status import service_statuses
 from states.advice.serving_summary import summarize_serving
 from states.advice.three_copies import diagnose_worst_link, pairs_worst_first
 from states.diagnosis import Cause
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, Side
-from states.model.goal import Direction, RunLedger, WantedResource
+from states.model.goal import RunLedger, WantedResource
 from states.model.remedy import STATUS, Advice, orchestrate_command
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import describe_supervisor_status
 from states.model.volume_views import facts_per_volume, volume_numbers
 from states.planning.drift_remarks import all_drift_remarks
@@ -135,7 +134,7 @@ def _side_to_json(side: Side) -> dict[str, object]:
 def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, object]:
     """Each of several volumes by its number, in the words of a resource."""
     pairs = {
-        number: Pair.from_facts(view, wanted, RunLedger())
+        number: worst_pair(view, wanted, RunLedger())
         for number, view in zip(volume_numbers(facts, wanted.name), facts_per_volume(facts, wanted.name), strict=True)
     }
     return {

@@ -28,7 +28,8 @@ from orchestrator.node.lease import own_holder_id
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.model.alarm import Alarm
-from states.model.goal import Direction, RunLedger
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction
 from states.watch.repair_limits import RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair
 

@@ -37,7 +37,8 @@ from orchestrator.run.reboot import reboot_and_wait
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import Direction, Goal, GoalReached, RefusalKind, Refused, RunLedger
+from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
+from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.unfinished import describe_unfinished_work
 from states.rules.stale_copy import RISK_FLAG

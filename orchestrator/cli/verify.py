@@ -33,8 +33,10 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal, Record
 from orchestrator.run.online_verify import VerifyOutcome
 from orchestrator.run.online_verify import run_online_verify as compare
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
-from states.model.goal import Direction, Refused, RunLedger
+from states.model.goal import Refused, RunLedger
+from states.model.state_enums import Direction
 from states.rules.online_verify import why_repair_cannot_run
 
 MAX_PRINTED_RUNS = 20
@@ -149,7 +151,7 @@ def _save_and_resync_bad_blocks(
 def _require_repairable_pair(config: Config, resource: str, bad: str, *, complete: bool = True) -> Pair:
     """Both sides as they are now. Raises RefusedError if `bad` cannot be repaired from its peer."""
     facts = anyio.run(connect_and_look_at_nodes, config)
-    pair = Pair.from_facts(facts, config.wanted_resource_state(resource), RunLedger())
+    pair = worst_pair(facts, config.wanted_resource_state(resource), RunLedger())
     violation = why_repair_cannot_run(pair, facts, bad, complete=complete)
     if violation is not None:
         raise RefusedError(Refused("repair-from-a-primary", f"repair {resource} on {bad}", *violation))

@@ -22,7 +22,8 @@ from orchestrator.render.dashboard import render_dashboard, state_change_line
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import facts_with_maintenance
 from states.model.fast_evolve import evolve
-from states.model.goal import Direction, RunLedger, RunState
+from states.model.goal import RunLedger, RunState
+from states.model.state_enums import Direction
 from states.watch.alarms import cluster_alarms
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 

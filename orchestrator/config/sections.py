@@ -25,12 +25,12 @@ from orchestrator.config.stack_sections import (
     lvm_size_in_bytes,
 )
 from orchestrator.config.supervise import SuperviseSection
-from states.model.goal import Direction, Goal, WantedResource
+from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
     FENCE_FILES_LAYER,
-    LAYERS_BEFORE_PROMOTE,
     NFS,
     SAMBA_LAYERS,
+    SERVICE_PROFILE,
     STACKS,
     FileSystemSpec,
     LayerStack,
@@ -38,6 +38,7 @@ from states.model.profiles import (
     place_layers,
 )
 from states.model.running_config import ServiceRecord
+from states.model.state_enums import Direction
 
 DLM_PORT, CTDB_PORT = 21064, 4379
 """Where the kernel's lock manager (fs/dlm/config.c) and ctdb (ctdb(7)) listen; neither is asked for another."""
@@ -351,7 +352,7 @@ class Config:
             for name, one in self.filesystem.items()
         )
         clustering = self.samba.clustering if self.share else "none"
-        specs = (*STACKS[self.cluster.profile], *SAMBA_LAYERS[clustering], *((NFS,) if self.nfs.node else ()))
+        specs = (*STACKS[self.cluster.profile].layers, *SAMBA_LAYERS[clustering], *((NFS,) if self.nfs.node else ()))
         served_on = {"samba": tuple(self.samba.serve_on), "nfs": (self.nfs.node,)}
         layers = tuple(
             evolve(one, nodes=served_on.get(one.name) or one.nodes)
@@ -363,13 +364,13 @@ class Config:
             self.fencing_mode,
             self.cluster.accept_no_fencing,
             self.quorum_only_nodes,
-            self.cluster.profile,
+            STACKS[self.cluster.profile],
         )
 
     def wanted_resource_state(self, name: str) -> WantedResource:
         """One resource in the form that `states` works with."""
         section = self.resource[name]
-        locks = LAYERS_BEFORE_PROMOTE[self.cluster.profile] if self.filesystem else ()
+        locks = STACKS[self.cluster.profile].before_promote if self.filesystem else ()
         mine = name not in self.found or bool(self.filesystem or self.service)
         found = service_of_resource(self, name)
         first = found[1].prefer if found is not None else ""
@@ -482,5 +483,5 @@ def service_layer_stack(config: Config, *, made: bool = False) -> LayerStack:
         config.fencing_mode,
         config.cluster.accept_no_fencing,
         config.quorum_only_nodes,
-        profile="service",
+        profile=SERVICE_PROFILE,
     )

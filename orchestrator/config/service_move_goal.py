@@ -5,7 +5,8 @@ from __future__ import annotations
 from attrs import evolve
 
 from orchestrator.config.sections import Config, service_layer_stack
-from states.model.goal import Direction, Goal
+from states.model.goal import Goal
+from states.model.state_enums import Direction
 
 
 def goal_for_service_move(config: Config, name: str, to: str = "") -> Goal:

@@ -3,19 +3,14 @@
 from __future__ import annotations
 
 from orchestrator.layers.step_context import StepContext
+from states.machines import drift
 from states.model.config_drift import kernel_setting_differences
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.running_config import ADDRESS_SETTING
+from states.model.step_kinds import Action
 
-ADJUST_TIMEOUT_SECONDS = {
-    Action.ADJUST: 60.0,
-    Action.LEAVE_ADDRESS: 60.0,
-    Action.NOTE_GUARDS: 30.0,
-    Action.RECORD_SERVICE: 30.0,
-    Action.RETIRE: 600.0,
-    Action.COPY_GROWTH: 60.0,
-}
-"""Seconds that each step may take on the node. Leftovers are several layers, and a unit may take minutes to stop."""
+ACTIONS = frozenset({*(row.step for row in drift.TABLE), Action.NOTE_GUARDS, Action.RECORD_SERVICE})
+"""The kinds of steps that this module has calls for."""
 
 
 def adjust_step_argv(step: Step, sender: StepContext) -> list[str]:

@@ -20,52 +20,12 @@ from orchestrator.text.shell_scripts import read_scripts
 from states.machines.quorum import has_quorum_and_peer_io_fails
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import Side
-from states.model.goal import PER_VOLUME_STEPS, Action, Step
+from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import DiskState, Role
+from states.model.step_kinds import Action, ActsOn
 
 SCRIPT = read_scripts("drbd/prepare.sh", "drbd/users.sh", "drbd/steps.sh", "drbd/adjust.sh")
-
-STEP_TIMEOUT_SECONDS: dict[Action, float] = {
-    # seconds a step may take on the node before it is ended there
-    Action.START_LAYER: 60.0,
-    Action.STOP_LAYER: 60.0,
-    Action.CREATE_METADATA: 300.0,  # initialises the bitmap of the whole device
-    Action.ATTACH: 120.0,  # applies the activity log
-    Action.CONNECT: 30.0,
-    Action.FORCE_PRIMARY: 60.0,
-    Action.CLEAR_BITMAP: 120.0,
-    Action.PROMOTE: 60.0,
-    Action.NOTE_USE: 30.0,
-    Action.RELEASE: 60.0,
-    Action.DISTRUST: 300.0,  # writes the bitmap of the whole device
-    Action.PROMOTE_ALONE: 120.0,  # DRBD asks the fence-peer handler first
-    Action.DEMOTE: 60.0,
-    Action.TAKE_DOWN: 120.0,
-    Action.RECORD_CONSENT: 30.0,
-    Action.RECORD_ARCHIVE: 30.0,
-    Action.DISCARD: 30.0,
-    Action.FORGET: 30.0,
-    Action.PAUSE_MANAGER: 150.0,  # until the last monitor operation has ended
-    Action.RESUME_MANAGER: 150.0,
-    Action.VERIFY: 30.0,  # only to start it
-    **adjust_steps.ADJUST_TIMEOUT_SECONDS,
-    Action.TIE: 30.0,
-    Action.UNTIE: 60.0,
-    Action.FENCE_PEER: 120.0,  # a fence agent may take some tries
-    Action.OUTDATE: 30.0,
-    Action.NOTE_ALONE: 30.0,
-    # two tries of the agent, and the cluster's own time to notice: 142 s with the longest token
-    Action.POWER_CYCLE: 270.0,
-}
-
-
-VOLUME_INDEPENDENT_STEPS = frozenset({Action.START_LAYER, Action.POWER_CYCLE, Action.TIE, Action.UNTIE})
-"""Steps for which it does not matter how many volumes a resource has."""
-
-
-PER_CONNECTION_STEPS = frozenset({Action.ATTACH, Action.CONNECT, Action.DISCARD, Action.FORCE_PRIMARY, Action.PROMOTE})
-"""Steps for which each connection is checked, if a node has several."""
 
 
 def tie_breaker_shell_variables(config: Config, node: str) -> str:
@@ -95,24 +55,20 @@ def external_metadata_variable(config: Config, node: str) -> str:
 
 def step_timeout_seconds(step: Step) -> float:
     """Seconds the step may take on the node."""
-    return layer_spec_by_name(step.layer).deadline if not step.resource else STEP_TIMEOUT_SECONDS[step.do]
+    return layer_spec_by_name(step.layer).deadline if not step.resource else float(step.do.kind.timeout_seconds)
 
 
 def resource_step_argv(step: Step, sender: StepContext) -> list[str]:
     """The function on the node for one step, with its arguments."""
-    if step.do in adjust_steps.ADJUST_TIMEOUT_SECONDS:
+    if step.do in adjust_steps.ACTIONS:
         return adjust_steps.adjust_step_argv(step, sender)
     words = _single_volume_step_argv(step, sender)
-    if len(sender.config.storage_nodes) > 2 and step.do in PER_CONNECTION_STEPS:
+    if len(sender.config.storage_nodes) > 2 and step.do.kind.per_connection:
         return ["with_peers", " ".join(f":{peer}" for peer in _peers_to_check(step, sender)), *words]
     volumes = volumes_with_drbdadm_names(
         step.resource, sender.config.resource_placement(step.resource, step.node).volumes
     )
-    if (
-        len(volumes) == 1
-        or (step.do in PER_VOLUME_STEPS and step.do is not Action.ATTACH)
-        or step.do in VOLUME_INDEPENDENT_STEPS
-    ):
+    if len(volumes) == 1 or (step.do.kind.acts_on is not ActsOn.ALL_VOLUMES and step.do is not Action.ATTACH):
         return words
     side = sender.facts.node(step.node).side(step.resource)
     lines = []
@@ -156,7 +112,7 @@ def _single_volume_step_argv(step: Step, sender: StepContext) -> list[str]:
         )
         if step.volume in (None, one[1].number)
     )
-    device = [name if step.do in PER_VOLUME_STEPS else step.resource, str(place.minor), place.disk]
+    device = [name if step.do.kind.acts_on is ActsOn.ONE_VOLUME else step.resource, str(place.minor), place.disk]
     whole = sender.facts.node(step.node).side(step.resource)
     side = whole.towards((step.peer,)) if step.volume is None else whole.of_volume(step.volume)
     if step.do is Action.START_LAYER:

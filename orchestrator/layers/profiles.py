@@ -25,8 +25,9 @@ from orchestrator.layers.subject import ExpectedStack, LayerStep, Profile
 from orchestrator.text.file_templates import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.state_enums import Layer
+from states.model.step_kinds import Action
 
 MODERN_PROFILE = Profile((SETUP, CLUSTER, GFS2, SAMBA, NFS, FENCING))
 RHCS_PROFILE = Profile((RHCS,), base=MODERN_PROFILE, reboot_command=("/sbin/shutdown", "-r", "now"))

@@ -14,7 +14,6 @@ from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction
 from states.model.service_checks import (
     CheckHistory,
     CheckOutcome,
@@ -24,6 +23,7 @@ from states.model.service_checks import (
     choose_check_route,
     facts_with_failed_checks,
 )
+from states.model.state_enums import Direction
 
 AGE_LIMIT_SECONDS = 10.0
 

@@ -53,8 +53,9 @@ from orchestrator.transport import (
 from states.advice.boot_facts import BootFacts
 from states.model.facts import NodeFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.state_enums import Node
+from states.model.step_kinds import Action
 
 LOOK_TIMEOUT_SECONDS = 60.0
 """Seconds a look may take on the node. Reading a whole blank disk (skip_initial_sync) is given ten times that."""

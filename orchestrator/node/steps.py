@@ -13,8 +13,9 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_service_record
 from orchestrator.text.shell_scripts import read_scripts
 from states.model.facts import NodeFacts
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.running_config import SERVICE_PART_KINDS, RecordsOnNode, ServiceRecord
+from states.model.step_kinds import Action
 
 SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, DRBD_SCRIPT, read_scripts("node/records.sh")))
 """The functions that act on a node of any cluster. Those of a profile follow them."""

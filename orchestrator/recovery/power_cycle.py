@@ -16,9 +16,10 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LeaseHolder, hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, StepExecutor
+from states.machines.split_brain_recovery import POWER_CYCLE
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, Goal, RefusalKind, Refused, RunLedger, Step
+from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step
 from states.rules.split_brain_recovery import hung_layer_names
 
 HANG_SECONDS = 30.0
@@ -56,12 +57,11 @@ class VictimPowerCycler:
             if facts is None:
                 return
             shooter = consent.survivor
-            step = Step(
-                Action.POWER_CYCLE,
+            step = Step.from_row(
+                POWER_CYCLE,
                 shooter,
                 consent.resource,
-                because=f"{consent.victim} hangs, and only a power cycle helps",
-                event="fenced",
+                words={"victim": consent.victim},
                 says=consent.victim,
             )
             before = facts.node(consent.victim).boot_id

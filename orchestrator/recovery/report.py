@@ -24,7 +24,8 @@ from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.run.journal import COPIED_KEY, Record, read_records, records_newest_first
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE
 from states.model.discard_consent import NOT_SAVED, NOTHING_CHANGED, Consent
-from states.model.goal import Action, Step
+from states.model.goal import Step
+from states.model.step_kinds import Action
 from states.planning.split_brain_assessment import SplitBrainAssessment
 
 REASON_NOTHING_CHANGED = "it had changed nothing since the nodes lost contact"

@@ -11,12 +11,11 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
+from states.machines.split_brain_recovery import FORGET_ON_WITHDRAW, RESUME_ON_WITHDRAW
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, Goal, Refused, RunLedger, Step, WantedResource
+from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.rules.node_reachability import refuse_unreachable_node
 from states.rules.split_brain_recovery import refuse_late_victim_withdrawal
-
-WITHDRAWN = "the victim was withdrawn"
 
 
 async def withdraw_victim(
@@ -48,11 +47,8 @@ async def withdraw_victim(
         paused = sorted(
             _paused_pacemaker_resources(facts, wanted), key=lambda one: one[0] not in victims
         )  # first the side that may be down
-        steps = [
-            Step(Action.RESUME_MANAGER, node, wanted.name, because=WITHDRAWN, event="taken_back", says=called)
-            for node, called in paused
-        ]
-        steps += [Step(Action.FORGET, node, wanted.name, because=WITHDRAWN, event="taken_back") for node in named]
+        steps = [Step.from_row(RESUME_ON_WITHDRAW, node, wanted.name, says=called) for node, called in paused]
+        steps += [Step.from_row(FORGET_ON_WITHDRAW, node, wanted.name) for node in named]
         for step in steps:
             node = step.node
             sent = await executor.send_steps(

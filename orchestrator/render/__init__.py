@@ -27,14 +27,14 @@ from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.formatting import describe_awaited_event
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.quorum import tie_breaker_is_primary
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair, crash_overcount_note
+from states.machines.resource import classify_pair, worst_pair
+from states.machines.resource_pair import crash_overcount_note
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact, Side
-from states.model.goal import Direction, RunLedger, WantedResource
+from states.model.goal import RunLedger, WantedResource
 from states.model.profiles import LayerStack
 from states.model.remedy import Advice
 from states.model.size_format import format_size
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import SupervisorStatus, describe_supervisor_status
 from states.model.volume_views import facts_per_volume
 from states.planning.drift_remarks import DriftKind, all_drift_remarks, why_takeover_is_disabled
@@ -196,7 +196,7 @@ def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out
 
 def unhealthy_volume_lines(facts: ClusterFacts, wanted: WantedResource) -> Iterator[str]:
     """Each volume that is not well, if others are in another state."""
-    pairs = [Pair.from_facts(view, wanted, RunLedger()) for view in facts_per_volume(facts, wanted.name)]
+    pairs = [worst_pair(view, wanted, RunLedger()) for view in facts_per_volume(facts, wanted.name)]
     if len({classify_pair(pair) for pair in pairs}) == 1:
         return
     for pair in pairs:

@@ -17,7 +17,8 @@ from orchestrator.advice_output import add_current_config_option
 from orchestrator.render import INDENT, colour_of_state, unhealthy_volume_lines
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.diagnosis import Cause, diagnose
-from states.machines.resource_pair import Pair, crash_overcount_note
+from states.machines.resource import worst_pair
+from states.machines.resource_pair import crash_overcount_note
 from states.model.alarm import Severity
 from states.model.facts import NodeFacts, Side
 from states.model.goal import RunLedger
@@ -179,7 +180,7 @@ def _alarm_and_diagnosis_lines(picture: ClusterSnapshot) -> Iterator[Text]:
             yield Text(f"    {one_sentence_per_line(add_current_config_option(alarm.remedy), INDENT)}")
     alarmed = {alarm.about for alarm in picture.alarms}
     for wanted in picture.goal.resources:
-        found = diagnose(Pair.from_facts(picture.facts, wanted, RunLedger()), picture.facts)
+        found = diagnose(worst_pair(picture.facts, wanted, RunLedger()), picture.facts)
         if found.kind is Cause.HEALTHY or wanted.name in alarmed:
             continue
         yield Text(

@@ -39,13 +39,12 @@ from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_u
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
-from states.machines.resource import classify_pair
+from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.copy_age import ledger_preferring_last_primary
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
     FreshFactsNeeded,
     Goal,
@@ -60,10 +59,11 @@ from states.model.goal import (
     WantedResource,
 )
 from states.model.state_enums import Layer
+from states.model.step_kinds import Action
 from states.model.volume_views import has_unread_identifiers
 from states.planning.decide import decide
+from states.planning.follow_up_steps import batch_follow_up_steps
 from states.planning.node_record_steps import pending_record_steps
-from states.planning.service_failover import batch_follow_up_steps
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""
@@ -306,7 +306,7 @@ class Engine:
 
     def _look_if_idle_and_unknown(self, node: str, group: TaskGroup, send: Inbox) -> None:
         """Look at a node that has nothing to do, if something of it is unknown or is just changing."""
-        busy = any(key.endswith(f":{node}") for key in self.ledger.in_flight)
+        busy = self.ledger.is_busy(node=node)
         unknown = any(has_unread_identifiers(side) for _, side in self.facts.node(node).sides)
         between = any(fact.state not in (Layer.UP, Layer.DOWN) for fact in self.facts.node(node).layers)
         if not busy and (unknown or between):
@@ -472,7 +472,7 @@ class Engine:
 
     def _pair_of_resource(self, resource: str) -> Pair:
         wanted: WantedResource = next(one for one in self.goal.resources if one.name == resource)
-        return Pair.from_facts(self.facts, wanted, self.ledger)
+        return worst_pair(self.facts, wanted, self.ledger)
 
     def _update_resync_progress(self) -> None:
         """Progress of every resync, and which have stalled."""

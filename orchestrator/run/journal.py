@@ -31,7 +31,7 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_other_live_local_holder
 from orchestrator.text.redact import redact_secrets_in_json
 from states.model.generation_identifiers import Identifiers
-from states.model.goal import Action
+from states.model.step_kinds import Action
 
 Record = dict[str, Any]
 NEWER_FORMAT_PREFIX = re.compile(rb"v(\d+) ")

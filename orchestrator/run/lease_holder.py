@@ -28,7 +28,8 @@ from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import Direction, Goal, Refused
+from states.model.goal import Goal, Refused
+from states.model.state_enums import Direction
 from states.rules.node_reachability import SUDO
 from states.rules.supervisor_limits import TAKEN_DOWN
 

@@ -10,8 +10,7 @@ from enum import Enum
 import anyio
 
 from states.machines.quorum import is_primary_without_quorum
-from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, worst_pair
 from states.machines.split_brain_recovery import current_recovery_stage, recovery_case_for
 from states.machines.state_tracker import StateChanged, StateTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Side
@@ -76,7 +75,7 @@ class MoveTracker:
         self._record_newest_identifiers(facts)
 
     def _update_resource_state(self, facts: ClusterFacts, ledger: RunLedger, wanted: WantedResource) -> None:
-        pair = Pair.from_facts(facts, wanted, ledger)
+        pair = worst_pair(facts, wanted, ledger)
         state = classify_pair(pair)
         fresh = all(facts.node(name).fresh for name in wanted.nodes)
         wrong = not pair.is_connected and self.machines.last_state(wanted.name) in HEALTHY
@@ -149,7 +148,7 @@ class MoveTracker:
         now: float = anyio.current_time()
         stalled = set()
         for wanted in self._goal.resources:
-            pair = Pair.from_facts(facts, wanted, ledger)
+            pair = worst_pair(facts, wanted, ledger)
             if classify_pair(pair) not in (Resource.SYNCING, Resource.SYNC_STALLED):
                 self.progress.pop(wanted.name, None)
                 continue

@@ -21,8 +21,9 @@ from orchestrator.run.step_executor import BatchResult, StepExecutor
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Outcome
+from states.machines.resource import VERIFY
 from states.model.facts import ClusterFacts, Side
-from states.model.goal import Action, Goal, RefusalKind, Refused, RunLedger, Step, WantedResource
+from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step, WantedResource
 from states.model.state_enums import Role
 from states.rules.node_reachability import refuse_unreachable_node
 from states.watch.resync_progress import ResyncProgress
@@ -63,9 +64,7 @@ async def run_online_verify(
             raise RefusedError(evolve(missing, what=f"verify {wanted.name}"))
         node = _choose_starting_node(facts, wanted)
         executor = StepExecutor(remote, journal, goal, holder, run_id)
-        step = Step(
-            Action.VERIFY, node, wanted.name, because="every block of both sides is read and compared", event="verify"
-        )
+        step = Step.from_row(VERIFY, node, wanted.name)
         sent = await executor.send_steps(
             (step,), StepContext(remote.config, facts, ""), RunLedger(), tenure.epochs.get(node, 0), watch.on_step_sent
         )

@@ -14,10 +14,10 @@ from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.shared_looks import SharedLooks
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, Goal, Refused, RunLedger, Step
+from states.model.goal import Goal, RunLedger, RunState, Step
+from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_step
-from states.rules.invariants import find_step_violation
-from states.rules.stack_layers import find_layer_step_violation
+from states.planning.gate import refuse_if_rule_violated
 
 Leases = tuple[tuple[str, str, int], ...]
 """Node, holder, epoch: whose turn it is on each node."""
@@ -117,18 +117,11 @@ class StepExecutor:
         return place
 
     def _refuse_if_rule_violated(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> None:
-        """Every rule once more, on what is known now. Raises RefusedError."""
-        wanted = next((one for one in self._goal.resources if one.name == step.resource), None)
-        if step.do is Action.NOTE_GUARDS or (step.do is Action.RETIRE and wanted is None):
-            return  # a note only holds take-overs back, and no rule is about a resource that cluster.toml has dropped
-        violation = (
-            find_step_violation(facts, step, wanted, self._goal, ledger=ledger)
-            if wanted is not None
-            else find_layer_step_violation(facts, step, self._goal)
-        )
-        if violation is not None:
-            what = step.description
-            raise RefusedError(Refused(violation.rule, what, violation.evidence, violation.advice))
+        """Ask the step's machine once more, as the gate did, on what is known now. Raises RefusedError."""
+        run = RunState(self._goal, facts, ledger)
+        refused = refuse_if_rule_violated(run, self._goal.resources.find(step.resource), step)
+        if refused is not None:
+            raise RefusedError(refused)
 
     def _intent_record(self, step: Step, op: str) -> dict[str, Any]:
         return {

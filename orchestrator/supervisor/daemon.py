@@ -42,8 +42,9 @@ from orchestrator.supervisor.supervisor import (
 from orchestrator.supervisor.unwatched_clusters import UnwatchedReporter, config_if_alerts_usable, unwatched_with_alarm
 from orchestrator.transport import Transport
 from states.model.alarm import Severity
-from states.model.goal import Direction, RunLedger
+from states.model.goal import RunLedger
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.state_enums import Direction
 from states.model.supervisor_status import reload_advice
 
 OLD_CONFIG_KEPT_ADVICE = "correct the file, then send SIGHUP. Until then the old configuration stays in use"

@@ -15,8 +15,9 @@ from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.model.facts import NodeFacts
-from states.model.goal import Action, RunLedger, Step
+from states.model.goal import RunLedger, Step
 from states.model.state_enums import Role
+from states.model.step_kinds import Action
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.repair_limits import repair_step_keys_and_targets
 from states.watch.supervisor_decision import PlannedRepair

@@ -10,9 +10,8 @@ from enum import Enum
 from functools import cache
 from typing import Any
 
-from orchestrator.graph import MACHINES
-from states.model.goal import Direction
-from states.model.state_enums import TransitionTrigger
+from states.machines.all_tables import MACHINES
+from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import Row
 
 

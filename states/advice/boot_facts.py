@@ -88,14 +88,11 @@ class BootFacts:
     unread: tuple[tuple[str, str], ...] = ()  # resources of whose disk LVM could not be asked, each with what it said
     ahead: float | None = None  # its wall clock, less a moment that is the same for all nodes; seconds
     closed: tuple[FirewallBlockedService, ...] = ()
-    labels: tuple[
-        tuple[str, str], ...
-    ] = ()  # mounts that Samba serves and SELinux may keep it from: place, and SELinux's label
-    shares: tuple[
-        tuple[str, str], ...
-    ] = ()  # of a clustered file system and without fileid: name, and the modules it has
+    # mounts that Samba serves and SELinux may keep it from: place, and SELinux's label
+    labels: tuple[tuple[str, str], ...] = ()
+    # of a clustered file system and without fileid: name, and the modules it has
+    shares: tuple[tuple[str, str], ...] = ()
     uptime: float = 0.0
     stops: tuple[float, ...] | None = None  # seconds for which corosync could not run, since the boot; None: not known
-    round_trips: tuple[
-        tuple[int, float], ...
-    ] = ()  # of DRBD's connections: a port, and seconds that a packet takes there and back
+    # of DRBD's connections: a port, and seconds that a packet takes there and back
+    round_trips: tuple[tuple[int, float], ...] = ()

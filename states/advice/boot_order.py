@@ -295,11 +295,11 @@ def _warn_lvm_sees_backing_disk(goal: Goal, boot: BootFacts, seen: BackingDiskSe
     """A shared volume group cannot be activated without its locks. Any other one can, and writes to it then bypass
     DRBD."""
     group = f"volume group {seen.vg} (lock type {seen.lock})" if seen.vg else "a physical volume without a group"
-    old = goal.stack is not None and goal.stack.profile == "rhcs"
+    old = goal.stack is not None and goal.stack.profile.sysv
     name, file = ("filter", "lvm.conf") if old else ("global_filter", "lvmlocal.conf")
     listed = " use_devicesfile = 0" if seen.devices_file else ""  # with one, LVM ignores filters
     filtered = f"devices {{ {name} = [ {lvm_reject_pattern(seen.disk)} ]{listed} }} in /etc/lvm/{file}"
-    if goal.stack is not None and goal.stack.profile != "service":
+    if goal.stack is not None and not goal.stack.profile.fails_over:
         remedy = f"`orchestrate up` writes {filtered}"
     else:
         remedy = f"lvmdevices --deldev {seen.disk}" if seen.devices_file else filtered

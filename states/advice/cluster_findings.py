@@ -16,8 +16,7 @@ from states.advice.service_status import TAKE_OVER_TEXTS, lost_node_fencing_meth
 from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.messages import open_port_advice
 from states.diagnosis.stuck_refusals import evidence_and_advice
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Side
 from states.model.fast_evolve import evolve
@@ -226,7 +225,7 @@ CANNOT_START = frozenset({Cause.NO_MODULE, Cause.HANDLER})
 
 def _warn_drbd_cannot_start(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     for wanted in (one for one in goal.resources if not one.node_pair_links):
-        cause, seen, advice = diagnose_without_evidence(Pair.from_facts(facts, wanted, RunLedger()), facts)
+        cause, seen, advice = diagnose_without_evidence(worst_pair(facts, wanted, RunLedger()), facts)
         if cause in CANNOT_START and not (cause is Cause.NO_MODULE and any(node.to_install for node in facts.nodes)):
             yield Finding(FindingSeverity.PROBLEM, wanted.name, cause.value, seen, advice)
 
@@ -274,7 +273,7 @@ def _warn_of_unused_disk_space(goal: Goal, facts: ClusterFacts) -> Iterator[Find
 
 def _warn_of_missing_initial_sync(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     for wanted in goal.resources:
-        if classify_pair(Pair.from_facts(facts, wanted, RunLedger())) is Resource.INCONSISTENT:
+        if classify_pair(worst_pair(facts, wanted, RunLedger())) is Resource.INCONSISTENT:
             yield Finding(
                 FindingSeverity.NOTE,
                 wanted.name,
@@ -317,7 +316,7 @@ def _warn_of_failed_layers(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]
 def _warn_of_bad_resource_states(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     bad = {Resource.SPLIT_BRAIN, Resource.DIVERGED, Resource.UNRELATED, Resource.SUSPECT, Resource.FROZEN}
     for wanted in goal.resources:
-        pair = Pair.from_facts(facts, wanted, RunLedger())
+        pair = worst_pair(facts, wanted, RunLedger())
         state = classify_pair(pair)
         if state in bad:
             yield Finding(
@@ -356,7 +355,7 @@ def _warn_of_weak_fencing(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                     f"write primaries = 1, or configure a [filesystem.NAME] and fencing{unused}",
                 )
         return
-    if stack.profile == "service":
+    if stack.profile.fails_over:
         if lost_node_fencing_method(goal) == "manual":
             yield Finding(
                 FindingSeverity.NOTE,
@@ -396,7 +395,7 @@ def _describe_accept_no_fencing(accepted: bool) -> str:
 def _warn_of_unclustered_samba(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     danger = unclustered_samba_warning(goal.stack)
     if danger and goal.stack is not None:
-        ctdb = 'clustering = "ctdb", or ' if goal.stack.profile != "rhcs" else ""
+        ctdb = 'clustering = "ctdb", or ' if not goal.stack.profile.sysv else ""
         yield Finding(
             FindingSeverity.DANGER,
             "samba",
@@ -418,9 +417,8 @@ def _warn_up_would_refuse(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
             for side in whole.each
             if is_disk_use_unrecorded(side)
         ]
-        early = (
-            used and refused.rule == "no-lvm-under-drbd"
-        )  # the refusal's own advice is for the time after the record
+        # the refusal's own advice is for the time after the record
+        early = used and refused.rule == "no-lvm-under-drbd"
         yield Finding(
             FindingSeverity.PROBLEM,
             "up",

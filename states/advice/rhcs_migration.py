@@ -15,7 +15,7 @@ from itertools import product
 
 from attrs import asdict, evolve, field, frozen
 
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused, RunLedger, WantedResource
 from states.model.state_enums import DiskState
@@ -435,7 +435,7 @@ def _expand_command_template(pattern: str, site: MigrationParameters) -> list[st
 def refuse_unless_in_sync(facts: ClusterFacts, resources: tuple[WantedResource, ...]) -> Refused | None:
     """Why the move must not begin now, or None. Only nodes that were seen count."""
     for wanted in resources:
-        pair = Pair.from_facts(facts, wanted, RunLedger())
+        pair = worst_pair(facts, wanted, RunLedger())
         seen = [side for side in pair.sides if facts.node(side.node).reachable]
         bad = [
             f"{side.node} is {side.disk.value}{'' if side.connected else ', not connected'}"

@@ -12,8 +12,7 @@ from attrs import evolve, frozen
 
 from states.advice.service_status import ServiceStatus, service_statuses
 from states.machines.quorum import is_primary_without_quorum, tie_breaker_is_primary
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.goal import Goal, RunLedger
 from states.model.profiles import LayerStack, PlacedLayer
@@ -113,9 +112,8 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     )
     if not any(parts.values()):
         unknown = any(use.usable is None for use in uses)
-        why = _describe_unusable_reasons(
-            sorted(uses, key=lambda use: use.usable is not None)
-        )  # what is not known comes first
+        # what is not known comes first
+        why = _describe_unusable_reasons(sorted(uses, key=lambda use: use.usable is not None))
         return ServingSummary(
             ServingState.UNKNOWN if unknown else ServingState.NO,
             (),
@@ -208,7 +206,7 @@ def _join_names_with_and(names: Iterable[str]) -> str:
 def _disconnected_use_clause(goal: Goal, facts: ClusterFacts, nodes: tuple[str, ...]) -> str:
     """What to know about two nodes that use the data without being connected: each has its own version."""
     for wanted in goal.resources:
-        pair = Pair.from_facts(facts, wanted, RunLedger())
+        pair = worst_pair(facts, wanted, RunLedger())
         if not set(wanted.nodes) <= set(nodes) or pair.is_connected:
             continue
         if classify_pair(pair) is Resource.SPLIT_BRAIN:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.diagnosis import Diagnosis, diagnose
-from states.machines.resource import link_severity_rank
+from states.machines.resource import link_severity_rank, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger, WantedResource
@@ -15,10 +15,10 @@ from states.model.link_views import facts_for_link
 def pairs_worst_first(facts: ClusterFacts, wanted: WantedResource) -> tuple[Pair, ...]:
     """Every two nodes that have a copy, the worst first. With two copies that is the pair itself."""
     if not wanted.node_pair_links:
-        return (Pair.from_facts(facts, wanted, RunLedger()),)
+        return (worst_pair(facts, wanted, RunLedger()),)
     return tuple(
         sorted(
-            (Pair.from_facts(facts_for_link(facts, link), link, RunLedger()) for link in wanted.node_pair_links),
+            (worst_pair(facts_for_link(facts, link), link, RunLedger()) for link in wanted.node_pair_links),
             key=link_severity_rank,
         )
     )

@@ -65,11 +65,12 @@ def _cause_summary_and_advice(case: PairUnderDiagnosis) -> tuple[Cause, str, Adv
     if found is None or "orchestrate up" not in str(advice):
         return cause, summary, advice
     words = re.sub(r"orchestrate up( --[\w-]+)*", found.format_command(found.manager_commands.up), str(advice))
+    # the other program is its owner's to tell
     return (
         cause,
         summary,
         Advice(first=ManualTask(ManualTaskKind.DECIDE, words)),
-    )  # the other program is its owner's to tell
+    )
 
 
 __all__ = ["Cause", "Diagnosis", "diagnose", "diagnose_without_evidence"]

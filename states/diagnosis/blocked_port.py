@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from states.diagnosis.messages import open_port_advice
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, RefusalKind, Refused, RunState, WantedResource
+from states.model.goal import RefusalKind, Refused, RunState, WantedResource
 from states.model.state_enums import Layer
+from states.model.step_kinds import Action
 
 ONE_ATTEMPT_SECONDS = 15.0
 """DRBD tries to connect every 10 s (connect-int). A rule that was misread as a block lets one of these attempts
@@ -22,7 +23,7 @@ def both_unmanaged_firewalls_block(facts: ClusterFacts, wanted: WantedResource) 
 
 def refuse_if_firewalls_block(run: RunState, wanted: WantedResource) -> Refused | None:
     """Refuse to wait for sides that have tried in vain since before this run."""
-    just_told = any(key.startswith(f"{Action.CONNECT.value}:") for key, _ in run.ledger.sent)
+    just_told = any(key.action is Action.CONNECT for key, _ in run.ledger.sent)
     if just_told or not both_unmanaged_firewalls_block(run.facts, wanted):
         return None
     node = run.facts.node(wanted.nodes[0])

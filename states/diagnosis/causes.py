@@ -241,9 +241,8 @@ def _would_resync_from_outdated(case: PairUnderDiagnosis) -> bool:
     if case.both_connected or old is None:
         return False
     source = case.handshake_without_policies.source
-    unheard = any(
-        "missed-finish" in rule for rule in case.handshake_without_policies.rules
-    )  # the end of a resync: done over only from an UpToDate source
+    # the end of a resync: done over only from an UpToDate source
+    unheard = any("missed-finish" in rule for rule in case.handshake_without_policies.rules)
     return (
         case.handshake_without_policies.refusal is ConnectRefusalReason.PRIMARY_IS_OLDER
         or unheard

@@ -84,9 +84,8 @@ def _generation_identifier_lines(case: PairUnderDiagnosis) -> Iterator[str]:
             yield f"{side.node}: generation identifiers not read"
         elif said := describe_unusual_flags(side):
             yield f"{side.node}: {said}"
-    if (
-        case.handshake_without_policies.verdict is not HandshakeVerdict.SPLIT_BRAIN
-    ):  # what becomes of that is the policies' business, below
+    # what becomes of that is the policies' business, below
+    if case.handshake_without_policies.verdict is not HandshakeVerdict.SPLIT_BRAIN:
         yield f"if they connected: {case.handshake_without_policies.why}"
 
 

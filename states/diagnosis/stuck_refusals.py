@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.formatting import describe_awaited_event
-from states.machines.resource import classify_pair
+from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair, crash_overcount_note
 from states.model.facts import ClusterFacts, Side
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunLedger, Step, Waiting, WantedResource
@@ -117,7 +117,7 @@ def rule_and_advice_for_state(
 ) -> tuple[str, Advice]:
     """The rule and what to type next."""
     return WAY_OUT.get(state, NO_ROW)[0], evidence_and_advice(
-        goal, facts, Pair.from_facts(facts, wanted, RunLedger()), state
+        goal, facts, worst_pair(facts, wanted, RunLedger()), state
     )[1]
 
 
@@ -142,7 +142,7 @@ def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, vict
     """What to do about a node that waits until another one is off. If that one answers, it is the same as for the IO
     that waits with it."""
     for wanted in goal.resources if facts.node(victim).reachable else ():
-        pair = Pair.from_facts(facts, wanted, RunLedger())
+        pair = worst_pair(facts, wanted, RunLedger())
         if {waiting, victim} <= set(wanted.nodes) and classify_pair(pair) is S.FROZEN:
             return evidence_and_advice(goal, facts, pair, S.FROZEN)[1]
     words = advice_while_awaiting_fencing(goal, facts, waiting, victim)

@@ -78,9 +78,8 @@ def _possible_reconnect_variants(side: HandshakeSide, terms: HandshakeSettings) 
     """The side with what cannot be read from outside filled in, both ways."""
     if terms.generation is not HandshakeDrbdVersion.V9 or side.reconnecting is not None:
         return [side]
-    if (
-        side.crashed and side.identifiers.bitmap == 0
-    ):  # a connection since the crash would have ended the mark, or left a resync open
+    # a connection since the crash would have ended the mark, or left a resync open
+    if side.crashed and side.identifiers.bitmap == 0:
         return [evolve(side, reconnecting=False)]
     return [evolve(side, reconnecting=value) for value in (True, False)]
 

@@ -1,20 +1,21 @@
-"""The machine of one layer of the stack on one node. Which layers there are, and what they need, is `stacks`' data."""
+"""The machine of one layer of the stack on one node. Which layers there are, and what they need, is in `profiles`, and
+so is how long a layer may take."""
 
 from __future__ import annotations
 
-from states.model.goal import Action, Direction
 from states.model.profiles import LayerSpec
-from states.model.state_enums import Layer, TransitionTrigger
+from states.model.state_enums import Direction, Layer, TransitionTrigger
 from states.model.state_table import OnNodes, Row
+from states.model.step_kinds import Action
 
 L = Layer
 US, AWAITED, FEARED = TransitionTrigger.US, TransitionTrigger.AWAITED, TransitionTrigger.FEARED
 UP, DOWN = Direction.UP, Direction.DOWN
-START_RULES, STOP_RULES = ("layer-needs-lower", "no-discarding-config"), ("stop-from-top",)
 
 
 def _is_rewritable_file(spec: LayerSpec) -> bool:
-    """Failed means that a file differs, and that can be written anew. Anything else that failed has a cause to be mended."""
+    """Failed means that a file differs, and that can be written anew. Anything else that failed has a cause to be
+    mended."""
     return spec.file
 
 
@@ -36,17 +37,17 @@ def _is_growable(spec: LayerSpec) -> bool:
 # fmt: off
 TABLE: tuple[Row, ...] = (
     #   event         from        to          by       step            on       when   rules   layers  s  why  way
-    Row("start",         L.DOWN,     L.UP,       US,      Action.START_LAYER, OnNodes.EACH, None, START_RULES, way=UP),
-    Row("replace",       L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_rewritable_file, ("config-drift", "no-discarding-config"), way=UP),
-    Row("renew",         L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _restarts_to_reload_files, START_RULES, way=UP),
-    Row("complete",      L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _has_startable_parts, START_RULES, way=UP),
-    Row("resize",        L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_growable, START_RULES, way=UP),
-    Row("started",       L.STARTING, L.UP,       AWAITED, deadline=60,        way=UP),
-    Row("answers",       L.HUNG,     L.UP,       AWAITED, deadline=60,        way=UP),
-    Row("stopped",       L.STOPPING, L.DOWN,     AWAITED, deadline=60),
-    Row("stop",          L.UP,       L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
-    Row("stop_half",     L.STARTING, L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
-    Row("clear_away",    L.FAILED,   L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, None, STOP_RULES, way=DOWN),
+    Row("start",         L.DOWN,     L.UP,       US,      Action.START_LAYER, OnNodes.EACH, way=UP),
+    Row("replace",       L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_rewritable_file, ("config-drift",), way=UP),
+    Row("renew",         L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _restarts_to_reload_files, way=UP),
+    Row("complete",      L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _has_startable_parts, way=UP),
+    Row("resize",        L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_growable, way=UP),
+    Row("started",       L.STARTING, L.UP,       AWAITED, way=UP),
+    Row("answers",       L.HUNG,     L.UP,       AWAITED, way=UP),
+    Row("stopped",       L.STOPPING, L.DOWN,     AWAITED),
+    Row("stop",          L.UP,       L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, way=DOWN),
+    Row("stop_half",     L.STARTING, L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, way=DOWN),
+    Row("clear_away",    L.FAILED,   L.DOWN,     US,      Action.STOP_LAYER,  OnNodes.EACH, way=DOWN),
     Row("starts",        L.DOWN,     L.STARTING, FEARED),
     Row("breaks",        L.STARTING, L.FAILED,   FEARED),
     Row("wedges",        L.STARTING, L.HUNG,     FEARED),
@@ -74,3 +75,8 @@ TABLE: tuple[Row, ...] = (
     Row("seen_failed",   L.UNKNOWN,  L.FAILED,   FEARED),
 )
 # fmt: on
+
+
+def stop_row(state: Layer) -> Row:
+    """The row that stops a layer which is in this state."""
+    return next(row for row in TABLE if row.source is state and row.step is Action.STOP_LAYER)

@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum, writes_failed_without_quorum
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, LayerFact, Side
-from states.model.goal import Direction, Goal, RunLedger, WantedResource
+from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.profiles import NO_STACK, LayerStack, PlacedLayer
-from states.model.state_enums import DiskState, Layer, Resource, Role
+from states.model.state_enums import Direction, DiskState, Layer, Resource, Role
 
 SERVABLE_STATES = (Resource.PRIMARY, Resource.DUAL_PRIMARY, Resource.SYNCING, Resource.SYNC_STALLED)
 """States of a pair on whose Primary, UpToDate side the upper layers may be started."""
 
 
 def node_to_run_service(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> str:
-    """The node that serves what moves with a resource, or is to: the one that was asked for, else the Primary, unless it is outvoted. A
-    node that cannot be seen may be the Primary."""
+    """The node that serves what moves with a resource, or is to: the one that was asked for, else the Primary, unless
+    it is outvoted. A node that cannot be seen may be the Primary."""
     there = goal.participating_nodes(wanted.nodes, facts) or wanted.nodes
     primary = next((name for name in there if facts.node(name).side(wanted.name).role is Role.PRIMARY), "")
     dark = next((name for name in there if not facts.node(name).reachable), "")
@@ -36,7 +35,7 @@ def quorum_takeover_node(facts: ClusterFacts, wanted: WantedResource) -> str:
 def stack_with_services_placed(goal: Goal, facts: ClusterFacts) -> LayerStack:
     """The stack with the layers of each service on the one node where they are to be now."""
     stack = goal.stack or NO_STACK
-    if stack.profile != "service" or goal.direction is Direction.DOWN:
+    if not stack.profile.fails_over or goal.direction is Direction.DOWN:
         return stack
     return stack.pinned_to_serving_nodes(
         tuple([(one.name, node_to_run_service(goal, facts, one)) for one in goal.resources])
@@ -56,7 +55,8 @@ def effective_layer_fact(stack: LayerStack, facts: ClusterFacts, placed: PlacedL
 
 
 def can_side_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
-    """The node's own side of the layer's resource is Primary and UpToDate, and the pair is in a state to be served from."""
+    """The node's own side of the layer's resource is Primary and UpToDate, and the pair is in a state to be served
+    from."""
     wanted = goal.resources.find(placed.resource)
     if wanted is None:
         return placed.resource == ""
@@ -79,7 +79,7 @@ def can_side_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, n
     return (
         side.role is Role.PRIMARY
         and side.disk is DiskState.UP_TO_DATE
-        and classify_pair(Pair.from_facts(facts, wanted, RunLedger())) in SERVABLE_STATES
+        and classify_pair(worst_pair(facts, wanted, RunLedger())) in SERVABLE_STATES
     )
 
 

@@ -1,7 +1,8 @@
 """DRBD 9's quorum as the sides of a resource show it: who may write, and who stands in for fencing.
 
-The majority writes, the others do not. A tie-breaker is a third node without a disk: it keeps the quorum of the side that it is connected
-to, and does not give it back to a side that had lost it, or that has just come up (seen on 9.2.18).
+The majority writes, the others do not. A tie-breaker is a third node without a disk: it keeps the quorum of the side
+that it is connected to, and does not give it back to a side that had lost it, or that has just come up (seen on
+9.2.18).
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ def is_primary_without_quorum(side: Side) -> bool:
 
 
 def has_quorum_without_peer(side: Side) -> bool:
-    """It has lost the other node and goes on with the tie-breaker: whoever is on its own cannot write then, and need not be fenced."""
+    """It has lost the other node and goes on with the tie-breaker: whoever is on its own cannot write then, and need
+    not be fenced."""
     votes = side.on_no_quorum != "" and side.tie is not None and side.tie.connection.value == "Connected"
     return votes and not side.connected and all(one.quorum and one.disk is DiskState.UP_TO_DATE for one in side.each)
 
@@ -31,8 +33,8 @@ def writes_failed_without_quorum(side: Side) -> bool:
 
 
 def has_quorum_and_peer_io_fails(side: Side) -> bool:
-    """It has the majority, and the other node's writes fail at once. With suspend-io the other node may confirm a write later that no
-    copy keeps, so that is not enough for a service."""
+    """It has the majority, and the other node's writes fail at once. With suspend-io the other node may confirm a write
+    later that no copy keeps, so that is not enough for a service."""
     return has_quorum_without_peer(side) and side.on_no_quorum == IO_ERROR
 
 

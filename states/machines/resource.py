@@ -1,7 +1,7 @@
 """The machine of one DRBD resource: how facts are classified, and what may happen from each state.
 
-CLASSES is read from the top, the first line that fits is the state. TABLE is the program: `plan` walks it, the engine
-takes its rows, the diagram in docs/ is drawn from it. Facts: drbd.conf(5), drbdsetup(8), captures of 8.4 and 9.
+STATE_CONDITIONS is read from the top, the first line that fits is the state. TABLE is the program: `plan` walks it, the
+engine takes its rows, the diagram in docs/ is drawn from it. Facts: drbd.conf(5), drbdsetup(8), captures of 8.4 and 9.
 """
 
 from __future__ import annotations
@@ -20,10 +20,21 @@ from states.machines.resource_pair import (
     primary_safe_to_demote,
 )
 from states.model import profiles
-from states.model.facts import Side
-from states.model.goal import Action, Direction, Goal, WantedResource
-from states.model.state_enums import DiskState, MetadataState, ReplicationState, Resource, Role, TransitionTrigger
+from states.model.facts import ClusterFacts, Side
+from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.link_views import facts_for_link
+from states.model.state_enums import (
+    Direction,
+    DiskState,
+    MetadataState,
+    ReplicationState,
+    Resource,
+    Role,
+    TransitionTrigger,
+)
 from states.model.state_table import OnNodes, Row
+from states.model.step_kinds import Action
+from states.model.volume_views import facts_per_volume, volume_numbers
 
 S = Resource
 RESYNC_VERDICTS = (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED)
@@ -33,7 +44,7 @@ RESYNC_VERDICTS = (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, Han
 
 
 def classify_single_side(side: Side) -> Resource:
-    """What one side is, looking at nothing but itself: decides the rows a node takes alone (On.EACH)."""
+    """What one side is, looking at nothing but itself: decides the rows a node takes alone (OnNodes.EACH)."""
     if side.holders and not side.attached and side.configured is not None:
         return S.DOWN  # somebody else has the device: the rules of `attach` say so
     if side.configured is None or (side.metadata is MetadataState.UNKNOWN and not side.attached):
@@ -130,7 +141,7 @@ STATE_CONDITIONS: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (
 
 
 def classify_pair(pair: Pair) -> Resource:
-    """The state of a resource: the first line of CLASSES that fits."""
+    """The state of a resource: the first line of STATE_CONDITIONS that fits."""
     stalled = pair.wanted.name in pair.ledger.stalled
     if stalled not in pair.state_cache:
         pair.state_cache[stalled] = next(state for state, fits in STATE_CONDITIONS if fits(pair))
@@ -157,7 +168,21 @@ WORST_FIRST = (
     S.PRIMARY,
     S.DUAL_PRIMARY,
 )
-"""The state of a resource with several volumes is the first that one of them has. What copies goes before what is to be copied first."""
+"""The state of a resource with several volumes is the first that one of them has. What copies goes before what is to be
+copied first."""
+
+
+def worst_pair(facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -> Pair:
+    """The two sides of a resource. Of several links or volumes, the one that is worst."""
+    if wanted.node_pair_links:
+        links = (worst_pair(facts_for_link(facts, link), link, ledger) for link in wanted.node_pair_links)
+        return min(links, key=link_severity_rank)
+    views = facts_per_volume(facts, wanted.name)
+    if len(views) == 1:
+        return Pair.of_one_volume(facts, wanted, ledger)
+    numbered = zip(volume_numbers(facts, wanted.name), views, strict=True)
+    pairs = (Pair.of_one_volume(view, wanted.for_volume(number), ledger) for number, view in numbered)
+    return min(pairs, key=state_severity_rank)
 
 
 def state_severity_rank(pair: Pair) -> int:
@@ -276,16 +301,8 @@ def _reconnects_with_resync(pair: Pair) -> bool:
 US, AWAITED, FEARED = TransitionTrigger.US, TransitionTrigger.AWAITED, TransitionTrigger.FEARED
 UP, DOWN = Direction.UP, Direction.DOWN
 BASE, ATTACH_LAYERS, PORT = ("config", "module"), ("config", "module", "boot"), ("port",)
-CREATE_METADATA_RULES = ("no-create-md",)
-ATTACH_RULES = ("no-lvm-under-drbd", "backing-touched", "no-auto-discard", "look-before-connect")
-CONNECT_RULES = ("look-before-connect", "backing-touched", "no-auto-discard", "same-settings")
-FORCE = ("no-force-primary",)
-ZEROS = ("no-force-primary", "skip-only-zeros")
-LOCKS = tuple(
-    name for profile in profiles.LAYERS_BEFORE_PROMOTE.values() for name in profile
-)  # a resource has those of its own stack
-PROMOTE_RULES = ("promote-up-to-date",)
-DUAL = ("dual-primary-gate", "unknown-is-not-down")
+# a resource has those of its own stack
+LOCKS = tuple(name for profile in profiles.STACKS.values() for name in profile.before_promote)
 
 _TAKE = "the disk is blank, and becomes one side of the resource"
 _READ = "its generation identifiers and changed blocks can be read before anything connects"
@@ -308,33 +325,33 @@ _LINK = "neither side may be Primary when the connection ends"
 # fmt: off
 PLANNED: tuple[Row, ...] = (
     #   event               from            to              by       step                on            when       rules  layers  s
-    Row("create_metadata",     S.UNCONFIGURED, S.DOWN,         US,      Action.CREATE_METADATA, OnNodes.EACH,      None, CREATE_METADATA_RULES, BASE, None, _TAKE, UP),
-    Row("attach",              S.DOWN,         S.ATTACHED,     US,      Action.ATTACH,          OnNodes.EACH,      None, ATTACH_RULES, ATTACH_LAYERS, None, _READ, UP),
-    Row("connect",             S.ATTACHED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, CONNECT_RULES, PORT, None, _MEET, UP),
-    Row("reconnect",           S.STAND_ALONE,  S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, CONNECT_RULES, PORT, None, _MEET, UP),
-    Row("rejoin",              S.DEGRADED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _has_standalone_side, CONNECT_RULES, PORT, None, _MEET, UP),
-    Row("take_over",           S.CONNECTING,   S.DEGRADED,     US,      Action.PROMOTE_ALONE,   OnNodes.MAJORITY,  _quorum_side_needs_promotion, ("alone-needs-fenced-peer",), (), None, _TAKE_OVER, UP),
-    Row("peer_found_blank",    S.CONNECTING,   S.INCONSISTENT, AWAITED, None,                   OnNodes.NOBODY,    _has_only_new_disks, CONNECT_RULES, (), 60, _BOTH_NEW),
-    Row("peer_found_same",     S.CONNECTING,   S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    _needs_no_resync, CONNECT_RULES, (), 60, _SAME),
-    Row("peer_found_behind",   S.CONNECTING,   S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _will_resync_on_connect, CONNECT_RULES, (), 60, _BEHIND),
-    Row("peer_back",           S.DEGRADED,     S.PRIMARY,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_without_resync, CONNECT_RULES, (), 60, _SAME),
-    Row("peer_back_behind",    S.DEGRADED,     S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_with_resync, CONNECT_RULES, (), 60, _BEHIND),
-    Row("first_sync",          S.INCONSISTENT, S.SYNCING,      US,      Action.FORCE_PRIMARY,   OnNodes.ONE,       _needs_initial_sync, FORCE, (), None, _FIRST, UP),
-    Row("skip_first_sync",     S.INCONSISTENT, S.SECONDARY,    US,      Action.CLEAR_BITMAP,    OnNodes.ONE,       _skips_initial_sync, ZEROS, (), None, _ZERO, UP),
+    Row("create_metadata",     S.UNCONFIGURED, S.DOWN,         US,      Action.CREATE_METADATA, OnNodes.EACH,      None, (), BASE, None, _TAKE, UP),
+    Row("attach",              S.DOWN,         S.ATTACHED,     US,      Action.ATTACH,          OnNodes.EACH,      None, (), ATTACH_LAYERS, None, _READ, UP),
+    Row("connect",             S.ATTACHED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, (), PORT, None, _MEET, UP),
+    Row("reconnect",           S.STAND_ALONE,  S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   None, (), PORT, None, _MEET, UP),
+    Row("rejoin",              S.DEGRADED,     S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _has_standalone_side, (), PORT, None, _MEET, UP),
+    Row("take_over",           S.CONNECTING,   S.DEGRADED,     US,      Action.PROMOTE_ALONE,   OnNodes.MAJORITY,  _quorum_side_needs_promotion, (), (), None, _TAKE_OVER, UP),
+    Row("peer_found_blank",    S.CONNECTING,   S.INCONSISTENT, AWAITED, None,                   OnNodes.NOBODY,    _has_only_new_disks, (), (), 60, _BOTH_NEW),
+    Row("peer_found_same",     S.CONNECTING,   S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    _needs_no_resync, (), (), 60, _SAME),
+    Row("peer_found_behind",   S.CONNECTING,   S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _will_resync_on_connect, (), (), 60, _BEHIND),
+    Row("peer_back",           S.DEGRADED,     S.PRIMARY,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_without_resync, (), (), 60, _SAME),
+    Row("peer_back_behind",    S.DEGRADED,     S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    _reconnects_with_resync, (), (), 60, _BEHIND),
+    Row("first_sync",          S.INCONSISTENT, S.SYNCING,      US,      Action.FORCE_PRIMARY,   OnNodes.ONE,       _needs_initial_sync, (), (), None, _FIRST, UP),
+    Row("skip_first_sync",     S.INCONSISTENT, S.SECONDARY,    US,      Action.CLEAR_BITMAP,    OnNodes.ONE,       _skips_initial_sync, (), (), None, _ZERO, UP),
     Row("synced",              S.SYNCING,      S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    _has_no_primary, (), (), None, _COPY),
     Row("synced_serving",      S.SYNCING,      S.PRIMARY,      AWAITED, None,                   OnNodes.NOBODY,    _has_one_primary, (), (), None, _COPY),
     Row("synced_dual",         S.SYNCING,      S.DUAL_PRIMARY, AWAITED, None,                   OnNodes.NOBODY,    _has_two_primaries, (), (), None, _COPY),
     Row("moves_again",         S.SYNC_STALLED, S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 60, "the copying has stopped"),
     Row("settled",             S.SUSPECT,      S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 5, "the two looks were not simultaneous"),
-    Row("promote",             S.SECONDARY,    S.PRIMARY,      US,      Action.PROMOTE,         OnNodes.ONE,       None, PROMOTE_RULES, LOCKS, None, "both sides are UpToDate", UP),
-    Row("promote_peer",        S.PRIMARY,      S.DUAL_PRIMARY, US,      Action.PROMOTE,         OnNodes.OTHER,     None, DUAL, LOCKS, None, _GATE, UP),
-    Row("step_down",           S.DIVERGED,     S.STAND_ALONE,  US,      Action.DEMOTE,          OnNodes.OLDER,     _may_demote_older_primary, ("only-older-steps-down",), (), None, _OLDER, UP),
-    Row("yield",               S.FROZEN,       S.CONNECTING,   US,      Action.DEMOTE,          OnNodes.OLDER,     _must_yield_to_quorum_side, ("only-older-steps-down",), (), None, _YIELD, UP),
-    Row("regain_quorum",       S.FROZEN,       S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _needs_connect_for_quorum, CONNECT_RULES, PORT, None, _REGAIN, UP),
-    Row("peer_back_quorum",    S.FROZEN,       S.CONNECTING,   AWAITED, None,                   OnNodes.NOBODY,    _is_reconnecting_for_quorum, CONNECT_RULES, (), 60, _REGAIN, UP),
+    Row("promote",             S.SECONDARY,    S.PRIMARY,      US,      Action.PROMOTE,         OnNodes.ONE,       None, (), LOCKS, None, "both sides are UpToDate", UP),
+    Row("promote_peer",        S.PRIMARY,      S.DUAL_PRIMARY, US,      Action.PROMOTE,         OnNodes.OTHER,     None, (), LOCKS, None, _GATE, UP),
+    Row("step_down",           S.DIVERGED,     S.STAND_ALONE,  US,      Action.DEMOTE,          OnNodes.OLDER,     _may_demote_older_primary, (), (), None, _OLDER, UP),
+    Row("yield",               S.FROZEN,       S.CONNECTING,   US,      Action.DEMOTE,          OnNodes.OLDER,     _must_yield_to_quorum_side, (), (), None, _YIELD, UP),
+    Row("regain_quorum",       S.FROZEN,       S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _needs_connect_for_quorum, (), PORT, None, _REGAIN, UP),
+    Row("peer_back_quorum",    S.FROZEN,       S.CONNECTING,   AWAITED, None,                   OnNodes.NOBODY,    _is_reconnecting_for_quorum, (), (), 60, _REGAIN, UP),
     Row("hand_over",           S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, must_move_primary_role, (), (), None, _MOVE, UP),
     Row("hand_over_one_disk",  S.DOWN,         S.DOWN,         US,      Action.DEMOTE,          OnNodes.PRIMARIES, _must_demote_on_one_disk, (), (), None, _MOVE_OFF, UP),
-    Row("promote_on_one_disk", S.DOWN,         S.DOWN,         US,      Action.PROMOTE,         OnNodes.ONE,       _must_promote_on_one_disk, PROMOTE_RULES, LOCKS, None, _MOVE_OFF, UP),
+    Row("promote_on_one_disk", S.DOWN,         S.DOWN,         US,      Action.PROMOTE,         OnNodes.ONE,       _must_promote_on_one_disk, (), LOCKS, None, _MOVE_OFF, UP),
     # going down: both become Secondary before either disconnects
     Row("demote_dual",         S.DUAL_PRIMARY, S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
     Row("demote",              S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
@@ -349,12 +366,24 @@ PLANNED: tuple[Row, ...] = (
 )
 # fmt: on
 
+# fmt: off
+VERIFY = Row("verify", S.PRIMARY, S.PRIMARY, US, Action.VERIFY, OnNodes.ONE, because="every block of both sides is read and compared")
+# fmt: on
+"""No plan takes this row, only `orchestrate verify`."""
+
+
+def row_of_event(event: str) -> Row:
+    """The planned row with that event."""
+    return next(row for row in PLANNED if row.event == event)
+
+
 DISKS_UP = (S.DOWN, S.ATTACHED, S.CONNECTING, S.DEGRADED, S.STAND_ALONE)
 SERVING = (S.PRIMARY, S.DUAL_PRIMARY)
 HEALTHY = (S.SECONDARY, *SERVING)
 CONFLICTING_DATA_STATES = (S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED)
 UNCERTAIN_STATES = frozenset({S.UNKNOWN, S.SUSPECT})
-"""What only a look can settle: one side may tell of blocks out of sync before the other one tells that it has lost its disk."""
+"""What only a look can settle: one side may tell of blocks out of sync before the other one tells that it has lost its
+disk."""
 SEEN = tuple(state for state in S if state is not S.UNKNOWN)
 
 # fmt: off

@@ -1,4 +1,5 @@
-"""Both sides of one resource at once, and what is asked about them. The tables' `when` columns are written in these words."""
+"""Both sides of one resource at once, and what is asked about them. The tables' `when` columns are written in these
+words."""
 
 from __future__ import annotations
 
@@ -10,9 +11,7 @@ from states.machines.quorum import is_primary_without_quorum, writes_failed_with
 from states.model.facts import ClusterFacts, DrbdGeneration, Settings, Side
 from states.model.generation_identifiers import MetadataFlag, same_generation
 from states.model.goal import RunLedger, WantedResource
-from states.model.link_views import facts_for_link
 from states.model.state_enums import AfterSplitBrainPolicy, DiskState, MetadataState, ReplicationState, Resource, Role
-from states.model.volume_views import facts_per_volume, volume_numbers
 
 NO_RESYNC_STATES = frozenset({ReplicationState.ESTABLISHED, ReplicationState.VERIFY_S, ReplicationState.VERIFY_T})
 SPLIT_BRAIN_VERDICTS = frozenset({HandshakeVerdict.SPLIT_BRAIN, HandshakeVerdict.SPLIT_AUTO})
@@ -28,27 +27,8 @@ class Pair:
     _meeting: _HandshakeCache = field(eq=False, repr=False)  # it follows from the facts that the sides are of
 
     @classmethod
-    def from_facts(cls, facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -> Pair:
-        """Read a resource out of the facts of its two nodes: of several links or volumes, the one that is worst."""
-        if wanted.node_pair_links:
-            from states.machines.resource import link_severity_rank
-
-            return min(
-                (cls.from_facts(facts_for_link(facts, link), link, ledger) for link in wanted.node_pair_links),
-                key=link_severity_rank,
-            )
-        views = facts_per_volume(facts, wanted.name)
-        if len(views) > 1:
-            from states.machines.resource import state_severity_rank
-
-            numbers = volume_numbers(facts, wanted.name)
-            return min(
-                (
-                    cls.from_facts(view, wanted.for_volume(number), ledger)
-                    for number, view in zip(numbers, views, strict=True)
-                ),
-                key=state_severity_rank,
-            )
+    def of_one_volume(cls, facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -> Pair:
+        """The pair in facts that have two copies of one volume. For any resource: `resource.worst_pair`."""
         known = facts.pairs.get(wanted.name)
         if known is None or known.wanted is not wanted:
             one, other = facts.resource_sides(wanted.name, wanted.nodes)
@@ -63,7 +43,8 @@ class Pair:
 
     @property
     def state_cache(self) -> dict[bool, Resource]:
-        """The state of this pair, by whether its resync has stalled, once it was worked out (`states.machines.resource.classify`)."""
+        """The state of this pair, by whether its resync has stalled, once it was worked out
+        (`states.machines.resource.classify`)."""
         return self._meeting.classified
 
     @property
@@ -101,8 +82,8 @@ class Pair:
 
 @define(eq=False)
 class _HandshakeCache:
-    """The two sides of a resource, and once somebody asks, what their handshake would end in. One turn asks many times about the same
-    facts, and of a pair that is connected nobody asks it at all."""
+    """The two sides of a resource, and once somebody asks, what their handshake would end in. One turn asks many times
+    about the same facts, and of a pair that is connected nobody asks it at all."""
 
     generations: frozenset[DrbdGeneration]
     wanted: WantedResource
@@ -172,8 +153,8 @@ def to_handshake_side(side: Side) -> handshake.HandshakeSide | None:
 
 
 def crashed_as_primary(side: Side) -> bool:
-    """It went down as Primary and has not met its peer since: its activity log was, or will be, applied, and that marks whole 4 MiB
-    extents as changed. DRBD 9 does not tell this of a side that is Primary again."""
+    """It went down as Primary and has not met its peer since: its activity log was, or will be, applied, and that marks
+    whole 4 MiB extents as changed. DRBD 9 does not tell this of a side that is Primary again."""
     flags = side.identifiers.flags if side.identifiers is not None else frozenset()
     return (
         MetadataFlag.CRASHED_PRIMARY in flags
@@ -187,8 +168,8 @@ EXTENT_KIB = 4096
 
 
 def only_activity_log_is_dirty(sides: tuple[Side, Side]) -> bool:
-    """What is marked is no difference. A Secondary that lost its power marks whole extents. The Primary has run since they parted, and
-    would have marked every write that the Secondary may lack."""
+    """What is marked is no difference. A Secondary that lost its power marks whole extents. The Primary has run since
+    they parted, and would have marked every write that the Secondary may lack."""
     primary, other = sides if sides[0].role is Role.PRIMARY else sides[::-1]
     stayed = primary.role is Role.PRIMARY and primary.link is not None and primary.link.parted_at is not None
     booted = other.role is Role.SECONDARY and (other.link is None or other.link.parted_at is None)
@@ -247,8 +228,9 @@ def side_with_older_data(sides: tuple[Side, Side]) -> Side | None:
 
 
 def primary_safe_to_demote(pair: Pair) -> Side | None:
-    """The Primary that may become Secondary so that two sides connect which DRBD keeps apart: nothing uses it, and it has changed nothing
-    that the other side lacks. Where both hold the same data: the one without quorum, else the later one in the file."""
+    """The Primary that may become Secondary so that two sides connect which DRBD keeps apart: nothing uses it, and it
+    has changed nothing that the other side lacks. Where both hold the same data: the one without quorum, else the later
+    one in the file."""
     one, other = sorted(pair.sides, key=is_primary_without_quorum)
     if one.connected or other.connected:  # it has not noticed yet that they parted
         return None

@@ -1,7 +1,7 @@
 """The machine of one recovery from split brain: stages, the table between them, and whose turn it is.
 
-The stage is read off fresh facts, the consent, and the records on both nodes, each time anew: who was killed half-way goes on
-from what is seen. Once the two sides talk again, the resource's own machine takes over.
+The stage is read off fresh facts, the consent, and the records on both nodes, each time anew: who was killed half-way
+goes on from what is seen. Once the two sides talk again, the resource's own machine takes over.
 """
 
 from __future__ import annotations
@@ -11,15 +11,16 @@ from collections.abc import Callable
 from attrs import frozen
 
 from states.machines.layer_state import describe_layer_using_resource
-from states.machines.resource import ATTACH_LAYERS
+from states.machines.resource import ATTACH_LAYERS, worst_pair
 from states.machines.resource_pair import SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary, current_uuids_differ
 from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, OtherManagerFact, Side
 from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
-from states.model.goal import Action, Direction, Goal, RunState, WantedResource
+from states.model.goal import Goal, RunState, WantedResource
 from states.model.link_views import facts_for_link, link_for_consent
-from states.model.state_enums import DiskState, Recovery, ReplicationState, Role, TransitionTrigger
+from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume
 
 R = Recovery
@@ -88,16 +89,18 @@ class SplitBrainCase:
 
     @property
     def verified_archive_path(self) -> str:
-        """Where the archive is that this run has verified; "" before. What an earlier run saved is compared with the disk again:
-        a side that was promoted since has the same identifiers (8.4 rotates none there) and may hold more. Where it is being
-        overwritten already there is nothing left to compare with, and nothing of its own that came since."""
+        """Where the archive is that this run has verified; "" before. What an earlier run saved is compared with the
+        disk again: a side that was promoted since has the same identifiers (8.4 rotates none there) and may hold more.
+        Where it is being overwritten already there is nothing left to compare with, and nothing of its own that came
+        since."""
         return dict(self.pair.ledger.archives).get(self.pair.wanted.name, "") or (
             self.recorded_archive_path if self.has_overwrite_begun else ""
         )
 
     @property
     def recorded_archive_path(self) -> str:
-        """The place that both nodes have on record, verified by whichever run wrote it down; "" where they do not agree."""
+        """The place that both nodes have on record, verified by whichever run wrote it down; "" where they do not
+        agree."""
         places = {record.saved if record is not None else "" for record in self.node_recovery_records}
         return places.pop() if len(places) == 1 else ""
 
@@ -110,7 +113,8 @@ class SplitBrainCase:
 
     @property
     def needs_archive(self) -> bool:
-        """The victim may have something to lose. One that had changed nothing has nothing, also where a copy over it was broken off."""
+        """The victim may have something to lose. One that had changed nothing has nothing, also where a copy over it
+        was broken off."""
         if self.consent.by == NOTHING_CHANGED and self.has_overwrite_begun:
             return False
         return not (
@@ -119,8 +123,8 @@ class SplitBrainCase:
 
     @property
     def running_cluster_managers(self) -> tuple[tuple[str, OtherManagerFact], ...]:
-        """The other programs that manage the resource, each with its node. One that does not run cannot interfere before
-        it has read what the running one was told."""
+        """The other programs that manage the resource, each with its node. One that does not run cannot interfere
+        before it has read what the running one was told."""
         return tuple(
             (side.node, fact)
             for side in self.pair.sides
@@ -142,7 +146,8 @@ class SplitBrainCase:
 
     @property
     def has_overwrite_begun(self) -> bool:
-        """... and copying had begun when it was broken off. DRBD 9 keeps the identifiers of the split until a copy is whole."""
+        """... and copying had begun when it was broken off. DRBD 9 keeps the identifiers of the split until a copy is
+        whole."""
         known = [one.identifiers for one in self.victim_side.each if one.identifiers is not None]
         return was_discard_step_run(self.facts, self.consent) and any(
             MetadataFlag.CONSISTENT not in ids.flags for ids in known
@@ -166,7 +171,7 @@ def has_no_changed_blocks(side: Side) -> bool:
 def pairs_per_volume(facts: ClusterFacts, pair: Pair) -> tuple[Pair, ...]:
     """The pair of each volume: DRBD's handshake is about one. Only `pair` itself where the resource has one."""
     views = facts_per_volume(facts, pair.wanted.name)
-    return (pair,) if len(views) == 1 else tuple(Pair.from_facts(view, pair.wanted, pair.ledger) for view in views)
+    return (pair,) if len(views) == 1 else tuple(worst_pair(view, pair.wanted, pair.ledger) for view in views)
 
 
 def is_any_volume_split(volumes: tuple[Pair, ...]) -> bool:
@@ -206,8 +211,8 @@ def _one_side_keeps_shared_uuid(pair: Pair) -> bool:
 
 
 def find_victim_without_changes(pair: Pair, goal: Goal, facts: ClusterFacts) -> str | None:
-    """The victim that no human has to name (the zero-change rule), or None: a side that provably changed nothing beside an
-    UpToDate one. Of two such sides the one that does not serve, else the first in the file."""
+    """The victim that no human has to name (the zero-change rule), or None: a side that provably changed nothing beside
+    an UpToDate one. Of two such sides the one that does not serve, else the first in the file."""
     volumes = pairs_per_volume(facts, pair)
     if not (is_any_volume_split(volumes) and bitmaps_cover_all_changes(volumes)):
         return None
@@ -216,11 +221,12 @@ def find_victim_without_changes(pair: Pair, goal: Goal, facts: ClusterFacts) -> 
         for at, side in enumerate(pair.sides)
         if all(_is_lossless_victim(one.sides[at], one.sides[1 - at]) for one in volumes)
     ]
+    # an umount writes
     unused = [
         side
         for side in fit
         if not describe_layer_using_resource(goal.for_stopping_victim(side.node), facts, pair.wanted)
-    ]  # an umount writes
+    ]
     idle = [side for side in unused if side.role is not Role.PRIMARY]
     return next((side.node for side in (*idle, *unused)), None)
 
@@ -231,7 +237,7 @@ def _is_lossless_victim(side: Side, peer: Side) -> bool:
     return has_no_changed_blocks(side) and not side.touched and whole
 
 
-# -- which stage it is ---------------------------------------------------------------------------------------------------
+# -- which stage it is -------------------------------------------------------------------------------------------------
 
 
 def is_volume_in_sync(pair: Pair) -> bool:
@@ -295,9 +301,8 @@ def _is_victim_unreachable(case: SplitBrainCase) -> bool:
 
 def _victim_waits_for_survivor(case: SplitBrainCase) -> bool:
     """Flagged and trying since its archive was verified: its kernel drops the flag if anybody promotes it."""
-    known = case.verified_archive_path or (
-        case.recorded_archive_path and not case.would_connect_lose_data
-    )  # were the flag gone, nothing may be lost
+    # were the flag gone, nothing may be lost
+    known = case.verified_archive_path or (case.recorded_archive_path and not case.would_connect_lose_data)
     return case.is_victim_waiting_to_discard and bool(known or not case.needs_archive)
 
 
@@ -367,14 +372,6 @@ def _is_survivor_connecting(case: SplitBrainCase) -> bool:
 
 
 US, AWAITED, FEARED, UP = TransitionTrigger.US, TransitionTrigger.AWAITED, TransitionTrigger.FEARED, Direction.UP
-DISCARD_RULES = (
-    "no-discard-without-consent",
-    "one-victim",
-    "victim-is-idle",
-    "never-discard-the-only-good",
-    "save-before-discard",
-    "discards-the-victim-only",
-)
 _KEPT = "both nodes record the choice first, so that another machine can continue the recovery"
 _GOOD = "the side that stays needs its disk; this connects nothing"
 _ALONE = "Pacemaker must not start, stop or monitor the resource during the recovery"
@@ -391,22 +388,31 @@ _DONE = "both sides hold the same data, so the record is not needed any more"
 PLANNED: tuple[Row, ...] = (
     #   event          from                 to                   by       step               on           when         rules
     Row("raise",     R.SUSPECTED,        R.ASSESSED,         US,      Action.ATTACH,         OnNodes.SURVIVOR, _is_survivor_detached, (), ATTACH_LAYERS, None, _GOOD, UP),
-    Row("agree",     R.ASSESSED,         R.CONSENTED,        US,      Action.RECORD_CONSENT, OnNodes.EACH,     None, ("no-discard-without-consent",), (), None, _KEPT, UP),
+    Row("agree",     R.ASSESSED,         R.CONSENTED,        US,      Action.RECORD_CONSENT, OnNodes.EACH,     None, (), (), None, _KEPT, UP),
     Row("pause",     R.MANAGED,          R.CONSENTED,        US,      Action.PAUSE_MANAGER,  OnNodes.EACH,     None, (), (), None, _ALONE, UP),
     Row("evacuated", R.CONSENTED,        R.VICTIM_EVACUATED, AWAITED, None,                  OnNodes.NOBODY,   None, (), (), None, _IDLE),
-    Row("demote",    R.VICTIM_EVACUATED, R.VICTIM_DEMOTED,   US,      Action.DEMOTE,         OnNodes.VICTIM,   None, ("stop-from-top",), (), None, _IDLE, UP),
-    Row("take_down", R.VICTIM_DEMOTED,   R.VICTIM_DEMOTED,   US,      Action.TAKE_DOWN,      OnNodes.VICTIM,   _is_victim_resource_up, ("stop-from-top",), (), None, _DOWN, UP),
-    Row("save",      R.VICTIM_DEMOTED,   R.SAVED,            US,      Action.SAVE,           OnNodes.VICTIM,   _is_victim_resource_down, ("victim-is-idle",), (), None, _SAVE, UP),
+    Row("demote",    R.VICTIM_EVACUATED, R.VICTIM_DEMOTED,   US,      Action.DEMOTE,         OnNodes.VICTIM,   None, (), (), None, _IDLE, UP),
+    Row("take_down", R.VICTIM_DEMOTED,   R.VICTIM_DEMOTED,   US,      Action.TAKE_DOWN,      OnNodes.VICTIM,   _is_victim_resource_up, (), (), None, _DOWN, UP),
+    Row("save",      R.VICTIM_DEMOTED,   R.SAVED,            US,      Action.SAVE,           OnNodes.VICTIM,   _is_victim_resource_down, (), (), None, _SAVE, UP),
     Row("file",      R.SAVED,            R.SAVED,            US,      Action.RECORD_ARCHIVE, OnNodes.EACH,     _is_archive_unrecorded, (), (), None, _TELL, UP),
     Row("attach",    R.SAVED,            R.PREDICTED,        US,      Action.ATTACH,         OnNodes.VICTIM,   _is_archive_saved_and_recorded, (), ATTACH_LAYERS, None, _GOES, UP),
-    Row("discard",   R.PREDICTED,        R.DISCARDING,       US,      Action.DISCARD,        OnNodes.VICTIM,   None, DISCARD_RULES, (), None, _GOES, UP),
-    Row("open",      R.DISCARDING,       R.DISCARDING,       US,      Action.CONNECT,        OnNodes.SURVIVOR, _is_survivor_standalone, ("look-before-connect",), (), None, _OPEN, UP),
-    Row("solved",    R.DISCARDING,       R.RESYNCING,        AWAITED, None,                  OnNodes.NOBODY,   _is_survivor_connecting, (), (), 60, "DRBD decides to copy to the victim"),
+    Row("discard",   R.PREDICTED,        R.DISCARDING,       US,      Action.DISCARD,        OnNodes.VICTIM,   None, (), (), None, _GOES, UP),
+    Row("open",      R.DISCARDING,       R.DISCARDING,       US,      Action.CONNECT,        OnNodes.SURVIVOR, _is_survivor_standalone, (), (), None, _OPEN, UP),
+    Row("solved",    R.DISCARDING,       R.RESYNCING,        AWAITED, None,                  OnNodes.NOBODY,   _is_survivor_connecting, (), (), None, "DRBD decides to copy to the victim"),
     Row("resume",    R.MET,              R.RESYNCING,        US,      Action.RESUME_MANAGER, OnNodes.EACH,     None, (), (), None, _BACK, UP),
     Row("copied",    R.RESYNCING,        R.VERIFIED,         AWAITED, None,                  OnNodes.NOBODY,   None, (), (), None, "every block that differs is copied"),
     Row("forget",    R.VERIFIED,         R.RESTORED,         US,      Action.FORGET,         OnNodes.EACH,     None, (), (), None, _DONE, UP),
 )
 # fmt: on
+
+_WITHDRAWN = "the victim was withdrawn"
+# fmt: off
+POWER_CYCLE        = Row("fenced",     R.CONSENTED, R.VICTIM_FENCED, US, Action.POWER_CYCLE,    OnNodes.SURVIVOR, because="{victim} hangs, and only a power cycle helps")
+RESUME_ON_WITHDRAW = Row("taken_back", R.CONSENTED, R.ASSESSED,      US, Action.RESUME_MANAGER, OnNodes.EACH, because=_WITHDRAWN)
+FORGET_ON_WITHDRAW = Row("taken_back", R.ASSESSED,  R.CONFIRMED,     US, Action.FORGET,         OnNodes.EACH, because=_WITHDRAWN)
+# fmt: on
+ON_REQUEST = (POWER_CYCLE, RESUME_ON_WITHDRAW, FORGET_ON_WITHDRAW)
+"""No plan takes these rows, only a person who asks for them."""
 
 ANY = tuple(R)
 # fmt: off
@@ -446,13 +452,12 @@ def recovery_case_for(run: RunState, wanted: WantedResource) -> SplitBrainCase |
     if consent is None:
         return None
     facts = facts_for_link(run.facts, link_for_consent(wanted, consent)) if wanted.node_pair_links else run.facts
-    return SplitBrainCase(
-        Pair.from_facts(facts, link_for_consent(wanted, consent), run.ledger), consent, facts, run.goal
-    )
+    return SplitBrainCase(worst_pair(facts, link_for_consent(wanted, consent), run.ledger), consent, facts, run.goal)
 
 
 def victims_to_keep_stopped(run: RunState) -> dict[str, bool]:
-    """Nodes whose stack is not started while their changes may go; True where it is to be stopped now: the nodes know of it."""
+    """Nodes whose stack is not started while their changes may go; True where it is to be stopped now: the nodes know
+    of it."""
     found: dict[str, bool] = {}
     for wanted in run.goal.resources if run.goal.consents else ():
         case = recovery_case_for(run, wanted)

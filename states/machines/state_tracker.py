@@ -1,10 +1,7 @@
-"""The live state of every machine, kept by `transitions` from the rows of the tables. The one module that imports that library.
+"""The last seen state of every machine, kept by `transitions` from the rows of the tables.
 
-    machines = Machines(tell)                        # tell(Moved) is the callback of every move
-    machines.see("r0", Resource.PRIMARY, by_us=True) # fires the event of the row that leads there
-
-A state is what was seen, so a move is never refused: one that no row has is fired as UNEXPECTED. The machines wait for nothing
-and do no work of their own: no decorated models, no auto transitions, no AsyncMachine.
+A state is what was seen, so a move is never refused: one that no row has is fired as UNEXPECTED. Whether a step may be
+sent is asked of other machines, in `states.rules.guarded_machine`.
 """
 
 from __future__ import annotations
@@ -57,11 +54,10 @@ class TrackedMachine:
 
 @define(eq=False)
 class StateTracker:
-    """All machines of a cluster that were seen, by name. `tell` may not wait. `fired`: how many events so far."""
+    """All machines of a cluster that were seen, by name. `tell` may not wait."""
 
     tell: Callable[[StateChanged], None]
     live: dict[str, TrackedMachine] = field(factory=dict)
-    fired: int = 0
 
     def record_state(self, name: str, state: Enum, *, by_us: bool) -> None:
         """This machine was seen in this state. `by_us`: somebody of ours is acting, so a step may be the cause."""
@@ -72,7 +68,6 @@ class StateTracker:
         elif known.state is not state:
             event = event_for_transition(known.state, state, by_us=by_us)
             build_state_machine(type(state)).events[event or _unexpected_event_name(state)].trigger(known)
-            self.fired += 1
 
     def last_state(self, name: str) -> Enum | None:
         """The state that a machine was last seen in; None if it never was."""
@@ -82,7 +77,7 @@ class StateTracker:
 
 @cache
 def build_state_machine(states: type[Enum]) -> Any:
-    """The `transitions` machine of a table. Its models are `Live`."""
+    """The `transitions` machine of a table. Its models are `TrackedMachine`."""
     rows = [{"trigger": row.event, "source": row.source, "dest": row.target} for row in TABLES[states]]
     surprises = [{"trigger": _unexpected_event_name(state), "source": "*", "dest": state} for state in states]
     return Machine(
@@ -110,8 +105,8 @@ def _report_state_change(fired: Any) -> None:
 
 @cache
 def event_for_transition(before: Enum, after: Enum, *, by_us: bool) -> str:
-    """The event of the row that leads from one state to another; UNEXPECTED if none does. Not `by_us`: a row that the world takes
-    explains it better, where there is one."""
+    """The event of the row that leads from one state to another; UNEXPECTED if none does. Not `by_us`: a row that the
+    world takes explains it better, where there is one."""
     rows = [row for row in TABLES[type(before)] if row.source is before and row.target is after]
     unasked = [row for row in rows if row.by is not TransitionTrigger.US]
     found = rows if by_us else unasked or rows

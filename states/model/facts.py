@@ -148,9 +148,8 @@ class Side:
     tie: PeerLink | None = None
     forgotten: int = 0
     bitmaps: tuple[tuple[str, int], ...] = ()
-    alone_since: int | None = (
-        None  # by its node's record: the generation after which it served while the other node was off
-    )
+    # by its node's record: the generation after which it served while the other node was off
+    alone_since: int | None = None
     growth: DeviceGrowth | None = None  # why blocks are marked, if the device has grown since they were last copied
     in_force: KernelSettings | None = None  # the settings in the kernel; None if they were not seen
     stalled_at: int | None = None  # KiB out of sync at which DRBD said that its resync has not advanced for minutes
@@ -355,27 +354,22 @@ class NodeFacts:
     sides: SidesByResource = field(default=SidesByResource(), converter=SidesByResource)
     claims: tuple[OperationClaimFact, ...] = ()
     fresh: bool = True
-    off: tuple[
-        str, ...
-    ] = ()  # nodes this one knows to be off: its fence agent, or a human, said so, and they were not seen since
+    # nodes this one knows to be off: its fence agent, or a human, said so, and they were not seen since
+    off: tuple[str, ...] = ()
     recoveries: tuple[RecoveryRecord, ...] = ()  # what it has on disk of recoveries from split brain
-    unread: tuple[
-        str, ...
-    ] = ()  # resources of which it has such a record that cannot be read: whom it names is not known
+    # resources of which it has such a record that cannot be read: whom it names is not known
+    unread: tuple[str, ...] = ()
     fencing: tuple[PendingFenceFact, ...] = ()
-    maintenance: str = (
-        ""  # why nobody is to touch it unasked, as it has that on disk: "down", or a human's words; "" if nothing
-    )
+    # why nobody is to touch it unasked, as it has that on disk: "down", or a human's words; "" if nothing
+    maintenance: str = ""
     leased: str = ""  # who is at work on it under the lease; "" if nobody is
     sessions: int | None = None  # open SMB sessions; None where no smbd runs, or nobody counted
     managers: tuple[OtherManagerFact, ...] = ()  # other programs that manage resources here
     user: str = ""  # who looked at it; "" for root
-    ties: SidesByResource = field(
-        default=SidesByResource(), converter=SidesByResource
-    )  # as `sides`, of resources for which this node has no disk and only votes
-    to_install: str = (
-        ""  # the command that installs what is missing there; "" if nothing is, or its distribution is not known
-    )
+    # as `sides`, of resources for which this node has no disk and only votes
+    ties: SidesByResource = field(default=SidesByResource(), converter=SidesByResource)
+    # the command that installs what is missing there; "" if nothing is, or its distribution is not known
+    to_install: str = ""
     kept: RecordsOnNode | None = None  # its records of services and of unguarded peers; None if they were not seen
     watcher: SupervisorIdentity | None = None  # the supervisor that watches it
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session

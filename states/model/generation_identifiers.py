@@ -29,9 +29,8 @@ class MetadataFlag(Enum):
     FULL_SYNC = "full-sync"
     PEER_OUTDATED = "peer-outdated"
     CRASHED_PRIMARY = "crashed-primary"
-    UNCLEAN_PRIMARY = (
-        "unclean-primary"  # DRBD 9's crashed-primary: every running Primary has it, and keeps it if it crashes
-    )
+    # DRBD 9's crashed-primary: every running Primary has it, and keeps it if it crashes
+    UNCLEAN_PRIMARY = "unclean-primary"
     AL_CLEAN = "al-clean"
     AL_DISABLED = "al-disabled"
     LOST_QUORUM = "primary-lost-quorum"

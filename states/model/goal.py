@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from functools import lru_cache
 from itertools import combinations
+from typing import Any
 
 from attrs import Factory, evolve, field, frozen
 
@@ -15,66 +16,9 @@ from states.model.generation_identifiers import Identifiers
 from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.remedy import Advice, as_advice
 from states.model.running_config import ServiceRecord
-
-
-class Direction(Enum):
-    """Which way the stack is to move."""
-
-    __hash__ = object.__hash__  # as in `Word`
-
-    UP = "up"
-    DOWN = "down"
-
-
-class Action(Enum):
-    """Kinds of steps. How each is said to a node is `orchestrator/drbd`'s knowledge, not ours."""
-
-    __hash__ = object.__hash__
-
-    START_LAYER = "start-layer"
-    STOP_LAYER = "stop-layer"
-    CREATE_METADATA = "create-metadata"
-    ATTACH = "attach"
-    CONNECT = "connect"
-    FORCE_PRIMARY = "force-primary"
-    CLEAR_BITMAP = "clear-bitmap"
-    PROMOTE = "promote"
-    DEMOTE = "demote"
-    TAKE_DOWN = "take-down"
-    PROMOTE_ALONE = "promote-alone"
-    RELEASE = "release-backing"
-    NOTE_USE = "note-use"
-    DISTRUST = "distrust"
-    RECORD_CONSENT = "record-consent"
-    SAVE = "save-changes"
-    RECORD_ARCHIVE = "record-archive"
-    DISCARD = "discard-changes"
-    FORGET = "forget-recovery"
-    PAUSE_MANAGER = "pause-manager"
-    RESUME_MANAGER = "resume-manager"
-    VERIFY = "verify"
-    POWER_CYCLE = "power-cycle"
-    TIE = "connect-tie-breaker"
-    UNTIE = "stop-tie-breaker"
-    ADJUST = "adjust-settings"
-    LEAVE_ADDRESS = "leave-old-address"
-    COPY_GROWTH = "copy-new-part"
-    NOTE_GUARDS = "note-guards"
-    RECORD_SERVICE = "record-service"
-    RETIRE = "stop-leftovers"
-    FENCE_PEER = "fence-peer"
-    OUTDATE = "outdate"
-    NOTE_ALONE = "note-alone"
-
-
-DESTRUCTIVE = frozenset(
-    {Action.CREATE_METADATA, Action.FORCE_PRIMARY, Action.CLEAR_BITMAP, Action.DISTRUST, Action.DISCARD}
-)
-"""Steps that end something for ever if they are wrong: claimed on the node, at most once per operation id."""
-PER_VOLUME_STEPS = frozenset(
-    {Action.CREATE_METADATA, Action.ATTACH, Action.CLEAR_BITMAP, Action.NOTE_USE, Action.RELEASE, Action.DISTRUST}
-)
-"""Steps that act on one volume. All others act on the resource, whatever its number of volumes."""
+from states.model.state_enums import Direction
+from states.model.state_table import Row
+from states.model.step_kinds import Action, StepKey
 
 
 @frozen
@@ -104,14 +48,12 @@ class WantedResource:
     tie_breaker: str = ""  # the node that has no disk and votes in DRBD's quorum
     on_no_quorum: str = ""  # what becomes of writes without quorum; "": no quorum is asked for
     to: str = ""  # the node that has to be its Primary, where somebody asked for one
-    prefers_first: bool = (
-        False  # cluster.toml says that the first node is promoted, even if the other one was Primary last
-    )
+    # cluster.toml says that the first node is promoted, even if the other one was Primary last
+    prefers_first: bool = False
     forced: bool = False  # nothing that uses its service may keep it from leaving a node
     restart: str = ""  # a layer of its service that is stopped once, with all above it, and started again
-    deserted: bool = (
-        False  # the node that serves cannot be looked at, and the other one has found the service's address silent
-    )
+    # the node that serves cannot be looked at, and the other one has found the service's address silent
+    deserted: bool = False
 
     def for_volume(self, number: int) -> WantedResource:
         """The same, as a question about one of its volumes."""
@@ -177,9 +119,8 @@ class Goal:
     leave: frozenset[str] = field(default=frozenset())
     fences: bool = False
     still: bool = False
-    risks_old_data: bool = (
-        False  # a person has decided that a node may start alone although nobody can know how old its copy is
-    )
+    # a person has decided that a node may start alone although nobody can know how old its copy is
+    risks_old_data: bool = False
     cluster: str = ""  # its name; "" for a goal that is about a part of it, and says nothing about the rest
     named: tuple[ServiceRecord, ...] = ()  # the parts of every service in cluster.toml
 
@@ -200,9 +141,8 @@ class Goal:
             return self
         if step.node in victims:
             return self.for_stopping_victim(step.node)
-        return (
-            evolve(self, only=frozenset({step.node})) if step.do is Action.DEMOTE else self
-        )  # what the other side carries goes on
+        # what the other side carries goes on
+        return evolve(self, only=frozenset({step.node})) if step.do is Action.DEMOTE else self
 
     def participating_nodes(self, nodes: tuple[str, ...], facts: ClusterFacts) -> tuple[str, ...]:
         """Those of these nodes that this run moves."""
@@ -224,7 +164,7 @@ class Step:
     layer: str = ""
     because: str = ""
     expect: str = ""  # identifiers this side must still have when the step runs; "" where the step brings its own proof
-    event: str = ""  # the table row this step is
+    row: Row | None = field(default=None, eq=False, repr=False)  # None if the step is only asked for its key
     replaces: bool = False  # the kernel knows the resource already: only what is missing is added
     says: str = ""  # what is written down on the node, or names the consent this step stands on
     volume: int | None = None  # the one of several volumes that it acts on
@@ -234,11 +174,35 @@ class Step:
     record: ServiceRecord | None = None  # what the node has on record of that service afterwards
     forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
 
+    @classmethod
+    def from_row(
+        cls, row: Row, node: str, resource: str, layer: str = "", *, words: dict[str, str] | None = None, **details: Any
+    ) -> Step:
+        """The step of a row for one node. `words` fill the gaps in the row's reason."""
+        if row.step is None:
+            raise ValueError(f"{row.event}: the row has no step")
+        details.setdefault("because", row.because.format(**words) if words else row.because)
+        return cls(row.step, node, resource, layer, row=row, **details)
+
+    def with_row(self, row: Row) -> Step:
+        """The same step, as that of another row."""
+        return evolve(self, do=row.step or self.do, row=row)
+
     @property
-    def key(self) -> str:
-        """Names the step within one plan: the same facts give the same key."""
+    def event(self) -> str:
+        """The event of its row."""
+        return "" if self.row is None else self.row.event
+
+    @property
+    def key(self) -> StepKey:
+        """Its name within one run."""
         part = f"to-{self.peer}" if self.peer else self.layer if self.volume is None else f"volume-{self.volume}"
-        return _build_step_key(self.do, part, self.resource, self.node)
+        return _build_step_key(self.do, part, self.resource, self.node, self.layer)
+
+    @property
+    def stack_machine(self) -> str:
+        """For a step of the stack, "LAYER on NODE". Empty for a step of a resource."""
+        return "" if self.resource else f"{self.layer} on {self.node}"
 
     @property
     def description(self) -> str:
@@ -267,25 +231,16 @@ class Step:
     @property
     def destructive(self) -> bool:
         """Claimed on the node before it runs."""
-        return self.do in DESTRUCTIVE or (
-            self.resource == "" and layer_spec_by_name(self.layer).once and self.do is Action.START_LAYER
-        )
+        return self.key.destructive
 
 
-@lru_cache(1024)
-def _build_step_key(do: Action, layer: str, resource: str, node: str) -> str:
-    return ":".join(part.replace(" ", "-") for part in (do.value, layer, resource, node) if part)
-
-
-def is_destructive_key(key: str) -> bool:
-    """A step's key names a DESTRUCTIVE one."""
-    do, _, rest = key.partition(":")
-    made_once = (
-        do == Action.START_LAYER.value
-        and rest.count(":") == 1
-        and layer_spec_by_name(rest.partition(":")[0].replace("-", " ", 1)).once
-    )
-    return made_once or any(do == one.value for one in DESTRUCTIVE)
+@lru_cache(4096)
+def _build_step_key(do: Action, part: str, resource: str, node: str, layer: str) -> StepKey:
+    key = StepKey(":".join(word.replace(" ", "-") for word in (do.value, part, resource, node) if word))
+    key.action, key.node, key.resource, key.layer = do, node, resource, layer
+    made_once = do is Action.START_LAYER and not resource and layer_spec_by_name(layer).once
+    key.destructive = do.kind.destructive or made_once
+    return key
 
 
 @frozen
@@ -296,18 +251,16 @@ class RunLedger:
     answered. `failed`: key and what was seen. `chosen`: per resource, the node picked where one had to be.
     """
 
-    sent: tuple[tuple[str, float], ...] = ()
-    in_flight: frozenset[str] = field(default=frozenset())
+    sent: tuple[tuple[StepKey, float], ...] = ()
+    in_flight: frozenset[StepKey] = field(default=frozenset())
     failed: tuple[tuple[str, str], ...] = ()
     chosen: tuple[tuple[str, str], ...] = ()
-    newest: tuple[
-        tuple[str, str, Identifiers], ...
-    ] = ()  # resource, node, identifiers: the last that any run saw there
+    # resource, node, identifiers: the last that any run saw there
+    newest: tuple[tuple[str, str, Identifiers], ...] = ()
     stalled: frozenset[str] = field(default=frozenset())
-    archives: tuple[
-        tuple[str, str], ...
-    ] = ()  # resource, and where this run has saved and verified its victim's changes
-    ended: frozenset[str] = field(default=frozenset())  # those in flight of which only the look is still to come
+    # resource, and where this run has saved and verified its victim's changes
+    archives: tuple[tuple[str, str], ...] = ()
+    ended: frozenset[StepKey] = field(default=frozenset())  # those in flight of which only the look is still to come
 
     def archives_valid_after(self, steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
         """The archives that these steps leave valid: a side that has to be demoted was writing again since it was
@@ -315,7 +268,15 @@ class RunLedger:
         written = {step.resource for step in steps if step.do is Action.DEMOTE}
         return tuple((resource, place) for resource, place in self.archives if resource not in written)
 
-    def uptime_when_sent(self, key: str) -> float | None:
+    def is_busy(self, resource: str = "", node: str = "") -> bool:
+        """A step is under way: of this resource and on this node, as far as they are given."""
+        return any(resource in ("", key.resource) and node in ("", key.node) for key in self.in_flight)
+
+    def failure_of(self, key: StepKey) -> str | None:
+        """What was seen when that step failed in this run; None if it did not."""
+        return dict(self.failed).get(key) if self.failed else None
+
+    def uptime_when_sent(self, key: StepKey) -> float | None:
         """The node's uptime when that step was last sent, seconds."""
         return dict(self.sent).get(key)
 
@@ -329,7 +290,7 @@ class RunState:
     ledger: RunLedger = Factory(RunLedger)
 
     def for_stopping_victim(self, node: str) -> RunState:
-        """See Goal.for_victim."""
+        """See Goal.for_stopping_victim."""
         return evolve(self, goal=self.goal.for_stopping_victim(node))
 
 
@@ -361,6 +322,11 @@ class Waiting:
     nodes: tuple[str, ...] = ()
     layer: str = ""  # of the stack, where that is what has to move
     beside: tuple[Waiting, ...] = field(default=(), eq=False)
+
+
+def wait_for_answers(resource: str = "") -> Waiting:
+    """The decision while steps are under way, and nothing else can be done."""
+    return Waiting("answers", "steps are being carried out", None, resource)
 
 
 @frozen

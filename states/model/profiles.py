@@ -1,8 +1,8 @@
 """Stack profiles as data: the layers of a node, in the order they start, and what each of them needs.
 
-Adding a layer is adding a line here, a probe that says its state, and the commands that start and stop it (docs/layers.md
-shows it with NFS). DRBD's own roles are no layer: they are the pair's machine (`resource`), and lines here name them with
-`data`: the node's own side must be Primary and UpToDate.
+Adding a layer is adding a line here, a probe that says its state, and the commands that start and stop it
+(docs/layers.md shows it with NFS). DRBD's own roles are no layer: they are the pair's machine (`resource`), and lines
+here name them with `data`: the node's own side must be Primary and UpToDate.
 """
 
 from __future__ import annotations
@@ -19,11 +19,15 @@ from states.model.by_name import TupleByName
 class LayerSpec:
     """One layer. `needs`: layers of the same node that must be Up before it is started.
 
-    `stop`: what stopping it does; "" where it stays when the stack goes down (files, created things). `volume`: there is one
-    for each file system. `data`: needs the node's own side of DRBD Primary and UpToDate. `once`: made by one node for all,
-    never twice and never unmade. `copied`: made by the first node, the others get a copy. `joint`: done by one
-    node for all, once all are ready; doing it again is no harm. `grows`: only where cluster.toml has a size in bytes. `votes`: a node without storage has it, too.
-    `holds_role`: no Primary without it, so it is stopped after the last demotion. `file`: its Failed means "differs from cluster.toml", which `--apply-config` may replace. `renews`: its Failed means "runs with older files", and starting it anew cures that. `parts`: its Failed means that a part of it has stopped, and starting it starts that part. `single`: on one node at a time, the one that serves. `together`: started on all nodes at once or on none, for who starts alone harms the others. `deadline`: seconds.
+    `stop`: what stopping it does; "" where it stays when the stack goes down (files, created things). `volume`: there
+    is one for each file system. `data`: needs the node's own side of DRBD Primary and UpToDate. `once`: made by one
+    node for all, never twice and never unmade. `copied`: made by the first node, the others get a copy. `joint`: done
+    by one node for all, once all are ready; doing it again is no harm. `grows`: only where cluster.toml has a size in
+    bytes. `votes`: a node without storage has it, too. `holds_role`: no Primary without it, so it is stopped after the
+    last demotion. `file`: its Failed means "differs from cluster.toml", which `--apply-config` may replace. `renews`:
+    its Failed means "runs with older files", and starting it anew cures that. `parts`: its Failed means that a part of
+    it has stopped, and starting it starts that part. `single`: on one node at a time, the one that serves. `together`:
+    started on all nodes at once or on none, for who starts alone harms the others. `deadline`: seconds.
     """
 
     name: str
@@ -110,8 +114,8 @@ RHCS: tuple[LayerSpec, ...] = (
     LayerSpec("rgmanager", ("mount",), "start rgmanager", "it looks after the cluster's services", "stop rgmanager"),
 )
 # fmt: on
-"""Fedora 14 and RHEL 6: cman carries corosync, fenced and dlm_controld; clvmd locks for LVM. A volume group's locks are clvmd's, so
-there is no lockspace to start for each."""
+"""Fedora 14 and RHEL 6: cman carries corosync, fenced and dlm_controld; clvmd locks for LVM. A volume group's locks are
+clvmd's, so there is no lockspace to start for each."""
 
 # fmt: off
 SERVICE: tuple[LayerSpec, ...] = (
@@ -124,7 +128,8 @@ SERVICE: tuple[LayerSpec, ...] = (
     LayerSpec("address",   ("units",), "add the service's address", "clients find the service there", "remove the service's address", volume=True, data=True, single=True, parts=True),
 )
 # fmt: on
-"""What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait instead of being refused."""
+"""What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait
+instead of being refused."""
 NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
 """Of `LayerFact.used`. Neither is a reason to move, because the other node has the same file system."""
 FENCE_FILES_LAYER = LayerSpec(
@@ -132,23 +137,37 @@ FENCE_FILES_LAYER = LayerSpec(
 )
 """Beside services, on both nodes."""
 
-STACKS: dict[str, tuple[LayerSpec, ...]] = {"modern": MODERN, "rhcs": RHCS}
+
+@frozen(eq=False)
+class Profile:
+    """One kind of stack. `layers`: those that carry the data; what serves it is added from cluster.toml."""
+
+    name: str
+    layers: tuple[LayerSpec, ...]
+    before_promote: tuple[str, ...] = ()  # layers that have to be Up before a node becomes Primary
+    membership: str = ""  # the layer that knows who is a member, and whether they may go on
+    fails_over: bool = False  # one node serves, and the other one takes over
+    sysv: bool = False  # Fedora 14 and RHEL 6: init scripts, cman, and no CTDB
+
+
+MODERN_PROFILE = Profile("modern", MODERN, ("corosync", "dlm"), "corosync")
+RHCS_PROFILE = Profile("rhcs", RHCS, ("cman", "fenced"), "cman", sysv=True)
+SERVICE_PROFILE = Profile("service", SERVICE, fails_over=True)
+STACKS = {one.name: one for one in (MODERN_PROFILE, RHCS_PROFILE)}
 """What `profile` in cluster.toml chooses from."""
+
 PROFILES: dict[str, tuple[LayerSpec, ...]] = {
     "drbd": DRBD,
     "modern": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS),
     "rhcs": (*RHCS, *SAMBA_LAYERS["plain"]),
     "service": (FENCE_FILES_LAYER, *SERVICE),
 }
-MEMBERSHIP_LAYERS = ("corosync", "cman")
-"""The layer that knows who is a member and whether they may go on: a stack has one of them."""
-LAYERS_BEFORE_PROMOTE = {"modern": ("corosync", "dlm"), "rhcs": ("cman", "fenced")}
-"""What has to be Up before anybody becomes Primary."""
 
 
 @cache
 def layer_spec_by_name(name: str) -> LayerSpec:
-    """The layer of that name; `mount opt` is the layer `mount` of file system opt. Raises KeyError for a layer no profile has."""
+    """The layer of that name; `mount opt` is the layer `mount` of file system opt. Raises KeyError for a layer no
+    profile has."""
     kind = name.partition(" ")[0]
     for profile in PROFILES.values():
         for layer in profile:
@@ -192,8 +211,7 @@ class FileSystemSpec:
 class LayerStack:
     """Every layer above (and beside) DRBD in one cluster, lowest first. `fencing`: agent, manual or none.
 
-    `voters`: those of the nodes that have no storage: they count for the quorum, and never lock, mount or write. `profile`: which of
-    STACKS it is made of.
+    `voters`: those of the nodes that have no storage: they count for the quorum, and never lock, mount or write.
     """
 
     layers: PlacedLayersByName = field(default=PlacedLayersByName(), converter=PlacedLayersByName)
@@ -201,7 +219,7 @@ class LayerStack:
     fencing: str = "none"
     accept_no_fencing: bool = False
     voters: tuple[str, ...] = ()
-    profile: str = "modern"
+    profile: Profile = MODERN_PROFILE
     _needed_by: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
     _based_on: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
     _below: dict[str, tuple[PlacedLayer, ...]] = field(init=False, eq=False, repr=False, factory=dict)
@@ -275,10 +293,11 @@ def place_layers(
     nodes: tuple[str, ...],
     voters: tuple[str, ...] = (),
 ) -> tuple[PlacedLayer, ...]:
-    """The profile's layers for these file systems: a layer with `volume` once for each; the others once for the cluster.
+    """The profile's layers for these file systems: a layer with `volume` once for each; the others once for the
+    cluster.
 
-    A cluster's layer that needs a volume's layer needs all of them, and is on the nodes that have one. Of `voters`, who are none
-    of `nodes`, it is on all or on none, as it says itself.
+    A cluster's layer that needs a volume's layer needs all of them, and is on the nodes that have one. Of `voters`, who
+    are none of `nodes`, it is on all or on none, as it says itself.
     """
     placed: list[PlacedLayer] = []
     for layer in specs:
@@ -341,4 +360,7 @@ def unclustered_samba_warning(stack: LayerStack | None) -> str:
     samba = None if stack is None else stack.layers.find("samba")
     if stack is None or samba is None or "ctdb" in stack.layers.index_by_name or len(samba.nodes) < 2:
         return ""
-    return "two plain smbd serve one file system without sharing locks, so two users can write to one file and overwrite each other's work"
+    return (
+        "two plain smbd serve one file system without sharing locks, so two users can write to one file and overwrite "
+        "each other's work"
+    )

@@ -178,6 +178,15 @@ class ConnectionEnding(Enum):
     UNKNOWN = "not in the kernel log"
 
 
+class Direction(Enum):
+    """Which way the stack is to move."""
+
+    __hash__ = object.__hash__  # as in `ToolOutputEnum`
+
+    UP = "up"
+    DOWN = "down"
+
+
 class TransitionTrigger(Enum):
     """What makes a transition happen."""
 

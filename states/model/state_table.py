@@ -10,8 +10,8 @@ from typing import Any
 
 from attrs import frozen
 
-from states.model.goal import Action, Direction
-from states.model.state_enums import TransitionTrigger
+from states.model.state_enums import Direction, TransitionTrigger
+from states.model.step_kinds import Action
 
 
 class OnNodes(Enum):
@@ -34,8 +34,10 @@ class Row:
     """From `source`, `event` leads to `target`; `by` says who causes it.
 
     `step` is what we send when it is us. `when` picks between rows of one source (it never refuses); `rules` name the
-    invariants that may refuse. `way`: the row belongs to going up or to going down only. `layers` must be Up on the
-    step's node first. `deadline` (seconds) bounds an awaited row.
+    rules that judge this row in addition to those that judge every step of its kind. `way`: the row belongs to going up
+    or to going down only. `layers` must be Up on the step's node first. `deadline` (seconds) bounds an awaited row,
+    unless cluster.toml or the layer has a limit of its own. `because` may have gaps, such as {node}, which the planner
+    fills.
     """
 
     event: str

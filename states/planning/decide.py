@@ -13,18 +13,22 @@ from states.diagnosis.stuck_refusals import (
     refusal_for_stuck_state,
     wait_or_refuse_unknown_version,
 )
+from states.machines import backing_disk
 from states.machines import resource as resources
 from states.machines.quorum import is_primary_without_quorum
-from states.machines.resource import classify_pair, classify_single_side, must_move_primary_role, target_state_for_goal
+from states.machines.resource import (
+    classify_pair,
+    classify_single_side,
+    must_move_primary_role,
+    target_state_for_goal,
+    worst_pair,
+)
 from states.machines.resource_pair import Pair, lacks_backing_device
 from states.machines.split_brain_recovery import victims_to_keep_stopped
 from states.model.facts import ClusterFacts, DrbdGeneration, Side
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    PER_VOLUME_STEPS,
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     Goal,
     GoalReached,
@@ -36,14 +40,21 @@ from states.model.goal import (
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
 from states.model.running_config import SERVICE_PART_KINDS
-from states.model.state_enums import Layer, Resource, Role, TransitionTrigger
+from states.model.state_enums import Direction, Layer, Resource, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
+from states.model.step_kinds import Action
 from states.planning.degraded import decide_without_peer
-from states.planning.drbd_prerequisites import prerequisite_start_steps, rules_for_layer_step
+from states.planning.drbd_prerequisites import prerequisite_start_steps
 from states.planning.drift_remarks import dropped_resource_remarks
 from states.planning.each_volume import decide_across_volumes
+from states.planning.gate import (
+    admit_steps,
+    step_for_side,
+)
+from states.planning.merge import ready_steps_of
 from states.planning.node_record_steps import record_steps_for_resource
 from states.planning.one_destructive_step import (
     CLAIM_DEADLINE_SECONDS,
@@ -66,12 +77,12 @@ from states.planning.split_brain_recovery import decide_recovery_step
 from states.planning.stack_layers import decide_stack
 from states.planning.three_copies import decide_across_links
 from states.planning.tie_breaker import add_tie_breaker_steps
-from states.rules.backing_disk_repair import NOTE_DISK_USE_ROW, choose_disk_repair_row, is_disk_use_unrecorded
+from states.rules.backing_disk_repair import choose_disk_repair_row, is_disk_use_unrecorded
 from states.rules.config import is_fixed_by_config_write, refuse_unsupported_definition
 from states.rules.invariants import find_running_state_violation, find_step_violation
 from states.rules.node_reachability import refuse_non_root_user, refuse_unreachable_node, refuse_wrong_machine
 from states.rules.other_cluster_managers import find_resource_manager, refuse_foreign_managed_resource
-from states.rules.rule import advise_install_or_repair, advise_repair_on_node
+from states.rules.rule import advise_repair_on_node
 
 SINGLE_SIDE_ROWS = tuple(row for row in resources.TABLE if row.on is OnNodes.EACH)
 PAIR_ROWS = tuple(row for row in resources.TABLE if row.on is not OnNodes.EACH)
@@ -103,9 +114,8 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
         and (refused := refuse_start_from_stale_config(run, decision.steps)) is not None
     ):
         return refused
-    starts = (
-        isinstance(decision, ReadySteps) and not goal.unasked and any(map(_starts_service_part, decision.steps))
-    )  # a take-over does not wait
+    # a take-over does not wait
+    starts = isinstance(decision, ReadySteps) and not goal.unasked and any(map(_starts_service_part, decision.steps))
     records = service_record_steps(run) if starts or isinstance(decision, GoalReached) else ()
     if isinstance(decision, GoalReached) and not records and not goal.unasked:
         return GoalReached(
@@ -132,13 +142,7 @@ def _merge_with_stack_decision(run: RunState, answers: list[Decision]) -> Decisi
     """One decision from those about the resources and that about the stack."""
     goal, facts, ledger = run.goal, run.facts, run.ledger
     if goal.stack is not None:
-        notes = tuple(
-            step
-            for answer in answers
-            if isinstance(answer, ReadySteps)
-            for step in answer.steps
-            if step.do is Action.NOTE_USE
-        )
+        notes = tuple(step for step in ready_steps_of(answers) if step.do is Action.NOTE_USE)
         if notes:
             return ReadySteps(notes)
         refused = next(
@@ -151,7 +155,7 @@ def _merge_with_stack_decision(run: RunState, answers: list[Decision]) -> Decisi
         if isinstance(above, Refused) and above.kind is RefusalKind.RULE and not ledger.in_flight:
             return above
         answers = [*answers, above]
-    steps = tuple(step for answer in answers if isinstance(answer, ReadySteps) for step in answer.steps)
+    steps = ready_steps_of(answers)
     if steps:
         allowed = limit_destructive_steps_per_node(steps, facts, ledger)
         return allowed if allowed.steps else wait_for_running_steps(steps, facts, ledger)
@@ -179,7 +183,7 @@ def _decide_stack_or_stop_victims(run: RunState) -> Decision:
     if not victims:
         return decide_stack(run)
     answers = [decide_stack(run.for_stopping_victim(victim)) for victim, stops in sorted(victims.items()) if stops]
-    steps = tuple(step for answer in answers if isinstance(answer, ReadySteps) for step in answer.steps)
+    steps = ready_steps_of(answers)
     return (
         ReadySteps(steps)
         if steps
@@ -188,9 +192,8 @@ def _decide_stack_or_stop_victims(run: RunState) -> Decision:
 
 
 def _decide_pair_or_three_copies(run: RunState, wanted: WantedResource) -> Decision:
-    unrecorded = (
-        record_steps_for_resource(run, wanted) if run.goal.unasked else None
-    )  # for a command the engine asks, before it ends
+    # for a command the engine asks, before it ends
+    unrecorded = record_steps_for_resource(run, wanted) if run.goal.unasked else None
     if unrecorded is not None:
         return unrecorded
     return (
@@ -233,22 +236,16 @@ def _decide_resource(run: RunState, wanted: WantedResource) -> Decision:
         if goal.direction is Direction.UP and ours
         else ()
     )
-    for step in moves:
-        failed = _refuse_if_step_failed(facts, ledger, step)
-        if failed is not None:
-            return failed
-        violation = find_step_violation(facts, step, wanted, goal, rules_for_layer_step(facts, step))
-        if violation is not None:
-            return violation.to_refusal(step)
+    if moves and isinstance(admitted := admit_steps(run, wanted, moves), Refused):
+        return admitted
     recovering = decide_recovery_step(run, wanted, _steps_not_in_flight(moves, ledger))
     if recovering is not None:
         return recovering
     if goal.skipped_off_nodes(facts) & set(wanted.nodes) or (goal.only and goal.direction is Direction.DOWN):
         return decide_across_volumes(run, wanted, lambda part, one: decide_without_peer(part, one, moves))
     unread = tuple(name for name in wanted.nodes if facts.node(name).generation is DrbdGeneration.UNKNOWN)
-    blind = (
-        unread and goal.direction is Direction.UP
-    )  # going down, a kernel whose version cannot be read has nothing loaded
+    # going down, a kernel whose version cannot be read has nothing loaded
+    blind = unread and goal.direction is Direction.UP
     answer = (
         wait_or_refuse_unknown_version(goal, wanted, unread, moves)
         if blind
@@ -263,9 +260,8 @@ def _decide_resource(run: RunState, wanted: WantedResource) -> Decision:
         return _record_disk_use_then_refuse(run, wanted, answer)  # nothing is prepared on the way to a refusal
     if moves:
         steps = (*_steps_not_in_flight(moves, ledger), *(answer.steps if isinstance(answer, ReadySteps) else ()))
-        return (
-            ReadySteps(steps) if steps else Waiting("answers", "steps are being carried out", None, wanted.name)
-        )  # nothing is final yet
+        # nothing is final yet
+        return ReadySteps(steps) if steps else wait_for_answers(wanted.name)
     return answer
 
 
@@ -274,11 +270,11 @@ def _record_disk_use_then_refuse(run: RunState, wanted: WantedResource, answer: 
 
     def record_disk_use(part: RunState, one: WantedResource) -> Decision:
         used = [
-            (side, NOTE_DISK_USE_ROW)
+            (side, backing_disk.NOTE_USE)
             for side in part.facts.resource_sides(wanted.name, wanted.nodes)
             if is_disk_use_unrecorded(side)
         ]
-        return _check_and_issue_steps(part, one, used) if used else GoalReached()
+        return _admit_pair_rows(part, one, used) if used else GoalReached()
 
     noted = decide_across_volumes(run, wanted, record_disk_use) if answer.rule == "no-lvm-under-drbd" else answer
     return answer if isinstance(noted, GoalReached) else noted
@@ -293,13 +289,13 @@ def _steps_not_in_flight(steps: tuple[Step, ...], ledger: RunLedger) -> tuple[St
 
 def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...]) -> Decision:
     goal, ledger = run.goal, run.ledger
-    pair = Pair.from_facts(run.facts, wanted, ledger)
+    pair = worst_pair(run.facts, wanted, ledger)
     if goal.direction is Direction.UP and wanted.to and pair.has_one_diskless_side:
         return _move_primary_with_one_disk(run, pair)
     state, target = classify_pair(pair), target_state_for_goal(goal, wanted)
     if _is_goal_state_reached(goal, pair, state, target):
         if ledger.in_flight:
-            return Waiting("answers", "steps are being carried out", None, wanted.name)
+            return wait_for_answers(wanted.name)
         return _verify_goal_reached(goal, run.facts, pair)
     if goal.direction is Direction.UP:
         target = _target_keeping_primaries(pair, target)
@@ -314,23 +310,23 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...])
             )
     alone = _single_side_transitions(pair, target, goal.direction)
     if alone:
-        return _check_and_issue_steps(run, wanted, alone)
+        return _admit_pair_rows(run, wanted, alone)
     row = next_row_towards_goal(resources.TABLE, state, target, goal.direction, pair, PAIR_ROWS)
     if row is None or row.source is Resource.UNKNOWN:
         return _decide_when_no_row_applies(run, pair, state)
     if row.by is TransitionTrigger.AWAITED:
         return _wait_for_event_or_refuse(run, pair, row)
     again = _refuse_if_connect_was_rejected(run, pair, row)
-    return again or _check_and_issue_steps(run, wanted, target_sides_for_row(pair, row, ledger))
+    return again or _admit_pair_rows(run, wanted, target_sides_for_row(pair, row, ledger))
 
 
 def _move_primary_with_one_disk(run: RunState, pair: Pair) -> Decision:
     """Only the role moves: the disk that is lost waits for people, and clients do not wait for it."""
     row = next_row_towards_goal(resources.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
     if row is not None:
-        return _check_and_issue_steps(run, pair.wanted, target_sides_for_row(pair, row, run.ledger))
+        return _admit_pair_rows(run, pair.wanted, target_sides_for_row(pair, row, run.ledger))
     if run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, pair.wanted.name)
+        return wait_for_answers(pair.wanted.name)
     return GoalReached(accepted_risk_warnings(pair))
 
 
@@ -342,9 +338,8 @@ def _target_keeping_primaries(pair: Pair, target: Resource) -> Resource:
 def _is_goal_state_reached(goal: Goal, pair: Pair, state: Resource, target: Resource) -> bool:
     if goal.direction is Direction.DOWN:
         return not any(side.configured or side.configured is None for side in pair.sides)
-    return (
-        not must_move_primary_role(pair) and state in resources.HEALTHY[resources.HEALTHY.index(target) :]
-    )  # `up` takes no role away
+    # `up` takes no role away
+    return not must_move_primary_role(pair) and state in resources.HEALTHY[resources.HEALTHY.index(target) :]
 
 
 def _verify_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
@@ -434,47 +429,17 @@ def _side_state_for_target(side: Side, target: Resource) -> Resource:
     return state
 
 
-def _check_and_issue_steps(run: RunState, wanted: WantedResource, rows: list[tuple[Side, Row]]) -> Decision:
-    """Judge the rows' steps and hand out those that may go now."""
-    facts, ledger = run.facts, run.ledger
-    ready: list[Step] = []
-    together = any(row.on is OnNodes.LACKING for _, row in rows)  # no side is armed before all can be
-    for side, row in rows:
-        if row.step is None:
-            continue
-        step = Step(
-            row.step,
-            side.node,
-            wanted.name,
-            because=row.because,
-            event=row.event,
-            expect=str(side.identifiers) if side.identifiers else "",
-            replaces=side.configured is True,
-            volume=wanted.volume if row.step in PER_VOLUME_STEPS else None,
-            peer=wanted.peer_of(side.node) if row.step is Action.CONNECT else "",
-        )
-        if any(key.endswith(f":{step.resource}:{step.node}") for key in ledger.in_flight):
-            continue  # one after the other on a side: what is under way changes what this one stands on
-        failed = _refuse_if_step_failed(facts, ledger, step)
-        if failed is not None:
-            return failed
-        if step.do is Action.PROMOTE and wanted.primaries < 2 and side.connected and side.peer_role is Role.PRIMARY:
-            return FreshFactsNeeded(wanted.nodes, "the nodes do not agree which of them is Primary")
-        violation = find_step_violation(facts, step, wanted, run.goal, row.rules)
-        if violation is not None:
-            return _look_if_identifiers_stale(facts, wanted) or violation.to_refusal(step)
-        if run.goal.direction is Direction.UP and _is_required_layer_missing(
-            facts, wanted, row, wanted.nodes if together else (side.node,)
-        ):
-            continue
-        ready.append(step)
-    if ready:
-        return ReadySteps(tuple(ready))
-    return (
-        Waiting("answers", "steps are being carried out", None, wanted.name)
-        if ledger.in_flight
-        else _missing_layer_refusal(facts, wanted, rows)
-    )
+def _admit_pair_rows(run: RunState, wanted: WantedResource, rows: list[tuple[Side, Row]]) -> Decision:
+    """Take the rows through the gate. Facts that may only be old are read again, instead of refusing or promoting."""
+    answer = admit_steps(run, wanted, [step_for_side(row, side, wanted) for side, row in rows])
+    by_rule = isinstance(answer, Refused) and answer.kind is RefusalKind.RULE
+    if (by_rule or isinstance(answer, ReadySteps)) and any(_would_promote_beside_primary(wanted, *one) for one in rows):
+        return FreshFactsNeeded(wanted.nodes, "the nodes do not agree which of them is Primary")
+    return (_look_if_identifiers_stale(run.facts, wanted) if by_rule else None) or answer
+
+
+def _would_promote_beside_primary(wanted: WantedResource, side: Side, row: Row) -> bool:
+    return row.step is Action.PROMOTE and wanted.primaries < 2 and side.connected and side.peer_role is Role.PRIMARY
 
 
 def _look_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) -> FreshFactsNeeded | None:
@@ -487,40 +452,16 @@ def _look_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) -> F
     return FreshFactsNeeded(stale, "the generation identifiers have to be read") if stale else None
 
 
-def _is_required_layer_missing(facts: ClusterFacts, wanted: WantedResource, row: Row, nodes: tuple[str, ...]) -> bool:
-    names = [name for name in row.layers if name in wanted.layers]
-    return any(
-        facts.node(node).layer_for_resource(name, wanted.name).state is not Layer.UP for node in nodes for name in names
-    )
-
-
-def _missing_layer_refusal(facts: ClusterFacts, wanted: WantedResource, rows: list[tuple[Side, Row]]) -> Refused:
-    """A layer that the steps need is not Up, and nothing of ours would start it."""
-    names = [name for _, row in rows for name in row.layers if name in wanted.layers]
-    lacking = [
-        (node, facts.node(node).layer_for_resource(name, wanted.name)) for node in wanted.nodes for name in names
-    ]
-    node, fact = next((node, fact) for node, fact in lacking if fact.state is not Layer.UP)
-    return Refused(
-        "layer-needs-lower",
-        f"{rows[0][1].event} {wanted.name}",
-        f"{fact.name} on {node} is {fact.state.value}: {fact.detail}",
-        advise_repair_on_node(node),
-        RefusalKind.FAILED,
-    )
-
-
 # -- waiting and being stuck -------------------------------------------------------------------------------------------
 
 
 def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
     wanted = pair.wanted
     if run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    if (
-        row.source in (Resource.CONNECTING, Resource.DEGRADED) and not pair.is_connected
-    ):  # they would connect by themselves
-        probe = Step(Action.CONNECT, pair.sides[0].node, wanted.name, because=row.because, event=row.event)
+        return wait_for_answers(wanted.name)
+    # they would connect by themselves
+    if row.source in (Resource.CONNECTING, Resource.DEGRADED) and not pair.is_connected:
+        probe = Step.from_row(resources.row_of_event("connect"), pair.sides[0].node, wanted.name)
         violation = find_step_violation(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.to_refusal(evolve(probe, node=" and ".join(wanted.nodes)))
@@ -535,7 +476,7 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
 
 def _decide_when_no_row_applies(run: RunState, pair: Pair, state: Resource) -> Decision:
     if run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, pair.wanted.name)
+        return wait_for_answers(pair.wanted.name)
     stale = tuple(side.node for side in pair.sides if side.identifiers is None and not run.facts.node(side.node).fresh)
     if state is Resource.UNKNOWN and stale:
         return FreshFactsNeeded(stale, "the generation identifiers have to be read")
@@ -563,12 +504,3 @@ def _refuse_if_connect_was_rejected(run: RunState, pair: Pair, row: Row) -> Refu
             remedy = same if trouble.setting else diagnose_without_evidence(pair, run.facts)[2]
             return Refused("connect-refused", f"connect {pair.wanted.name}", seen, remedy, RefusalKind.FAILED)
     return None
-
-
-def _refuse_if_step_failed(facts: ClusterFacts, ledger: RunLedger, step: Step) -> Refused | None:
-    """The step was sent in this run and failed, and what was seen since says that it is still needed."""
-    seen = dict(ledger.failed).get(step.key)
-    if seen is None:
-        return None
-    what = step.description
-    return Refused("step-failed", what, seen, advise_install_or_repair(facts.node(step.node)), RefusalKind.FAILED)

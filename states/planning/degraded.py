@@ -7,14 +7,12 @@ It does not connect: when the peer comes back, both are looked at before they me
 from __future__ import annotations
 
 from states.diagnosis.stuck_refusals import rule_and_advice_for_state
-from states.machines.resource import ATTACH_LAYERS, classify_single_side
+from states.machines import degraded
+from states.machines.degraded import classify_lone_side
 from states.model.copy_age import attached_since_last_connection, has_served_alone
 from states.model.facts import ClusterFacts, Side
 from states.model.goal import (
-    PER_VOLUME_STEPS,
-    Action,
     Decision,
-    Direction,
     Goal,
     GoalReached,
     ReadySteps,
@@ -22,19 +20,19 @@ from states.model.goal import (
     Refused,
     RunState,
     Step,
-    Waiting,
     WantedResource,
+    wait_for_answers,
 )
-from states.model.state_enums import DiskState, Layer, Resource, Role
+from states.model.state_enums import Direction, Resource
+from states.model.state_table import next_row_towards_goal
+from states.model.step_kinds import Action
+from states.planning.gate import (
+    admit_steps,
+    step_for_side,
+)
 from states.rules import stale_copy
-from states.rules.invariants import RULES, find_step_violation
-from states.rules.rule import REPAIR, RuleContext, advise_repair_on_node
-
-_BECAUSE = {
-    Action.ATTACH: "its generation identifiers and changed blocks can be read before it serves data",
-    Action.DEMOTE: "the node is being stopped",
-    Action.TAKE_DOWN: "the resource is not Primary any more",
-}
+from states.rules.invariants import RULES
+from states.rules.rule import RuleContext
 
 
 def decide_without_peer(run: RunState, wanted: WantedResource, moves: tuple[Step, ...]) -> Decision:
@@ -45,7 +43,7 @@ def decide_without_peer(run: RunState, wanted: WantedResource, moves: tuple[Step
         return stale
     unsent = tuple(step for step in moves if step.key not in ledger.in_flight)
     if moves:
-        return ReadySteps(unsent) if unsent else Waiting("answers", "steps are being carried out", None, wanted.name)
+        return ReadySteps(unsent) if unsent else wait_for_answers(wanted.name)
     names = [name for name in wanted.nodes if name in goal.participating_nodes(wanted.nodes, facts)]
     if not names and goal.only:
         return GoalReached()
@@ -58,39 +56,27 @@ def decide_without_peer(run: RunState, wanted: WantedResource, moves: tuple[Step
     unfit = _refuse_unread_or_frozen_side(goal, facts, side, wanted)
     if unfit is not None:
         return unfit
-    do = _next_action_for_side(goal, side, wanted)
-    if do is None:
-        return (
-            GoalReached((f"{wanted.name} is served by {side.node} alone",))
-            if goal.direction is Direction.UP
-            else GoalReached()
-        )
-    if isinstance(do, str):
+    return _decide_lone_side(run, wanted, side)
+
+
+def _decide_lone_side(run: RunState, wanted: WantedResource, side: Side) -> Decision:
+    way = run.goal.direction
+    state = classify_lone_side(side, way)
+    target = Resource.DOWN if way is Direction.DOWN else Resource.DEGRADED if wanted.primaries else Resource.ATTACHED
+    if way is Direction.DOWN and state is target:
+        return GoalReached()
+    if way is Direction.UP and state in (target, Resource.DEGRADED):  # `up` takes no role away
+        return GoalReached((f"{wanted.name} is served by {side.node} alone",))
+    row = next_row_towards_goal(degraded.TABLE, state, target, way, side)
+    if row is None:
         return Refused(
             "no-start-alone-on-stale",
-            f"{goal.direction.value} {wanted.name} on {side.node}",
-            do,
+            f"{way.value} {wanted.name} on {side.node}",
+            f"its metadata is {side.metadata.value}",
             stale_copy.advise_starting_newer_node(next(name for name in wanted.nodes if name != side.node)),
-            RefusalKind.RULE,
         )
-    expect = str(side.identifiers) if side.identifiers else ""
-    because = _reason_for_lone_promotion(goal, side, wanted) if do is Action.PROMOTE_ALONE else _BECAUSE[do]
-    step = Step(
-        do,
-        side.node,
-        wanted.name,
-        because=because,
-        event=f"alone_{do.name.lower()}",
-        expect=expect,
-        replaces=side.configured is True,
-        volume=wanted.volume if do in PER_VOLUME_STEPS else None,
-    )
-    if step.key in ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    failed = dict(ledger.failed).get(step.key)
-    if failed is not None:
-        return Refused("step-failed", step.description, failed, REPAIR, RefusalKind.FAILED)
-    return _refuse_by_rule_or_missing_layer(run, wanted, step) or ReadySteps((step,))
+    because = _reason_for_lone_promotion(run.goal, side, wanted) if row.step is Action.PROMOTE_ALONE else row.because
+    return admit_steps(run, wanted, (step_for_side(row, side, wanted, because=because),))
 
 
 def _reason_for_lone_promotion(goal: Goal, side: Side, wanted: WantedResource) -> str:
@@ -127,25 +113,6 @@ def _refuse_start_on_stale_data(run: RunState, wanted: WantedResource) -> Refuse
     return None
 
 
-def _refuse_by_rule_or_missing_layer(run: RunState, wanted: WantedResource, step: Step) -> Refused | None:
-    """A rule that the step would break, or a layer that it lacks."""
-    what = step.description
-    violation = find_step_violation(run.facts, step, wanted, run.goal, ledger=run.ledger)
-    if violation is not None:
-        return Refused(violation.rule, what, violation.evidence, violation.advice)
-    layers = (run.facts.node(step.node).layer(name) for name in ATTACH_LAYERS if name in wanted.layers)
-    lacking = next((fact for fact in layers if fact.state is not Layer.UP), None)
-    if step.do is not Action.ATTACH or lacking is None:
-        return None
-    return Refused(
-        "layer-needs-lower",
-        what,
-        f"{lacking.name} is {lacking.state.value}: {lacking.detail}",
-        advise_repair_on_node(step.node),
-        RefusalKind.FAILED,
-    )
-
-
 def _refuse_unread_or_frozen_side(
     goal: Goal, facts: ClusterFacts, side: Side, wanted: WantedResource
 ) -> Refused | None:
@@ -167,16 +134,3 @@ def _refuse_unread_or_frozen_side(
             rule_and_advice_for_state(goal, facts, wanted, Resource.FROZEN)[1],
         )
     return None
-
-
-def _next_action_for_side(goal: Goal, side: Side, wanted: WantedResource) -> Action | str | None:
-    """The step to take, None if it is there, or what is wrong."""
-    if goal.direction is Direction.DOWN:
-        return (Action.DEMOTE if side.role is Role.PRIMARY else Action.TAKE_DOWN) if side.configured else None
-    if classify_single_side(side) in (Resource.UNKNOWN, Resource.UNCONFIGURED):
-        return f"its metadata is {side.metadata.value}"
-    if not side.attached:
-        return Action.ATTACH
-    if side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE:
-        return None
-    return Action.PROMOTE_ALONE if wanted.primaries else None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from states.machines import layer as layers
-from states.model.facts import ClusterFacts
 from states.model.goal import RunState, Step, WantedResource
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import Layer, TransitionTrigger
@@ -35,13 +34,5 @@ def prerequisite_start_steps(
                 node.layer_for_resource(lower, wanted.name).state is Layer.UP
                 for lower in layer_spec_by_name(layer).needs
             ):
-                found.append(
-                    Step(row.step, name, wanted.name, layer, layer_spec_by_name(layer).because, event=row.event)
-                )
+                found.append(Step.from_row(row, name, wanted.name, layer, because=layer_spec_by_name(layer).because))
     return tuple(found)
-
-
-def rules_for_layer_step(facts: ClusterFacts, step: Step) -> tuple[str, ...]:
-    """The rules that the step's row adds."""
-    state = facts.node(step.node).layer_for_resource(step.layer, step.resource).state
-    return next((row.rules for row in layers.TABLE if row.source is state and row.event == step.event), ())

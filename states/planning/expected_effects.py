@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterable, Mapping
 from itertools import groupby
 
 from states.handshake import HandshakeVerdict
+from states.machines import tie_breaker
 from states.machines.quorum import is_primary_without_quorum
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair, only_activity_log_is_dirty
 from states.model.connection_log import ConnectionLog
 from states.model.copy_age import last_shared_generation
@@ -22,14 +24,15 @@ from states.model.facts import (
 )
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import JUST_CREATED, Identifiers, MetadataFlag
-from states.model.goal import Action, RunLedger, Step, Waiting, WantedResource
+from states.model.goal import RunLedger, Step, Waiting, WantedResource
 from states.model.link_views import facts_for_link, merge_link_view
 from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, ReplicationState, Role
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume, map_volumes, merge_volume_views, volume_numbers
 from states.planning.running_settings import facts_after_settings_step
 from states.planning.service_leftovers import facts_after_service_record
-from states.planning.tie_breaker import TIE_BREAKER_FOUND_EVENT, side_after_tie_breaker_step, side_with_links_connected
+from states.planning.tie_breaker import side_after_tie_breaker_step, side_with_links_connected
 
 RESYNC_VERDICTS = frozenset(
     {HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED, HandshakeVerdict.SPLIT_AUTO}
@@ -323,9 +326,8 @@ def _apply_step_to_pair(facts: ClusterFacts, step: Step, wanted: WantedResource)
     node, peer_node = facts.node(step.node), facts.node(next(name for name in wanted.nodes if name != step.node))
     side, peer = EFFECTS[step.do](node.side(wanted.name), peer_node.side(wanted.name), wanted)
     facts = facts.with_node(node.with_side(wanted.name, side))
-    return (
-        facts.with_node(peer_node.with_side(wanted.name, peer)) if peer_node.has_resource(wanted.name) else facts
-    )  # it may be off
+    # it may be off
+    return facts.with_node(peer_node.with_side(wanted.name, peer)) if peer_node.has_resource(wanted.name) else facts
 
 
 def _apply_step_to_links(facts: ClusterFacts, step: Step, wanted: WantedResource) -> ClusterFacts:
@@ -482,7 +484,7 @@ def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResou
         return _after_running_steps_end(facts, waiting.nodes)
     if wanted is None:
         return _after_layer_start_or_stop(facts, waiting)
-    if event == TIE_BREAKER_FOUND_EVENT:
+    if event == tie_breaker.FOUND.event:
         for node in [facts.node(name) for name in waiting.nodes]:
             facts = facts.with_node(
                 node.with_side(wanted.name, map_volumes(node.side(wanted.name), side_with_links_connected))
@@ -498,7 +500,7 @@ def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResou
 
 def _apply_event_to_pair(facts: ClusterFacts, event: str, wanted: WantedResource) -> ClusterFacts:
     """The two sides of one volume after it."""
-    pair = Pair.from_facts(facts, wanted, RunLedger())
+    pair = worst_pair(facts, wanted, RunLedger())
     one, other = pair.sides
     if event == "solved":
         sides = _after_split_brain_resolved(facts, pair)

@@ -10,9 +10,10 @@ from attrs import evolve
 
 from states.machines.quorum import is_primary_without_quorum
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Action, Goal, RunLedger
+from states.model.goal import Goal, RunLedger
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Layer, Role
+from states.model.step_kinds import Action
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_plan_purpose
 from states.rules.node_reachability import evidence_node_is_running, fencing_mode

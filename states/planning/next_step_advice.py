@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
 from states.model.link_views import facts_for_link
@@ -69,7 +69,7 @@ def _diagnose_unhealthy_links(goal: Goal, facts: ClusterFacts) -> list[Diagnosis
         for link in wanted.node_pair_links or (wanted,)
     ]
     found = (
-        diagnose(Pair.from_facts(facts_for_link(facts, link) if link.is_link else facts, link, RunLedger()), facts)
+        diagnose(worst_pair(facts_for_link(facts, link) if link.is_link else facts, link, RunLedger()), facts)
         for link in links
     )
     return [one for one in found if one.kind is not Cause.HEALTHY]

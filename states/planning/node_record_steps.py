@@ -6,15 +6,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import permutations
 
+from states.machines import backing_disk, node_record
 from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum
 from states.model.copy_age import is_older_generation, is_outdated_or_inconsistent, last_shared_generation
 from states.model.facts import ClusterFacts, Side
 from states.model.generation_identifiers import SERVED_ALONE, same_generation
-from states.model.goal import Action, ReadySteps, RunState, Step, WantedResource
+from states.model.goal import ReadySteps, RunState, Step, WantedResource
 from states.model.state_enums import DiskState, Role
 from states.model.volume_views import facts_per_volume, volume_numbers
-from states.rules.backing_disk_repair import NOTE_DISK_USE_ROW, is_disk_use_unrecorded
-from states.rules.invariants import find_step_violation
+from states.planning.gate import (
+    admit_optional_steps,
+)
+from states.rules.backing_disk_repair import is_disk_use_unrecorded
 
 
 def pending_record_steps(run: RunState) -> ReadySteps | None:
@@ -39,15 +42,14 @@ def record_steps_for_resource(run: RunState, wanted: WantedResource) -> ReadySte
     ):
         return None
     strange = {node.name for node in nodes if not node.reachable or node.user or node.hostname not in ("", node.name)}
+    untried = (
+        step
+        for step in _steps_for_missing_records(run, wanted)
+        if step.node not in strange and ledger.uptime_when_sent(step.key) is None
+    )
     steps: dict[str, Step] = {}
-    for step in _steps_for_missing_records(run, wanted):
-        tried = ledger.uptime_when_sent(step.key) is not None
-        if (
-            step.node not in strange
-            and not tried
-            and find_step_violation(facts, step, wanted, run.goal, ledger=ledger) is None
-        ):
-            steps.setdefault(step.node, step)
+    for step in admit_optional_steps(run, untried):
+        steps.setdefault(step.node, step)
     return ReadySteps(tuple(steps.values())) if steps else None
 
 
@@ -57,38 +59,23 @@ def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterato
     for number, view in zip(volume_numbers(facts, wanted.name) if len(views) > 1 else (None,), views, strict=True):
         for side, peer in permutations(view.resource_sides(wanted.name, wanted.nodes)):
             if is_disk_use_unrecorded(side):
-                yield Step(
-                    Action.NOTE_USE,
-                    side.node,
-                    wanted.name,
-                    because=NOTE_DISK_USE_ROW.because,
-                    event=NOTE_DISK_USE_ROW.event,
-                    volume=number,
-                )
+                yield Step.from_row(backing_disk.NOTE_USE, side.node, wanted.name, volume=number)
             about = wanted.for_volume(number) if number is not None else wanted
             others = [one.node(side.node).side(wanted.name) for one in views if one is not view]
-            markable = _may_be_marked_outdated(side, peer) and not any(
-                map(_may_have_own_changes, others)
-            )  # the step marks all volumes
+            # the step marks all volumes
+            markable = _may_be_marked_outdated(side, peer) and not any(map(_may_have_own_changes, others))
             if markable and (
                 _peer_serves_without_this_side(run, side, peer) or _peer_seen_with_newer_data(run, about, side, peer)
             ):
-                yield Step(
-                    Action.OUTDATE,
+                yield Step.from_row(
+                    node_record.OUTDATE,
                     side.node,
                     wanted.name,
-                    because=f"{peer.node} has newer data",
-                    event="outdate",
+                    words={"other": peer.node},
                     expect=str(side.identifiers or ""),
                 )
             if _is_lone_primary_unrecorded(facts, side, peer):
-                yield Step(
-                    Action.NOTE_ALONE,
-                    side.node,
-                    wanted.name,
-                    because=f"it serves while {peer.node} is off",
-                    event="note_alone",
-                )
+                yield Step.from_row(node_record.NOTE_ALONE, side.node, wanted.name, words={"other": peer.node})
 
 
 def _may_have_own_changes(side: Side) -> bool:
@@ -98,9 +85,8 @@ def _may_have_own_changes(side: Side) -> bool:
 
 def _may_be_marked_outdated(side: Side, peer: Side) -> bool:
     """It claims to have good data, and nothing uses that."""
-    if (
-        has_quorum_and_peer_io_fails(side) and peer.role is Role.PRIMARY
-    ):  # that one may be about to lose its quorum. If it keeps it, DRBD marks this side
+    # that one may be about to lose its quorum. If it keeps it, DRBD marks this side
+    if has_quorum_and_peer_io_fails(side) and peer.role is Role.PRIMARY:
         return False
     if side.configured is None or side.connected or side.role is Role.PRIMARY or is_outdated_or_inconsistent(side):
         return False
@@ -113,7 +99,7 @@ def _peer_serves_without_this_side(run: RunState, side: Side, peer: Side) -> boo
     """A service goes on without this side. DRBD 9's identifiers would show that only after the next write."""
     goal = run.goal
     alone = peer.role is Role.PRIMARY and peer.trying and not peer.connected and not is_primary_without_quorum(peer)
-    watched = goal.unasked and goal.stack is not None and goal.stack.profile == "service"
+    watched = goal.unasked and goal.stack is not None and goal.stack.profile.fails_over
     return watched and alone and side.disk is DiskState.UP_TO_DATE and side.trying
 
 
@@ -133,9 +119,8 @@ def _peer_seen_with_newer_data(run: RunState, wanted: WantedResource, side: Side
         )
     known = {node: found for label, node, found in run.ledger.newest if label == wanted.drbdadm_name}
     theirs = known.get(peer.node)
-    if (
-        theirs is not None and theirs.current == SERVED_ALONE
-    ):  # what it wrote then has not come here: this side would have no such past
+    # what it wrote then has not come here: this side would have no such past
+    if theirs is not None and theirs.current == SERVED_ALONE:
         return own.bitmap == 0 and side.node in known and same_generation(known[side.node].current, own.current)
     return theirs is not None and is_older_generation(own, theirs)
 

@@ -4,7 +4,7 @@ left."""
 from __future__ import annotations
 
 from states.model.facts import ClusterFacts
-from states.model.goal import ReadySteps, RunLedger, Step, Waiting, is_destructive_key
+from states.model.goal import ReadySteps, RunLedger, Step, Waiting, wait_for_answers
 
 CLAIM_DEADLINE_SECONDS = 400.0
 """Seconds a claimed step of an earlier run may still take: more than any step's own limit on the node."""
@@ -24,12 +24,12 @@ def wait_for_running_steps(steps: tuple[Step, ...], facts: ClusterFacts, ledger:
                 (step.node,),
                 step.layer if not step.resource else "",
             )
-    return Waiting("answers", "steps are being carried out", None)
+    return wait_for_answers()
 
 
 def limit_destructive_steps_per_node(steps: tuple[Step, ...], facts: ClusterFacts, ledger: RunLedger) -> ReadySteps:
     """Rule one-destructive-in-flight: the node carries out one at a time, and would turn a second one away."""
-    busy = {key.rpartition(":")[2] for key in ledger.in_flight - ledger.ended if is_destructive_key(key)}
+    busy = {key.node for key in ledger.in_flight - ledger.ended if key.destructive}
     busy |= {node.name for node in facts.nodes if any(claim.running for claim in node.claims)}
     allowed: list[Step] = []
     later: list[Step] = []

@@ -13,11 +13,10 @@ from states.diagnosis.formatting import describe_awaited_event
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.machines import resource as resources
 from states.machines import split_brain_recovery
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.copy_age import ledger_preferring_last_primary
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import (
-    Action,
     FreshFactsNeeded,
     Goal,
     GoalReached,
@@ -31,6 +30,8 @@ from states.model.goal import (
 )
 from states.model.profiles import layer_spec_by_name
 from states.model.state_table import OnNodes
+from states.model.step_kinds import Action
+from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_event, facts_after_steps
 from states.planning.stack_layers import is_layer_needed_by_primary
 
@@ -113,7 +114,6 @@ class PlanBuilder:
 def build_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Plan:
     """What would be done from `facts` to `goal`, and why. However many steps that takes: it ends where the same facts
     come again."""
-    from states.planning.decide import decide
 
     ledger = ledger_preferring_last_primary(goal, facts, ledger or RunLedger())
     draft = PlanBuilder()
@@ -201,7 +201,7 @@ def _needs_fresh_facts_refusal(answer: FreshFactsNeeded) -> Refused:
 
 def _suspect_data_refusal(waiting: Waiting, facts: ClusterFacts, wanted: WantedResource) -> Refused:
     """A plan does not hope that a suspicion goes away."""
-    pair = Pair.from_facts(facts, wanted, RunLedger())
+    pair = worst_pair(facts, wanted, RunLedger())
     return refusal_for_wait_timeout(waiting, facts, pair, resources.classify_pair(pair), 0.0)
 
 
@@ -282,7 +282,7 @@ def _stack_layer_start_keys(step: Step, layers: tuple[str, ...]) -> list[str]:
 
 
 def _drbd_layer_start_keys(step: Step, layers: tuple[str, ...]) -> list[str]:
-    return [f"{Action.START_LAYER.value}:{name}:{step.resource}:{step.node}" for name in layers]
+    return [Step(Action.START_LAYER, step.node, step.resource, name).key for name in layers]
 
 
 def _plan_item_for_wait(waiting: Waiting, draft: PlanBuilder, wanted: WantedResource | None) -> PlanItem:

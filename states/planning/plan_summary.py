@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from states.diagnosis.formatting import join_with_and
-from states.model.goal import Action, Step
+from states.model.goal import Step
+from states.model.step_kinds import Action
 from states.planning.plan import Plan
 
 PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})

@@ -9,29 +9,29 @@ from __future__ import annotations
 
 from itertools import permutations
 
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines import drift, node_record
+from states.machines.resource import classify_pair, worst_pair
 from states.model.config_drift import describe_missing_guards, kernel_setting_differences, recorded_missing_guards
 from states.model.facts import ClusterFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     GoalReached,
-    ReadySteps,
     RefusalKind,
     Refused,
     RunState,
     Step,
-    Waiting,
     WantedResource,
 )
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.running_config import ADDRESS_SETTING, RecordsOnNode, SettingDifference
-from states.model.state_enums import ConnectionState, Layer, Resource, Role
+from states.model.state_enums import ConnectionState, Direction, Layer, Resource, Role
+from states.model.step_kinds import Action
 from states.model.volume_views import map_volumes
-from states.rules.invariants import find_step_violation
+from states.planning.gate import (
+    admit_optional_steps,
+    admit_steps,
+)
 from states.rules.other_cluster_managers import find_resource_manager
 
 QUORUM_SETTINGS = ("quorum", "on-no-quorum")
@@ -52,15 +52,16 @@ def record_missing_safeguard_steps(run: RunState) -> tuple[Step, ...]:
                 continue
             words = describe_missing_guards(side, wanted)
             if words != recorded_missing_guards(keeper, wanted.name, other.name):
-                because = (
-                    f"{other.name} runs with {words}" if words else f"{other.name} has its quorum and fencing again"
-                )
+                gaps = {
+                    "other": other.name,
+                    "found": f"runs with {words}" if words else "has its quorum and fencing again",
+                }
                 found.append(
-                    Step(Action.NOTE_GUARDS, keeper.name, wanted.name, because=because, says=words, peer=other.name)
+                    Step.from_row(
+                        node_record.NOTE_GUARDS, keeper.name, wanted.name, words=gaps, says=words, peer=other.name
+                    )
                 )
-    return tuple(
-        step for step in found if step.key not in run.ledger.in_flight and step.key not in dict(run.ledger.failed)
-    )
+    return admit_optional_steps(run, found)
 
 
 def add_settings_adjustments(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
@@ -82,9 +83,8 @@ def add_settings_adjustments(run: RunState, wanted: WantedResource, answer: Deci
     if not sides or not filed or find_resource_manager(facts, wanted.name) is not None:
         return answer
     moved = [(side, one) for side in sides for one in kernel_setting_differences(side) if one.name == ADDRESS_SETTING]
-    last = (
-        isinstance(answer, GoalReached) and not goal.unasked
-    )  # the way to a node that is lost must not hold up a take-over
+    # the way to a node that is lost must not hold up a take-over
+    last = isinstance(answer, GoalReached) and not goal.unasked
     down = {
         side.node: one
         for side, one in moved
@@ -92,7 +92,7 @@ def add_settings_adjustments(run: RunState, wanted: WantedResource, answer: Deci
         and (last or facts.node(one.peer).reachable)
     }
     if down:
-        return _check_and_issue_steps(
+        return _admit_settings_steps(
             run, wanted, [_disconnect_old_address_step(node, wanted, one) for node, one in down.items()]
         )
     if goal.unasked or not (isinstance(answer, GoalReached) or held_back):
@@ -104,18 +104,18 @@ def add_settings_adjustments(run: RunState, wanted: WantedResource, answer: Deci
             *min(moved, key=lambda found: (found[1].peer == wanted.tie_breaker, found[0].role is Role.PRIMARY)),
         )
     steps = [
-        Step(
-            Action.ADJUST,
+        Step.from_row(
+            drift.ADJUST,
             side.node,
             wanted.name,
-            because=f"DRBD runs with {', '.join(dict.fromkeys(map(str, now)))}",
+            words={"found": ", ".join(dict.fromkeys(map(str, now)))},
             says=" ".join(dict.fromkeys(one.name for one in now)),
         )
         for side in sides
         if (now := _safely_adjustable_differences(side))
     ]
     if steps or held_back:
-        return _check_and_issue_steps(run, wanted, steps) if steps else answer
+        return _admit_settings_steps(run, wanted, steps) if steps else answer
     seen = f"DRBD on {sides[0].node} runs with {kernel_setting_differences(sides[0])[0]}"
     return Refused(
         "settings-in-force",
@@ -145,15 +145,12 @@ def decide_resync_of_grown_area(run: RunState, wanted: WantedResource) -> Decisi
         or find_resource_manager(run.facts, wanted.name) is not None
     ):
         return None
-    if classify_pair(Pair.from_facts(run.facts, wanted, run.ledger)) not in (Resource.SECONDARY, Resource.PRIMARY):
+    if classify_pair(worst_pair(run.facts, wanted, run.ledger)) not in (Resource.SECONDARY, Resource.PRIMARY):
         return None
     side = next(side for side in sides if side.role is not Role.PRIMARY)
-    renews = (
-        "" if any(one.role is Role.PRIMARY for one in sides) else "renew"
-    )  # a Primary that is left alone does that by itself
-    return _check_and_issue_steps(
-        run, wanted, [Step(Action.COPY_GROWTH, side.node, wanted.name, because="both disks were enlarged", says=renews)]
-    )
+    # a Primary that is left alone does that by itself
+    renews = "" if any(one.role is Role.PRIMARY for one in sides) else "renew"
+    return _admit_settings_steps(run, wanted, [Step.from_row(drift.COPY_GROWTH, side.node, wanted.name, says=renews)])
 
 
 def _peer_node_name(wanted: WantedResource, node: str) -> str:
@@ -177,7 +174,7 @@ def _connection_state_to_peer(side: Side, peer: str) -> ConnectionState:
 
 
 def _disconnect_old_address_step(node: str, wanted: WantedResource, moved: SettingDifference) -> Step:
-    return Step(Action.LEAVE_ADDRESS, node, wanted.name, because=f"DRBD runs with {moved}", peer=moved.peer)
+    return Step.from_row(drift.LEAVE_ADDRESS, node, wanted.name, words={"found": str(moved)}, peer=moved.peer)
 
 
 def _reconnect_on_new_address(run: RunState, wanted: WantedResource, side: Side, moved: SettingDifference) -> Decision:
@@ -207,7 +204,7 @@ def _reconnect_on_new_address(run: RunState, wanted: WantedResource, side: Side,
                 cost="All clients are interrupted",
             ),
         )
-    whole = Pair.from_facts(run.facts, wanted, run.ledger).is_connected_and_in_sync and all(
+    whole = worst_pair(run.facts, wanted, run.ledger).is_connected_and_in_sync and all(
         one.tie is None or _connection_state_to_peer(one, one.tie.peer) is ConnectionState.CONNECTED for one in sides
     )
     if not whole:
@@ -217,31 +214,17 @@ def _reconnect_on_new_address(run: RunState, wanted: WantedResource, side: Side,
             f"{seen}, and no connection is ended while a node is missing",
             Advice(command=UP, first=ManualTask(ManualTaskKind.MAKE_REACHABLE, "bring all nodes back")),
         )
-    return _check_and_issue_steps(run, wanted, [_disconnect_old_address_step(side.node, wanted, moved)])
+    return _admit_settings_steps(run, wanted, [_disconnect_old_address_step(side.node, wanted, moved)])
 
 
-def _check_and_issue_steps(run: RunState, wanted: WantedResource, steps: list[Step]) -> Decision:
-    if any(f":{wanted.name}:" in key for key in run.ledger.in_flight):
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    for step in steps:
-        said = dict(run.ledger.failed).get(step.key)
-        if said is not None:
-            task = ManualTask(
-                ManualTaskKind.REPAIR_NODE,
-                f"remove this cause on {step.node}, or write the running value into cluster.toml",
-                step.node,
-            )
-            return Refused(
-                "settings-in-force",
-                step.description,
-                f"{step.because}: {said}",
-                Advice(command=UP, first=task),
-                RefusalKind.FAILED,
-            )
-        violation = find_step_violation(run.facts, step, wanted, run.goal, ledger=run.ledger)
-        if violation is not None:
-            return violation.to_refusal(step)
-    return ReadySteps(tuple(steps))
+def _admit_settings_steps(run: RunState, wanted: WantedResource, steps: list[Step]) -> Decision:
+    return admit_steps(run, wanted, steps, _failed_setting_refusal)
+
+
+def _failed_setting_refusal(run: RunState, step: Step, said: str) -> Refused:
+    words = f"remove this cause on {step.node}, or write the running value into cluster.toml"
+    advice = Advice(command=UP, first=ManualTask(ManualTaskKind.REPAIR_NODE, words, step.node))
+    return Refused("settings-in-force", step.description, f"{step.because}: {said}", advice, RefusalKind.FAILED)
 
 
 # -- what a plan expects -----------------------------------------------------------------------------------------------

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from states.machines import failover
 from states.machines.layer_state import (
     describe_layer_using_resource,
     is_layer_down,
@@ -17,9 +18,7 @@ from states.machines.layer_state import (
 from states.machines.quorum import has_quorum_and_peer_io_fails
 from states.model.facts import LayerFact
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     ReadySteps,
     RefusalKind,
@@ -29,15 +28,20 @@ from states.model.goal import (
     Waiting,
     WantedResource,
 )
-from states.model.profiles import LayerStack, PlacedLayer
+from states.model.profiles import PlacedLayer
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.state_enums import DiskState, Layer, Role
+from states.model.state_enums import Direction, DiskState, Layer, Role
+from states.model.state_table import Row
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume
 from states.planning.degraded import refuse_stop_of_last_good_copy
-from states.planning.expected_effects import facts_after_step
+from states.planning.gate import (
+    admit_steps,
+    failed_step_refusal,
+)
 from states.planning.stack_layers import decide_stack
 from states.planning.tie_breaker import promote_side_with_quorum
-from states.rules.invariants import RULES, find_step_violation
+from states.rules.invariants import RULES
 from states.rules.rule import RuleContext, advise_install_or_repair, advise_repair_on_node
 
 MOVABLE_DISK_STATES = frozenset({DiskState.UP_TO_DATE, DiskState.DISKLESS})
@@ -74,95 +78,33 @@ def fence_lost_service_node(run: RunState, wanted: WantedResource) -> Decision |
     lacking = _find_failed_prerequisite(run, wanted, other)
     if lacking is not None:  # the lost one may come back by itself, and serve
         return _failed_prerequisite_refusal(run, f"take {wanted.name} over on {other}", lacking, other)
-    return _decide_fence_step(
-        run, wanted, other, lost[0], f"{lost[0]} is lost, and has to be off before {other} may serve"
-    )
+    return _decide_fence_step(run, wanted, failover.FENCE_LOST, other, lost[0])
 
 
-def _decide_fence_step(run: RunState, wanted: WantedResource, node: str, victim: str, because: str) -> Decision | None:
+def _decide_fence_step(run: RunState, wanted: WantedResource, row: Row, node: str, victim: str) -> Decision | None:
     """Have one node switch the other one off. None if that has failed, and DRBD's quorum is enough."""
-    facts = run.facts
-    step = Step(
-        Action.FENCE_PEER,
-        node,
-        wanted.name,
-        because=because,
-        says=victim,
-        event="fence_peer",
-        forced=facts.node(victim).reachable,
-    )
-    if step.key in run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    if facts.node(node).side(wanted.name).identifiers is None and not facts.node(node).fresh:
-        return FreshFactsNeeded(
-            (node,), "its generation identifiers have to be read before it may take over", urgent=True
-        )
-    said = dict(run.ledger.failed).get(step.key)
-    if said is not None and has_quorum_and_peer_io_fails(facts.node(node).side(wanted.name)):
-        return None  # its power switch may have failed with it
-    if said is not None:
-        by_hand = Advice(
-            command=orchestrate_command("fence-ack", victim),
-            first=ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {victim} off by hand", victim),
-        )
-        return Refused("step-failed", step.description, said, by_hand, RefusalKind.FAILED)
-    violation = find_step_violation(facts, step, wanted, run.goal, ledger=run.ledger)
-    return ReadySteps((step,)) if violation is None else violation.to_refusal(step)
+    side, words = run.facts.node(node).side(wanted.name), {"node": node, "victim": victim}
+    step = Step.from_row(row, node, wanted.name, words=words, says=victim, forced=run.facts.node(victim).reachable)
+    answer = admit_steps(run, wanted, (step,), _failed_fencing_refusal)
+    if isinstance(answer, Waiting):
+        return answer
+    if side.identifiers is None and not run.facts.node(node).fresh:
+        why = "its generation identifiers have to be read before it may take over"
+        return FreshFactsNeeded((node,), why, urgent=True)
+    failed = isinstance(answer, Refused) and answer.kind is RefusalKind.FAILED
+    return None if failed and has_quorum_and_peer_io_fails(side) else answer  # its power switch may have failed with it
 
 
-def batch_follow_up_steps(run: RunState, found: ReadySteps) -> ReadySteps:
-    """These steps, with those of the same service and node that follow once these have done their work: a node carries
-    them out without being asked in between, and clients wait for less time. Each of them looks for what it stands on
-    before it acts."""
-    from states.planning.decide import decide
-
-    stack = run.goal.stack
-    if (
-        stack is None
-        or stack.profile != "service"
-        or not all(_is_service_move_step(stack, step) for step in found.steps)
-    ):
-        return found
-    lanes = {(step.node, _resource_of_step(stack, step)): step.execution_lane for step in found.steps}
-    facts, todo, known = run.facts, found.steps, {step.key for step in found.steps}
-    steps = list(todo)
-    while todo:
-        for step in todo:
-            facts = facts_after_step(facts, step, run.goal.resources.find(step.resource), stack)
-        answer = decide(run.goal, facts, run.ledger)
-        more = [
-            step
-            for step in (answer.steps if isinstance(answer, ReadySteps) else ())
-            if step.key not in known and _is_service_move_step(stack, step)
-        ]
-        todo = tuple(
-            evolve(step, follows=lanes[step.node, _resource_of_step(stack, step)])
-            for step in more
-            if (step.node, _resource_of_step(stack, step)) in lanes
-        )
-        steps += todo
-        known |= {step.key for step in todo}
-    return ReadySteps(tuple(steps))
-
-
-ROLE_CHANGE_STEPS = frozenset({Action.FENCE_PEER, Action.PROMOTE, Action.PROMOTE_ALONE, Action.DEMOTE})
-
-
-def _is_service_move_step(stack: LayerStack, step: Step) -> bool:
-    """It is about the role of a resource, or a layer that moves with it, and can be repeated."""
-    return not step.destructive and (
-        step.do in ROLE_CHANGE_STEPS if step.resource else stack.layer_by_name(step.layer).spec.single
-    )
-
-
-def _resource_of_step(stack: LayerStack, step: Step) -> str:
-    return step.resource or stack.layer_by_name(step.layer).resource
+def _failed_fencing_refusal(run: RunState, step: Step, said: str) -> Refused:
+    task = ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {step.says} off by hand", step.says)
+    by_hand = Advice(command=orchestrate_command("fence-ack", step.says), first=task)
+    return Refused("step-failed", step.description, said, by_hand, RefusalKind.FAILED)
 
 
 def restart_without_peer(run: RunState) -> Decision | None:
     """What can be started again on a node that serves, while its peer cannot be seen; None if there is nothing."""
     goal, facts = run.goal, run.facts
-    if goal.stack is None or goal.stack.profile != "service" or goal.direction is Direction.DOWN:
+    if goal.stack is None or not goal.stack.profile.fails_over or goal.direction is Direction.DOWN:
         return None
     dark = frozenset(
         f"{one.name} on {node}" for one in goal.stack.layers for node in one.nodes if not facts.node(node).reachable
@@ -179,9 +121,8 @@ def stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decisi
     own = tuple(one for one in goal.stack.layers_on_resource(wanted.name) if one.spec.single)
     to = node_to_run_service(goal, facts, wanted) if own else ""
     outvoted = bool(own) and quorum_takeover_node(facts, wanted) == to
-    leaves = (
-        evolve(goal, still=False) if outvoted else goal
-    ).leaves_layer_alone  # the resource itself cannot go on before they have stopped
+    # the resource itself cannot go on before they have stopped
+    leaves = (evolve(goal, still=False) if outvoted else goal).leaves_layer_alone
     for node in goal.participating_nodes(wanted.nodes, facts) if own else ():
         running = [one for one in own if one.spec.stop and not is_layer_down(facts.node(node).layer(one.name))]
         side = facts.node(node).side(wanted.name)
@@ -205,9 +146,8 @@ def stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decisi
         if isinstance(answer, ReadySteps):
             forced = goal.unasked or outvoted or wanted.forced
             return ReadySteps(tuple(evolve(step, because=f"{to} is to serve", forced=forced) for step in answer.steps))
-        hangs = (
-            outvoted and not run.ledger.in_flight and not isinstance(answer, FreshFactsNeeded)
-        )  # clients do not wait for a node that cannot write
+        # clients do not wait for a node that cannot write
+        hangs = outvoted and not run.ledger.in_flight and not isinstance(answer, FreshFactsNeeded)
         return (_take_over_by_fence_or_quorum(run, wanted, node, to, outvoted=outvoted) if hangs else None) or answer
     return None
 
@@ -220,18 +160,8 @@ def _refuse_if_stop_failed(
     steps += (
         [Step(Action.DEMOTE, node, wanted.name)] if run.facts.node(node).side(wanted.name).role is Role.PRIMARY else []
     )
-    failed = dict(run.ledger.failed)
-    step = next((step for step in steps if step.key in failed), None)
-    if step is None:
-        return None
-    return Refused(
-        "step-failed",
-        step.description,
-        failed[step.key],
-        advise_install_or_repair(run.facts.node(node)),
-        RefusalKind.FAILED,
-        f"{step.layer} on {node}" if step.layer else "",
-    )
+    said = ((step, run.ledger.failure_of(step.key)) for step in steps)
+    return next((failed_step_refusal(run, step, seen) for step, seen in said if seen is not None), None)
 
 
 def _take_over_by_fence_or_quorum(
@@ -250,9 +180,7 @@ def _take_over_by_fence_or_quorum(
         and side.role is not Role.PRIMARY
         and run.facts.node(node).side(wanted.name).role is Role.PRIMARY
     ):
-        fencing = _decide_fence_step(
-            run, wanted, to, node, f"{node} cannot stop the service, and has to be off before {to} may serve"
-        )
+        fencing = _decide_fence_step(run, wanted, failover.FENCE_STUCK, to, node)
         if fencing is not None and not isinstance(fencing, Refused):
             return fencing
     return promote_side_with_quorum(run, wanted, side) if outvoted else None

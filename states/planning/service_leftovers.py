@@ -6,6 +6,7 @@ retired.
 
 from __future__ import annotations
 
+from states.machines import drift, node_record
 from states.machines.layer_state import node_to_run_service
 from states.model.config_drift import (
     cluster_service_records,
@@ -20,20 +21,24 @@ from states.model.config_drift import (
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     Goal,
     ReadySteps,
     RefusalKind,
     Refused,
     RunState,
     Step,
-    Waiting,
+    wait_for_answers,
 )
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.model.running_config import RecordsOnNode, ServiceRecord
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
+from states.model.step_kinds import Action
+from states.planning.gate import (
+    admit_optional_steps,
+    admit_steps,
+)
+from states.planning.merge import ready_steps_of
 
 RELOAD = Advice(
     first=ManualTask(
@@ -63,18 +68,17 @@ def stop_unconfigured_parts(run: RunState) -> Decision | None:
         for record in cluster_service_records(goal, node)
         if _must_stop_leftovers_now(run, node, record)
     ]
-    for step in steps:
-        said = dict(run.ledger.failed).get(step.key)
-        if said is not None:
-            task = ManualTask(ManualTaskKind.REPAIR_NODE, f"remove this cause on {step.node}", step.node)
-            return (
-                None
-                if goal.unasked
-                else Refused("step-failed", step.description, said, Advice(command=UP, first=task), RefusalKind.FAILED)
-            )
-    if steps and run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None)
-    return ReadySteps(tuple(steps)) if steps else None
+    answers = [admit_steps(run, goal.resources.find(step.resource), (step,), _failed_stop_refusal) for step in steps]
+    refused = next((one for one in answers if isinstance(one, Refused)), None)
+    if refused is not None:
+        return None if goal.unasked else refused
+    ready = ready_steps_of(answers)
+    return ReadySteps(ready) if ready else wait_for_answers() if steps else None
+
+
+def _failed_stop_refusal(run: RunState, step: Step, said: str) -> Refused:
+    task = ManualTask(ManualTaskKind.REPAIR_NODE, f"remove this cause on {step.node}", step.node)
+    return Refused("step-failed", step.description, said, Advice(command=UP, first=task), RefusalKind.FAILED)
 
 
 def _must_stop_leftovers_now(run: RunState, node: NodeFacts, record: ServiceRecord) -> bool:
@@ -103,14 +107,14 @@ def _must_stop_leftovers_now(run: RunState, node: NodeFacts, record: ServiceReco
 
 def _stop_leftover_step(goal: Goal, node: NodeFacts, record: ServiceRecord) -> Step:
     left, stops = removed_parts_still_running(goal, record), leftovers_in_stop_order(goal, record)
-    because = f"cluster.toml no longer names {', '.join(map(str, left or parts_removed_from_config(goal, record)))}"
+    found = ", ".join(map(str, left or parts_removed_from_config(goal, record)))
     first = [str(part) for part in stops if part not in left]
-    because += f"; {', '.join(first)} must stop first" if first else "" if left else ", which does not run here"
-    return Step(
-        Action.RETIRE,
+    found += f"; {', '.join(first)} must stop first" if first else "" if left else ", which does not run here"
+    return Step.from_row(
+        drift.RETIRE,
         node.name,
         record.resource,
-        because=because,
+        words={"found": found},
         service=evolve(record, parts=stops),
         record=record if goal.unasked else record_without_removed_parts(goal, record),
     )
@@ -131,17 +135,11 @@ def service_record_steps(run: RunState) -> tuple[Step, ...]:
             record = next((one for one in cluster_service_records(goal, node) if one.resource == named.resource), None)
             if (new := record_with_configured_parts(goal, named, record)) != record:
                 found.append(
-                    Step(
-                        Action.RECORD_SERVICE,
-                        node.name,
-                        named.resource,
-                        record=new,
-                        because=f"`up` can then stop what is taken out of [service.{named.service}]",
+                    Step.from_row(
+                        node_record.RECORD_SERVICE, node.name, named.resource, words={"name": named.service}, record=new
                     )
                 )
-    return tuple(
-        step for step in found if step.key not in run.ledger.in_flight and step.key not in dict(run.ledger.failed)
-    )
+    return admit_optional_steps(run, found)
 
 
 def refuse_start_from_stale_config(run: RunState, steps: tuple[Step, ...]) -> Refused | None:

@@ -13,12 +13,13 @@ from states.diagnosis import Cause, diagnose_without_evidence
 from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines import split_brain_recovery
 from states.machines.layer_state import describe_layer_using_resource
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE, SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary
-from states.machines.split_brain_recovery import find_victim_without_changes
+from states.machines.split_brain_recovery import POWER_CYCLE, find_victim_without_changes
 from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecord, hash_identifiers
 from states.model.facts import ClusterFacts, Side
 from states.model.generation_identifiers import same_generation
-from states.model.goal import Action, Goal, Refused, RunLedger, Step, WantedResource
+from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.link_views import facts_for_link
 from states.planning.expected_effects import facts_after_power_cycle
 from states.planning.plan import Plan, PlanItem, build_plan
@@ -248,14 +249,12 @@ def _plan_recovery_for_victim(goal: Goal, facts: ClusterFacts, pair: Pair, victi
     why = f"{', '.join(hung)} on {victim} hangs, and only switching {victim} off and on ends that"
     if not has_agent:
         by_hand = f"cut its power and switch {victim} on again; when it answers, run the same command again"
-        if goal.stack is None or goal.stack.profile != "rhcs":
+        if goal.stack is None or not goal.stack.profile.sysv:
             by_hand += f". With a fence agent, [node.{victim}.fence], this happens automatically"
         return evolve(
             found, refused=evolve(found.refused, evidence=f"{why}; no fence agent is there to do that", remedy=by_hand)
         )
-    step = Step(
-        Action.POWER_CYCLE, shooter, name, because=f"{why}; its fence agent does that", event="fenced", says=victim
-    )
+    step = Step.from_row(POWER_CYCLE, shooter, name, because=f"{why}; its fence agent does that", says=victim)
     broken = find_step_violation(found.after, step, pair.wanted, goal)
     if broken is not None:
         return evolve(
@@ -379,7 +378,7 @@ def resumable_recovery_record(goal: Goal, facts: ClusterFacts, resource: str) ->
 
 
 def _pair_for_resource(goal: Goal, facts: ClusterFacts, resource: str) -> Pair:
-    return Pair.from_facts(facts, _wanted_resource_by_name(goal, resource), RunLedger())
+    return worst_pair(facts, _wanted_resource_by_name(goal, resource), RunLedger())
 
 
 def _wanted_resource_by_name(goal: Goal, resource: str) -> WantedResource:

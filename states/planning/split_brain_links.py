@@ -7,7 +7,7 @@ is then merely behind, and the way up brings it forward. One with changes of its
 from __future__ import annotations
 
 from states.machines import split_brain_recovery
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.discard_consent import hash_identifiers
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
@@ -33,7 +33,7 @@ def links_to_recover(goal: Goal, facts: ClusterFacts, wanted: WantedResource) ->
             is not None
         ):
             return (link,)
-    return _recoverable_split_links(facts, wanted) or (Pair.from_facts(facts, wanted, RunLedger()).wanted,)
+    return _recoverable_split_links(facts, wanted) or (worst_pair(facts, wanted, RunLedger()).wanted,)
 
 
 def links_matching_victim(
@@ -51,7 +51,7 @@ def links_matching_victim(
         if hash_identifiers(wanted.name, split_brain_recovery.identifiers_of_both_sides(facts, link)) == token
     ]
     others = next(link for link in wanted.node_pair_links if victim not in link.nodes)
-    alike = split_brain_recovery.is_volume_in_sync(Pair.from_facts(facts_for_link(facts, others), others, RunLedger()))
+    alike = split_brain_recovery.is_volume_in_sync(worst_pair(facts_for_link(facts, others), others, RunLedger()))
     return tuple(named or (own[:1] if alike else own))
 
 
@@ -60,7 +60,7 @@ def _recoverable_split_links(facts: ClusterFacts, wanted: WantedResource) -> tup
     split = tuple(
         link
         for link in wanted.node_pair_links
-        if split_brain_recovery.is_any_volume_split((Pair.from_facts(facts_for_link(facts, link), link, RunLedger()),))
+        if split_brain_recovery.is_any_volume_split((worst_pair(facts_for_link(facts, link), link, RunLedger()),))
     )
     return (
         tuple(link for link in split if refuse_if_third_node_primary(facts_for_link(facts, link), link) is None)

@@ -12,24 +12,23 @@ from states.machines.split_brain_recovery import SplitBrainCase, current_recover
 from states.model.discard_consent import RecoveryRecord
 from states.model.facts import Side
 from states.model.goal import (
-    PER_VOLUME_STEPS,
-    Action,
     Decision,
     FreshFactsNeeded,
     GoalReached,
     ReadySteps,
-    RefusalKind,
     Refused,
-    RunLedger,
     RunState,
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
 from states.model.state_enums import Recovery, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
-from states.rules.invariants import find_step_violation
-from states.rules.rule import REPAIR
+from states.model.step_kinds import Action, ActsOn
+from states.planning.gate import (
+    admit_steps,
+)
 
 R = Recovery
 REMEDY: dict[Recovery, tuple[str, str]] = {
@@ -54,9 +53,8 @@ def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Ste
     if case is None:
         return None
     now = current_recovery_stage(case)
-    parted_again = now is R.REFUSED and any(
-        case.node_recovery_records
-    )  # the two had met: the ordinary way up looks before it connects
+    # the two had met: the ordinary way up looks before it connects
+    parted_again = now is R.REFUSED and any(case.node_recovery_records)
     if now is R.RESTORED and case.running_cluster_managers:
         return GoalReached()  # the rest is its manager's
     if (
@@ -67,8 +65,8 @@ def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Ste
         return None
     if any(side.suspended for side in case.pair.sides):
         return None  # said, and refused, in the resource's own words
-    if ledger.in_flight and any(f":{wanted.name}:" in key for key in ledger.in_flight):
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
+    if ledger.is_busy(wanted.name):
+        return wait_for_answers(wanted.name)
     stale = tuple(
         side.node
         for side in case.both_sides
@@ -83,7 +81,7 @@ def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Ste
         return ReadySteps(moves)
     if row.by is TransitionTrigger.AWAITED:
         return _wait_for_recovery_event(case, row)
-    return _check_and_issue_steps(case, row, ledger)
+    return admit_steps(evolve(run, facts=case.facts), case.pair.wanted, _steps_for_row(case, row))
 
 
 def _refusal_for_stage(case: SplitBrainCase, now: Recovery) -> Decision:
@@ -111,31 +109,14 @@ def _wait_for_recovery_event(case: SplitBrainCase, row: Row) -> Decision:
     return Waiting(row.event, row.because, wanted.connect_deadline, wanted.name, wanted.nodes)
 
 
-def _check_and_issue_steps(case: SplitBrainCase, row: Row, ledger: RunLedger) -> Decision:
-    """Judge the row's steps and hand them out."""
-    steps = []
-    for step in _steps_for_row(case, row):
-        failed = dict(ledger.failed).get(step.key)
-        what = step.description
-        if failed is not None:
-            return Refused("step-failed", what, failed, REPAIR, RefusalKind.FAILED)
-        violation = find_step_violation(case.facts, step, case.pair.wanted, case.goal, row.rules, ledger)
-        if violation is not None:
-            return Refused(violation.rule, what, violation.evidence, violation.advice)
-        steps.append(step)
-    return ReadySteps(tuple(steps))
-
-
 def _steps_for_row(case: SplitBrainCase, row: Row) -> list[Step]:
     if row.step is None:
         raise ValueError(f"{row.event}: a row of ours without a step")
     sides = {OnNodes.VICTIM: (case.victim_side,), OnNodes.SURVIVOR: (case.survivor_side,)}.get(row.on, case.both_sides)
-    common = Step(
-        row.step,
+    common = Step.from_row(
+        row,
         "",
         case.pair.wanted.name,
-        because=row.because,
-        event=row.event,
         says=_step_payload_text(case, row.step),
     )
     steps = [
@@ -152,7 +133,7 @@ def _steps_for_row(case: SplitBrainCase, row: Row) -> list[Step]:
 
 def _steps_for_side(side: Side, step: Step) -> Iterator[Step]:
     """The step on one side: on each of several volumes that is without its disk, or on the resource."""
-    if not side.volumes or step.do not in PER_VOLUME_STEPS:
+    if not side.volumes or step.do.kind.acts_on is not ActsOn.ONE_VOLUME:
         expect = " ".join(str(one.identifiers) for one in side.each if one.identifiers)
         yield evolve(step, node=side.node, expect=expect, replaces=side.configured is True)
         return

@@ -1,7 +1,7 @@
 """What the stack does next: the layers above and beside DRBD, up from the lowest, down from the top, on all nodes at
 once.
 
-Which layers there are is `stacks`' data, how one layer moves is `layer`'s table, what may never be is in `stack_rules`.
+`model/profiles` says which layers there are, `machines/layer` how one moves, and `rules/stack_layers` what may not be.
 """
 
 from __future__ import annotations
@@ -20,9 +20,7 @@ from states.machines.layer_state import (
 )
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     Goal,
     GoalReached,
@@ -34,15 +32,20 @@ from states.model.goal import (
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
 from states.model.profiles import LayerStack, PlacedLayer, unclustered_samba_warning
 from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advice
-from states.model.state_enums import Layer, Role, TransitionTrigger
+from states.model.state_enums import Direction, Layer, Role, TransitionTrigger
 from states.model.state_table import Row, next_row_towards_goal
+from states.model.step_kinds import Action
+from states.planning.gate import (
+    admit_steps,
+)
 from states.planning.one_destructive_step import CLAIM_DEADLINE_SECONDS
 from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
 from states.rules.rule import KEEP_DATA, advise_install_or_repair
-from states.rules.stack_layers import find_layer_step_violation, layer_running_on_other_node
+from states.rules.stack_layers import layer_running_on_other_node
 
 
 def decide_stack(run: RunState) -> Decision:
@@ -68,7 +71,7 @@ def _stop_layers_for_restart(run: RunState, stack: LayerStack) -> Decision | Non
     """Stop the layers that are to be restarted, once in a run. The way up then starts them. None if none has to
     stop."""
     goal, facts = run.goal, run.facts
-    for wanted in goal.resources if stack.profile == "service" and not goal.still else ():
+    for wanted in goal.resources if stack.profile.fails_over and not goal.still else ():
         node = node_to_run_service(goal, facts, wanted)
         lowest = wanted.restart or _failed_mount_to_remount(run, stack, wanted, node)
         if not lowest or run.ledger.uptime_when_sent(Step(Action.STOP_LAYER, node, "", lowest).key) is not None:
@@ -126,7 +129,9 @@ class _StackPlanner:
                 continue
             missing.append((placed, node))
             if early:
-                answer = self._stop_layer_if_unused(placed, node, f"it was started before what it needs: {early}")
+                answer = self._stop_layer_if_unused(
+                    placed, node, f"it was started before what it needs: {early}", layers.stop_row(Layer.UP)
+                )
                 if isinstance(answer, Refused | Waiting):
                     return answer
                 steps += answer
@@ -152,8 +157,7 @@ class _StackPlanner:
                     placed.name,
                 )
                 continue
-            step = self._make_layer_step(Action.START_LAYER, placed, node, placed.spec.because, row.event)
-            answer = self._check_and_issue_step(step, row.rules)
+            answer = self._admit_layer_row(row, placed, node, placed.spec.because)
             if isinstance(answer, Refused | Waiting):
                 return answer
             steps += answer
@@ -200,17 +204,13 @@ class _StackPlanner:
         """A node without storage that cannot be seen: nobody waits for it, and the goal is not reached without it."""
         return node in self.stack.voters and not self.facts.node(node).reachable
 
-    def _make_layer_step(self, do: Action, placed: PlacedLayer, node: str, because: str, event: str) -> Step:
-        return Step(do, node, "", placed.name, because, event=event)
-
     def _stop_layer_if_unused(
-        self, placed: PlacedLayer, node: str, because: str, row: Row | None = None
+        self, placed: PlacedLayer, node: str, because: str, row: Row
     ) -> list[Step] | Refused | Waiting:
         """Stop it, if nothing stands on it on this node."""
         if not self._has_nothing_running_above(placed, node):
             return []
-        step = self._make_layer_step(Action.STOP_LAYER, placed, node, because, row.event if row is not None else "stop")
-        return self._check_and_issue_step(step, row.rules if row is not None else ("stop-from-top",))
+        return self._admit_layer_row(row, placed, node, because)
 
     def _why_started_out_of_order(self, placed: PlacedLayer, node: str) -> str:
         """What a running layer needs and has not, in words: a boot script or a hand started it out of order."""
@@ -220,15 +220,15 @@ class _StackPlanner:
             self._is_step_in_flight(Action.START_LAYER, self.stack.layer_by_name(need), node) for need in placed.needs
         ):
             return ""  # clvmd's script activates the volumes before it ends
-        below = [
-            need for need in self.stack.layers_below(placed.name) if not need.spec.once and not need.spec.file
-        ]  # who runs has read his files
+        # who runs has read his files
+        below = [need for need in self.stack.layers_below(placed.name) if not need.spec.once and not need.spec.file]
         states = [(need, self.facts.node(node).layer(need.name).state) for need in below]
+        # its other parts still serve
         return ", ".join(
             f"{need.name} is {state.value}"
             for need, state in states
             if state is Layer.DOWN or (state is Layer.FAILED and not need.spec.parts)
-        )  # its other parts still serve
+        )
 
     def _is_ready_to_start(self, placed: PlacedLayer, node: str) -> bool:
         """What it needs on this node is there; what is made once is made by the first node that can."""
@@ -265,7 +265,7 @@ class _StackPlanner:
             for node in need.nodes if need.spec.once else ():
                 step = Step(Action.START_LAYER, node, "", need.name)
                 if step.key in self.ledger.in_flight:
-                    return Waiting("answers", "steps are being carried out", None)
+                    return wait_for_answers()
                 if any(
                     claim.running and claim.resource == step.claim_subject for claim in self.facts.node(node).claims
                 ):
@@ -331,39 +331,26 @@ class _StackPlanner:
                 return node.name
         return None
 
-    def _check_and_issue_step(self, step: Step, rules: tuple[str, ...]) -> list[Step] | Refused | Waiting:
-        if step.key in self.ledger.in_flight:
+    def _admit_layer_row(
+        self, row: Row, placed: PlacedLayer, node: str, because: str
+    ) -> list[Step] | Refused | Waiting:
+        """Take the row through the gate. A step that is under way holds no other layer back."""
+        run, step = (
+            RunState(self.goal, self.facts, self.ledger),
+            Step.from_row(row, node, "", placed.name, because=because),
+        )
+        answer = admit_steps(run, None, (step,))
+        if isinstance(answer, Waiting):
             return []
         claim = self._node_still_running_step(step)
         if claim is not None:
             return self._wait_for_running_step(step, claim)
-        seen = dict(self.ledger.failed).get(step.key)
-        what = step.description
-        if seen is not None:
-            return Refused(
-                "step-failed",
-                what,
-                seen,
-                advise_install_or_repair(self.facts.node(step.node)),
-                RefusalKind.FAILED,
-                f"{step.layer} on {step.node}",
-            )
-        violation = find_layer_step_violation(self.facts, step, self.goal, rules)
-        if violation is not None:
-            return Refused(
-                violation.rule,
-                what,
-                violation.evidence,
-                violation.advice,
-                violation.kind,
-                f"{step.layer} on {step.node}",
-            )
-        return [step]
+        return answer if isinstance(answer, Refused) else [step]
 
     def _decide_for_stuck_layer(self, placed: PlacedLayer, node: str, fact: LayerFact) -> Decision:
         """No row leads on from what was seen."""
         if self.ledger.in_flight:
-            return Waiting("answers", "steps are being carried out", None)
+            return wait_for_answers()
         if not self.facts.node(node).fresh:
             return FreshFactsNeeded(
                 (node,), f"{placed.name} there is {fact.state.value}, and something has happened since"
@@ -391,11 +378,11 @@ class _StackPlanner:
                 ),
                 None,
             )
-            if silent is None or self.stack.profile == "service":  # a service has no layer on its tie-breaker
+            if silent is None or self.stack.profile.fails_over:  # a service has no layer on its tie-breaker
                 return GoalReached(self._safety_warnings())
             return self._unreachable_node_refusal(silent)
         if self.ledger.in_flight:
-            return Waiting("answers", "steps are being carried out", None)
+            return wait_for_answers()
         if waiting is not None:
             return waiting
         placed, node = missing[0]
@@ -431,7 +418,7 @@ class _StackPlanner:
 
     def _safety_warnings(self) -> tuple[str, ...]:
         """What is up and yet not as safe as people may think."""
-        if self.goal.direction is Direction.DOWN or self.stack.profile == "service":
+        if self.goal.direction is Direction.DOWN or self.stack.profile.fails_over:
             return ()
         fencing = {
             "none": "there is no fencing (accept_no_fencing): if the nodes lose each other, both go on writing",

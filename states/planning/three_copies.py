@@ -12,13 +12,12 @@ from functools import lru_cache
 
 from states.handshake import HandshakeVerdict
 from states.machines.quorum import is_primary_without_quorum
-from states.machines.resource_pair import Pair, lacks_backing_device
+from states.machines.resource import row_of_event, worst_pair
+from states.machines.resource_pair import lacks_backing_device
 from states.machines.split_brain_recovery import current_recovery_stage, recovery_case_for
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     GoalReached,
     ReadySteps,
@@ -28,10 +27,16 @@ from states.model.goal import (
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
 from states.model.link_views import facts_for_link
-from states.model.state_enums import DiskState, Recovery, ReplicationState, Role
-from states.rules.invariants import START_NEWER_NODE_ADVICE, find_step_violation
+from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role
+from states.model.step_kinds import Action
+from states.planning.gate import (
+    refuse_if_rule_violated,
+)
+from states.planning.merge import merge_part_decisions, ready_steps_of
+from states.rules.invariants import START_NEWER_NODE_ADVICE
 
 Ask = Callable[[RunState, WantedResource], Decision]
 """Decides about a link as if it were the whole resource."""
@@ -64,7 +69,7 @@ def decide_across_links(run: RunState, wanted: WantedResource, ask: Ask) -> Deci
             busy
             and first not in link.nodes
             and run.goal.direction is Direction.UP
-            and Pair.from_facts(part.facts, one, run.ledger).is_connected
+            and worst_pair(part.facts, one, run.ledger).is_connected
         ):
             # both get their data from the first node: until that has ended, what they are to each other says nothing
             continue
@@ -77,7 +82,7 @@ def _link_avoiding_full_resync(run: RunState, wanted: WantedResource) -> WantedR
     the whole disk, and cannot tell what that loses. So it is after a recovery, for a node that had the victim's data
     (seen on 9.2.18)."""
     pairs = (
-        [Pair.from_facts(facts_for_link(run.facts, link), link, run.ledger) for link in wanted.node_pair_links]
+        [worst_pair(facts_for_link(run.facts, link), link, run.ledger) for link in wanted.node_pair_links]
         if run.goal.direction is Direction.UP
         else []
     )
@@ -109,7 +114,7 @@ def _delay_promote_until_resync(run: RunState, link: WantedResource, answer: Dec
     )
     if (
         not early
-        or Pair.from_facts(run.facts, link, run.ledger).predicted_handshake.rules[link.nodes.index(early[0])]
+        or worst_pair(run.facts, link, run.ledger).predicted_handshake.rules[link.nodes.index(early[0])]
         != "sync-target-peer-missed-finish"
     ):
         return answer
@@ -146,31 +151,13 @@ def _link_with_primary_first(link: WantedResource, first: str) -> WantedResource
 
 def _merge_link_decisions(run: RunState, wanted: WantedResource, answers: Answers) -> Decision:
     found = [answer for _, answer in answers]
-    noes = sorted(
-        (answer for answer in found if isinstance(answer, Refused)), key=lambda one: one.kind is not RefusalKind.RULE
-    )
-    look = next((answer for answer in found if isinstance(answer, FreshFactsNeeded)), None)
-    if noes:
-        return noes[0]
-    if look is not None:
-        return look
-    steps = _steps_all_links_agree_on(answers)
-    if steps:
-        return ReadySteps(steps)
-    waits = [answer for answer in found if isinstance(answer, Waiting)]
-    if waits:
-        return waits[0]
-    if all(isinstance(answer, GoalReached) for answer in found):
-        return GoalReached(
-            tuple(
-                dict.fromkeys(text for answer in found if isinstance(answer, GoalReached) for text in answer.warnings)
-            )
-        )
+    merged = merge_part_decisions(found, _steps_all_links_agree_on(answers))
+    merged = merged or next((answer for answer in found if isinstance(answer, Waiting)), None)
+    if merged is not None:
+        return merged
     if run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    asked = ", ".join(
-        dict.fromkeys(step.description for answer in found if isinstance(answer, ReadySteps) for step in answer.steps)
-    )
+        return wait_for_answers(wanted.name)
+    asked = ", ".join(dict.fromkeys(step.description for step in ready_steps_of(found)))
     return Refused(
         "all-links-agree",
         f"{run.goal.direction.value} {wanted.name}",
@@ -215,7 +202,7 @@ def _decide_without_lost_node(run: RunState, wanted: WantedResource, dark: str, 
     answer = ask(*_narrow_run_to_link(run, link, first))
     if isinstance(answer, ReadySteps):
         steps = tuple(
-            evolve(step, do=Action.PROMOTE) if step.do is Action.PROMOTE_ALONE else step for step in answer.steps
+            step.with_row(row_of_event("promote")) if step.do is Action.PROMOTE_ALONE else step for step in answer.steps
         )
         return _refuse_if_unsafe_without_third(
             run, wanted, dark, ReadySteps(_steps_all_links_agree_on([(link, ReadySteps(steps))]))
@@ -265,7 +252,7 @@ def _refuse_if_unsafe_without_third(run: RunState, wanted: WantedResource, dark:
             )
         if step.do is Action.PROMOTE and not step.expect and not run.facts.node(step.node).fresh:
             return FreshFactsNeeded((step.node,), "the generation identifiers have to be read")
-        violation = find_step_violation(run.facts, step, wanted, run.goal, ledger=run.ledger)
-        if violation is not None:
-            return violation.to_refusal(step)
+        refused = refuse_if_rule_violated(run, wanted, step)
+        if refused is not None:
+            return refused
     return answer

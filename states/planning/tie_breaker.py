@@ -6,15 +6,15 @@ seen; with it, a side that has lost the other one may serve.
 
 from __future__ import annotations
 
+from states.machines import failover, tie_breaker
 from states.machines.layer_state import quorum_takeover_node
 from states.machines.quorum import has_quorum_and_peer_io_fails, has_quorum_without_peer
 from states.machines.split_brain_recovery import STAGES_BEFORE_RECONNECT, current_recovery_stage, recovery_case_for
+from states.machines.tie_breaker import classify_tie_breaker_link
 from states.model.facts import PeerLink, Side
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     GoalReached,
     ReadySteps,
@@ -24,21 +24,20 @@ from states.model.goal import (
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
-from states.model.state_enums import ConnectionState, Layer, Role
-from states.planning.drbd_prerequisites import prerequisite_start_steps, rules_for_layer_step
+from states.model.state_enums import ConnectionState, Direction, Layer, Role
+from states.model.step_kinds import Action
+from states.planning.drbd_prerequisites import prerequisite_start_steps
+from states.planning.gate import (
+    admit_steps,
+    step_for_side,
+)
 from states.rules.config import UNUSABLE_DEFINITION_RULES
-from states.rules.invariants import find_step_violation
 from states.rules.node_reachability import hostname_mismatch_refusal
-from states.rules.rule import REPAIR
 
 LAYERS = ("config", "module", "port")
 """What it needs of DRBD's layers. It may also start at boot: without data nothing can go wrong."""
-TIE_BREAKER_FOUND_EVENT = "tie_breaker_found"
-IDLE = (ConnectionState.MISSING, ConnectionState.STAND_ALONE, ConnectionState.UNKNOWN, ConnectionState.DISCONNECTING)
-_JOIN = "DRBD's quorum needs its vote when a node is lost"
-_LAST = "no other node needs its vote any more"
-_ALONE = "it has quorum and the other node cannot be seen, so the other node cannot write"
 
 
 def add_tie_breaker_steps(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
@@ -63,13 +62,14 @@ def add_tie_breaker_steps(run: RunState, wanted: WantedResource, answer: Decisio
             if isinstance(answer, GoalReached) and not isinstance(lacks, GoalReached)
             else _merge_warnings(answer, lacks)
         )
-    unsent = tuple(step for step in lacks.steps if step.key not in run.ledger.in_flight)
+
     others = answer.steps if isinstance(answer, ReadySteps) else ()
+    # its vote is there before it is needed
     steps = (
         *(step for step in others if step.do is not Action.PROMOTE),
-        *unsent,
-    )  # its vote is there before it is needed
-    return ReadySteps(steps) if steps else Waiting("answers", "steps are being carried out", None, wanted.name)
+        *lacks.steps,
+    )
+    return ReadySteps(steps) if steps else wait_for_answers(wanted.name)
 
 
 def _merge_warnings(answer: Decision, lacks: Decision) -> Decision:
@@ -104,38 +104,27 @@ def _decide_tie_breaker_start(run: RunState, wanted: WantedResource) -> Decision
         return GoalReached()  # DRBD lets the older Primary in only after it has stepped down
     steps = prerequisite_start_steps(run, wanted, (name,), LAYERS)
     there = all(node.layer_for_resource(layer, wanted.name).state is Layer.UP for layer in ("config", "module"))
-    if there and (
-        not own.configured or len(own.links) < len(wanted.nodes) or any(link.connection in IDLE for link in own.links)
-    ):
-        steps += (Step(Action.TIE, name, wanted.name, because=_JOIN, event="tie"),)
     sides = [facts.node(one).side(wanted.name) for one in wanted.nodes if facts.node(one).reachable]
+    joining = (own, *(side for side in sides if _may_connect_to_tie_breaker(side, wanted)))
     steps += tuple(
-        Step(Action.TIE, side.node, wanted.name, because=_JOIN, event="tie")
-        for side in sides
-        if there and _needs_tie_breaker_connect(side, wanted)
+        Step.from_row(tie_breaker.TIE, side.node, wanted.name)
+        for side in joining
+        if there and classify_tie_breaker_link(side, wanted) is tie_breaker.TIE.source
     )
-    return _check_and_issue_steps(run, wanted, steps) or _wait_for_tie_breaker_link(run, wanted, sides)
+    return _admit_or_keep_pending(run, wanted, steps) if steps else _wait_for_tie_breaker_link(run, wanted, sides)
 
 
-def _needs_tie_breaker_connect(side: Side, wanted: WantedResource) -> bool:
-    """Its disk is up, and it does not look for the tie-breaker. With it comes the quorum. A Primary that serves alone
-    would have none, and could not write any more: the other copy comes first."""
-    if side.role is Role.PRIMARY and not side.connected and side.on_no_quorum != wanted.on_no_quorum:
-        return False
-    return side.attached and (side.tie is None or side.tie.connection in IDLE)
+def _admit_or_keep_pending(run: RunState, wanted: WantedResource, steps: tuple[Step, ...]) -> Decision:
+    """While the steps are under way, the answer is no step at all, which still holds a promotion back."""
+    answer = admit_steps(run, wanted, steps)
+    return ReadySteps(()) if isinstance(answer, Waiting) else answer
 
 
-def _check_and_issue_steps(run: RunState, wanted: WantedResource, steps: tuple[Step, ...]) -> Decision | None:
-    """The steps; the first one's failure, or the rule that it would break; None without any."""
-    for step in steps:
-        failed = dict(run.ledger.failed).get(step.key)
-        if failed is not None:
-            return Refused("step-failed", step.description, failed, REPAIR, RefusalKind.FAILED)
-        rules = rules_for_layer_step(run.facts, step) if step.layer else ()
-        violation = find_step_violation(run.facts, step, wanted, run.goal, rules, run.ledger)
-        if violation is not None:
-            return violation.to_refusal(step)
-    return ReadySteps(steps) if steps else None
+def _may_connect_to_tie_breaker(side: Side, wanted: WantedResource) -> bool:
+    """With the tie-breaker comes the quorum. A Primary that serves alone would have none, and could not write any
+    more. So the other copy comes first."""
+    alone = side.role is Role.PRIMARY and not side.connected and side.on_no_quorum != wanted.on_no_quorum
+    return side.attached and not alone
 
 
 def _wait_for_tie_breaker_link(run: RunState, wanted: WantedResource, sides: list[Side]) -> Decision:
@@ -143,12 +132,12 @@ def _wait_for_tie_breaker_link(run: RunState, wanted: WantedResource, sides: lis
     away = [
         side.node
         for side in sides
-        if side.attached and (side.tie is None or side.tie.connection is not ConnectionState.CONNECTED)
+        if side.attached and classify_tie_breaker_link(side, wanted) is not tie_breaker.FOUND.target
     ]
     if not away or run.ledger.in_flight:
         return GoalReached()
     why = f"{' and '.join(away)} and the tie-breaker {wanted.tie_breaker} look for each other"
-    return Waiting(TIE_BREAKER_FOUND_EVENT, why, wanted.connect_deadline, wanted.name, (*away, wanted.tie_breaker))
+    return Waiting(tie_breaker.FOUND.event, why, wanted.connect_deadline, wanted.name, (*away, wanted.tie_breaker))
 
 
 def _decide_tie_breaker_stop(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
@@ -158,10 +147,7 @@ def _decide_tie_breaker_stop(run: RunState, wanted: WantedResource, answer: Deci
     own = facts.node(name).side(wanted.name)
     if not asked or not facts.node(name).reachable or not own.configured:
         return GoalReached()
-    return (
-        _check_and_issue_steps(run, wanted, (Step(Action.UNTIE, name, wanted.name, because=_LAST, event="untie"),))
-        or GoalReached()
-    )
+    return _admit_or_keep_pending(run, wanted, (Step.from_row(tie_breaker.UNTIE, name, wanted.name),))
 
 
 def _promote_survivor_by_quorum(run: RunState, wanted: WantedResource) -> Decision | None:
@@ -176,7 +162,7 @@ def promote_side_with_quorum(run: RunState, wanted: WantedResource, side: Side) 
     """Make this side Primary without the other one. None if DRBD's quorum is not with it."""
     service = (
         run.goal.stack is not None
-        and run.goal.stack.profile == "service"
+        and run.goal.stack.profile.fails_over
         and run.goal.stack.layers_on_resource(wanted.name)
     )
     if not (has_quorum_and_peer_io_fails(side) if service else has_quorum_without_peer(side)):
@@ -185,13 +171,7 @@ def promote_side_with_quorum(run: RunState, wanted: WantedResource, side: Side) 
         return GoalReached((f"{wanted.name} is served by {side.node} alone",)) if run.goal.unasked else None
     if side.identifiers is None and not run.facts.node(side.node).fresh:
         return FreshFactsNeeded((side.node,), "the generation identifiers have to be read", urgent=True)
-    expect = str(side.identifiers) if side.identifiers else ""
-    step = Step(
-        Action.PROMOTE_ALONE, side.node, wanted.name, because=_ALONE, event="take_over", expect=expect, replaces=True
-    )
-    if step.key in run.ledger.in_flight:
-        return Waiting("answers", "steps are being carried out", None, wanted.name)
-    return _check_and_issue_steps(run, wanted, (step,))
+    return admit_steps(run, wanted, (step_for_side(failover.TAKE_OVER, side, wanted),))
 
 
 # -- what a plan expects of it -----------------------------------------------------------------------------------------

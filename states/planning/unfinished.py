@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
-from states.machines.resource import HEALTHY, classify_pair, target_state_for_goal
-from states.machines.resource_pair import Pair
+from states.machines.resource import HEALTHY, classify_pair, target_state_for_goal, worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.model.state_enums import Layer
@@ -15,7 +14,7 @@ def describe_unfinished_work(goal: Goal, facts: ClusterFacts) -> tuple[str, ...]
     first."""
     found = []
     for wanted in goal.resources:
-        state = classify_pair(Pair.from_facts(facts, wanted, RunLedger()))
+        state = classify_pair(worst_pair(facts, wanted, RunLedger()))
         if state not in HEALTHY[HEALTHY.index(target_state_for_goal(goal, wanted)) :]:
             found.append(f"{wanted.name} is {state.value}")
     for node in facts.nodes:

@@ -8,40 +8,14 @@ marked, and `verify` found ten that differ. What was mounted may hold what someb
 from __future__ import annotations
 
 from states.handshake import HandshakeVerdict
+from states.machines.backing_disk import DISTRUST, RELEASE
 from states.machines.resource_pair import Pair
 from states.model.facts import Side
 from states.model.generation_identifiers import MetadataFlag
-from states.model.goal import Action, Direction
 from states.model.remedy import UP as TYPE_UP
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.state_enums import MetadataState, TransitionTrigger
-from states.model.state_enums import Resource as S
-from states.model.state_table import OnNodes, Row
-
-_NOTE = "something else uses its backing disk; the node records that, because nothing shows it later"
-_RELEASE = "volumes are active on the backing disk, so DRBD cannot use it; none is mounted"
-_DISTRUST = "its backing disk was in use while DRBD was down, so it is copied again from the other side"
-UP, US, BASE = Direction.UP, TransitionTrigger.US, ("config", "module")
-#             event              from    to      by  step         on       when  rules                     layers  s
-# why  way
-NOTE_DISK_USE_ROW = Row("note_use", S.DOWN, S.DOWN, US, Action.NOTE_USE, OnNodes.EACH, None, (), (), None, _NOTE, UP)
-RELEASE = Row(
-    "release_backing",
-    S.DOWN,
-    S.DOWN,
-    US,
-    Action.RELEASE,
-    OnNodes.EACH,
-    None,
-    ("only-unused-volumes",),
-    (),
-    None,
-    _RELEASE,
-    UP,
-)
-DISTRUST = Row(
-    "distrust", S.DOWN, S.DOWN, US, Action.DISTRUST, OnNodes.EACH, None, ("peer-has-all",), BASE, None, _DISTRUST, UP
-)
+from states.model.state_enums import MetadataState
+from states.model.state_table import Row
 
 
 def choose_disk_repair_row(pair: Pair, side: Side) -> Row | None:

@@ -7,9 +7,10 @@ from states.machines.quorum import tie_breaker_is_primary
 from states.model.config_drift import nodes_missing_guards
 from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
 from states.model.facts import ClusterFacts, DefinitionFact, DrbdGeneration
-from states.model.goal import Action, Goal, Refused, Step, WantedResource
+from states.model.goal import Goal, Refused, Step, WantedResource
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Role
+from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule import Check, RuleContext, SafetyRule, make_rule
 from states.rules.split_brain_recovery import is_connect_covered_by_consent
@@ -229,7 +230,10 @@ def _refuse_primary_tie_breaker(asked: RuleContext) -> tuple[str, Advice] | None
 
 
 RULES: tuple[SafetyRule, ...] = (
-    *(make_rule(name, _make_definition_check(name), *Action) for name in UNUSABLE_DEFINITION_RULES),
+    *(
+        make_rule(name, _make_definition_check(name), *set(Action) - {Action.NOTE_GUARDS})
+        for name in UNUSABLE_DEFINITION_RULES
+    ),
     make_rule("keep-definition", _refuse_replacing_definition, Action.START_LAYER),
     make_rule("same-settings", _refuse_differing_settings, Action.CONNECT, Action.ATTACH, Action.PROMOTE),
     make_rule("no-auto-discard", _refuse_auto_discard_policy, Action.CONNECT, Action.ATTACH, Action.PROMOTE),

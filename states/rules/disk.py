@@ -5,10 +5,10 @@ from __future__ import annotations
 from states.handshake import HandshakeVerdict, loses_no_writes
 from states.machines.resource_pair import are_both_sides_new, only_activity_log_is_dirty
 from states.model.facts import DrbdGeneration, Side
-from states.model.goal import Action
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command, task_then_retry_advice
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, MetadataState, Role
+from states.model.step_kinds import Action
 from states.rules import split_brain_recovery as losses
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
@@ -74,9 +74,8 @@ def _refuse_create_md_on_used_disk(asked: RuleContext) -> Found:
 
 def _refuse_force_primary_over_data(asked: RuleContext) -> Found:
     pair = asked.resource_pair
-    if (
-        asked.whole is not None and pair.is_connected_and_in_sync
-    ):  # another volume of the resource is new; this one has its copy
+    # another volume of the resource is new; this one has its copy
+    if asked.whole is not None and pair.is_connected_and_in_sync:
         return (f"{pair.primary_sides[0].node} is already Primary", NEW_VOLUME) if pair.primary_sides else None
     full = [side for side in pair.sides if not _is_disk_blank(side)]
     if full:

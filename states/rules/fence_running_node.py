@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from states.machines.quorum import has_quorum_and_peer_io_fails, writes_failed_without_quorum
 from states.model.facts import Side
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.state_enums import DiskState, Layer, Role
+from states.model.step_kinds import Action
 from states.rules.rule import RuleContext
 
 

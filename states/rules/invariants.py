@@ -6,13 +6,14 @@ No rule trusts that another one was asked.
 
 from __future__ import annotations
 
+from states.machines import failover
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.quorum import has_quorum_without_peer
 from states.model.copy_age import has_served_alone, is_outdated_or_inconsistent
 from states.model.facts import ClusterFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import SERVED_ALONE, Identifiers, MetadataFlag, same_generation
-from states.model.goal import DESTRUCTIVE, Action, Direction, Goal, RunLedger, Step, WantedResource
+from states.model.goal import Goal, RunLedger, Step, WantedResource
 from states.model.link_views import facts_for_link
 from states.model.profiles import layer_spec_by_name
 from states.model.remedy import (
@@ -25,13 +26,16 @@ from states.model.remedy import (
     task_then_retry_advice,
 )
 from states.model.size_format import format_size
-from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Role
+from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, MetadataState, Role
+from states.model.state_table import Row
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume, volume_numbers
 from states.rules import config as config_rules
 from states.rules import disk as disk_rules
 from states.rules import split_brain_recovery as losses
 from states.rules import stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
+from states.rules.guarded_machine import GuardedMachines
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.online_verify import why_verify_cannot_run
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
@@ -66,9 +70,8 @@ def _refuse_if_lower_layer_not_up(asked: RuleContext) -> Found:
 def _refuse_promote_of_stale_disk(asked: RuleContext) -> Found:
     side, peer = asked.own_side, asked.peer_side
     if asked.resource_pair.has_one_diskless_side and asked.wanted.to:
-        left, lost = (
-            (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)
-        )  # both use the disk that is left
+        # both use the disk that is left
+        left, lost = (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)
         stale = describe_newer_data_elsewhere(asked.ledger, asked.wanted.drbdadm_name, left)
         if (
             left.identifiers is not None
@@ -116,7 +119,11 @@ def _refuse_unfenced_dual_primary(wanted: WantedResource) -> Found:
         ), Advice(first=task)
     return (
         "no fencing is configured, so a lost link between two Primaries would become split brain",
-        Advice("to have two Primaries with fencing", orchestrate_command("explain", "[node.NAME.fence]"), first=task),
+        Advice(
+            "to have two Primaries with fencing",
+            orchestrate_command("explain", f"[node.{wanted.nodes[0]}.fence]"),
+            first=task,
+        ),
     )
 
 
@@ -132,6 +139,8 @@ def _refuse_unsafe_dual_primary(asked: RuleContext) -> Found:
     pair, wanted = asked.resource_pair, asked.wanted
     if asked.step.do is not Action.PROMOTE:  # said before hours of copying, and not after them
         return _refuse_unfenced_dual_primary(wanted) if wanted.primaries == 2 and _is_initial_sync_step(asked) else None
+    if asked.peer_side.role is Role.SECONDARY:  # it will be the only Primary
+        return None
     if not pair.is_connected_and_in_sync:
         disks = "/".join(side.disk.value for side in pair.sides)
         seen = f"the two sides are {'' if pair.is_connected else 'not '}connected, and their disks are {disks}"
@@ -141,6 +150,12 @@ def _refuse_unsafe_dual_primary(asked: RuleContext) -> Found:
         for name, needed in (("allow-two-primaries", "yes"), ("protocol", "C")):
             if running.get(name) != needed:
                 seen = f"DRBD on {side.node} runs with {name} {running.get(name, 'not set')}"
+                if dict(side.due or wanted.net).get(name, needed) != needed:  # a restart would not change that
+                    words = (
+                        f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, because two Primaries need "
+                        f"{name} {needed}"
+                    )
+                    return seen, Advice(first=ManualTask(ManualTaskKind.EDIT_CONFIG, words))
                 return seen, Advice(
                     "to stop it",
                     orchestrate_command("down"),
@@ -234,9 +249,8 @@ def _refuse_stop_of_last_good_copy(asked: RuleContext) -> Found:
         return None
     if asked.own_side.disk is not DiskState.UP_TO_DATE:
         return None
-    if (
-        asked.step.do is Action.DEMOTE and asked.wanted.to and asked.resource_pair.has_one_diskless_side
-    ):  # the role moves, and this disk stays in use
+    # the role moves, and this disk stays in use
+    if asked.step.do is Action.DEMOTE and asked.wanted.to and asked.resource_pair.has_one_diskless_side:
         return None
     seen = (
         f"{asked.own_side.node} has the only good copy: the disk of {asked.peer_side.node} is "
@@ -280,9 +294,8 @@ def _refuse_demote_of_newer_data(asked: RuleContext) -> Found:
         same_generation(side.identifiers.current, one) for one in theirs
     ):
         return f"{peer.node} does not have all of the data of {side.node}", DIVERGED
-    failed = (
-        side.on_no_quorum == "io-error" and not side.quorum and side.out_of_sync is not None
-    )  # its writes ended with an error
+    # its writes ended with an error
+    failed = side.on_no_quorum == "io-error" and not side.quorum and side.out_of_sync is not None
     if side.out_of_sync != 0 and not failed:
         return f"{side.node} has changed {format_size(side.out_of_sync)} that {peer.node} does not have", DIVERGED
     return None
@@ -333,12 +346,12 @@ RULES: dict[str, SafetyRule] = {
         make_rule(
             "nobody-asked",
             lambda asked: refuse_unattended_step(asked.facts, asked.step, asked.goal, asked.wanted.nodes),
-            *Action,
+            *set(Action) - {Action.NOTE_GUARDS},
         ),
         make_rule(
             "other-manager",
             lambda asked: refuse_step_under_other_manager(asked.facts, asked.goal, asked.wanted.name, asked.step.do),
-            *set(Action) - {Action.VERIFY},
+            *set(Action) - {Action.VERIFY, Action.NOTE_GUARDS},
         ),
         make_rule("one-node-file-system", _refuse_promote_if_peer_mounted, Action.PROMOTE),
         *disk_rules.RULES,
@@ -348,6 +361,7 @@ RULES: dict[str, SafetyRule] = {
         make_rule(
             "dual-primary-gate",
             _refuse_unsafe_dual_primary,
+            Action.PROMOTE,
             Action.CREATE_METADATA,
             Action.FORCE_PRIMARY,
             Action.CLEAR_BITMAP,
@@ -379,7 +393,7 @@ RULES: dict[str, SafetyRule] = {
         make_rule(
             "one-victim",
             _refuse_bad_recovery_record,
-            *DESTRUCTIVE,
+            *(action for action in Action if action.kind.destructive),
             Action.SAVE,
             Action.RECORD_CONSENT,
             Action.RECORD_ARCHIVE,
@@ -437,38 +451,26 @@ def find_running_state_violation(facts: ClusterFacts, wanted: WantedResource, go
 
 
 def find_step_violation(
-    facts: ClusterFacts,
-    step: Step,
-    wanted: WantedResource,
-    goal: Goal,
-    named: tuple[str, ...] = (),
-    ledger: RunLedger | None = None,
+    facts: ClusterFacts, step: Step, wanted: WantedResource, goal: Goal, ledger: RunLedger | None = None
 ) -> RuleViolation | None:
-    """The first rule this step would break, for whichever link or volume. `named`: rules its table row adds to those
-    that judge every such step."""
+    """The first rule that this step would break, for whichever link or volume."""
+    ledger = ledger or RunLedger()
     if wanted.node_pair_links:
-        links = (_find_violation_on_link(facts, step, link, goal, named, ledger) for link in wanted.node_pair_links)
+        links = (_find_violation_on_link(facts, step, link, goal, ledger) for link in wanted.node_pair_links)
         return next((violation for violation in links if violation is not None), None)
-    numbers, views = volume_numbers(facts, wanted.name), facts_per_volume(facts, wanted.name)
+    views, goal = facts_per_volume(facts, wanted.name), goal.for_step(step)
     if len(views) == 1:
-        return _first_violated_rule(RuleContext(facts, step, wanted, goal.for_step(step), ledger or RunLedger()), named)
-    concerned = [
-        (wanted.for_volume(number), view)
-        for number, view in zip(numbers, views, strict=True)
-        if step.volume in (None, number)
-    ]
+        return _MACHINES.find_violation(step, RuleContext(facts, step, wanted, goal, ledger))
     found = (
-        _first_violated_rule(RuleContext(view, step, one, goal.for_step(step), ledger or RunLedger(), facts), named)
-        for one, view in concerned
+        _MACHINES.find_violation(step, RuleContext(view, step, wanted.for_volume(number), goal, ledger, facts))
+        for number, view in zip(volume_numbers(facts, wanted.name), views, strict=True)
+        if step.volume in (None, number)
     )
     return next((violation for violation in found if violation is not None), None)
 
 
-RECOVERY_STEPS = frozenset({Action.RECORD_CONSENT, Action.SAVE, Action.RECORD_ARCHIVE, Action.FORGET})
-
-
 def _find_violation_on_link(
-    facts: ClusterFacts, step: Step, link: WantedResource, goal: Goal, named: tuple[str, ...], ledger: RunLedger | None
+    facts: ClusterFacts, step: Step, link: WantedResource, goal: Goal, ledger: RunLedger
 ) -> RuleViolation | None:
     """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other
     node."""
@@ -476,7 +478,7 @@ def _find_violation_on_link(
         return None
     consent = next((one for one in goal.consents if one.resource == link.name), None)
     if consent is not None and not consent.is_about_nodes(link.nodes):
-        if step.do in RECOVERY_STEPS or (step.node == consent.victim and step.do in (Action.DEMOTE, Action.TAKE_DOWN)):
+        if step.do.kind.of_recovery or (step.node == consent.victim and step.do in (Action.DEMOTE, Action.TAKE_DOWN)):
             return None  # the link of the consent judges it
         goal = evolve(goal, consents=())
     view = facts_for_link(facts, link)
@@ -488,8 +490,8 @@ def _find_violation_on_link(
     ):
         return None
     if step.do is Action.PROMOTE and has_quorum_without_peer(side):
-        step, named = evolve(step, do=Action.PROMOTE_ALONE), ()
-    return find_step_violation(view, step, link, evolve(goal, resources=(link,)), named, ledger)
+        step = step.with_row(failover.TAKE_OVER)
+    return find_step_violation(view, step, link, evolve(goal, resources=(link,)), ledger)
 
 
 def _drbd_reports_peer_healthy(side: Side) -> bool:
@@ -497,12 +499,13 @@ def _drbd_reports_peer_healthy(side: Side) -> bool:
     return side.connected and side.disk is side.peer_disk is DiskState.UP_TO_DATE and side.peer_role is Role.SECONDARY
 
 
-def _first_violated_rule(asked: RuleContext, named: tuple[str, ...]) -> RuleViolation | None:
-    step = asked.step
-    second = step.do is Action.PROMOTE and asked.peer_side.role is not Role.SECONDARY
-    for one in RULES.values():
-        if step.do in one.judges or one.name in named or (second and one.name == "dual-primary-gate"):
-            found = one.check(asked)
-            if found is not None:
-                return RuleViolation(one.name, *found)
-    return None
+def _rules_of_row(row: Row) -> list[str]:
+    return [name for name, rule in RULES.items() if row.step in rule.judges or name in row.rules]
+
+
+def _check_rule(name: str, asked: RuleContext) -> RuleViolation | None:
+    found = RULES[name].check(asked)
+    return None if found is None else RuleViolation(name, *found)
+
+
+_MACHINES = GuardedMachines(_rules_of_row, _check_rule)

@@ -10,9 +10,10 @@ from __future__ import annotations
 from attrs import frozen
 
 from states.model.facts import ClusterFacts, OtherManagerFact
-from states.model.goal import Action, Direction, Goal, Refused, WantedResource
+from states.model.goal import Goal, Refused, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
-from states.model.state_enums import Role
+from states.model.state_enums import Direction, Role
+from states.model.step_kinds import Action
 
 RULE = "other-manager"
 
@@ -170,25 +171,17 @@ def is_operator_recovery(goal: Goal, resource: str) -> bool:
     return not goal.unasked and any(one.resource == resource for one in goal.consents)
 
 
-BOOKKEEPING_STEPS = frozenset({Action.RECORD_CONSENT, Action.PAUSE_MANAGER, Action.RESUME_MANAGER, Action.FORGET})
-"""Steps that leave DRBD as it is. What a node has on record of a recovery is ours, whoever manages the resource."""
-MANAGER_ONLY_STEPS = frozenset(
-    {Action.PROMOTE, Action.PROMOTE_ALONE, Action.FORCE_PRIMARY, Action.CLEAR_BITMAP, Action.CREATE_METADATA}
-)
-"""Steps that a recovery does not need. They stay the other manager's, even while it is paused."""
-
-
 def refuse_step_under_other_manager(
     facts: ClusterFacts, goal: Goal, resource: str, do: Action
 ) -> tuple[str, str] | None:
     """The rule: what was seen and what to type, or None."""
-    if do in BOOKKEEPING_STEPS and not goal.unasked:
+    if do.kind.leaves_drbd_alone and not goal.unasked:
         return _refuse_pause_if_victim_primary(facts, goal, resource) if do is Action.PAUSE_MANAGER else None
     found = [(fact, node.name) for node in facts.nodes for fact in node.managers if fact.resource == resource]
     told = {fact.program for fact, _ in found if can_manager_be_paused(fact) and fact.paused}
     for fact, node in found:
         paused = fact.paused or (fact.program in told and not fact.runs)  # it reads that before it does anything
-        if not (paused and is_operator_recovery(goal, resource) and do not in MANAGER_ONLY_STEPS):
+        if not (paused and is_operator_recovery(goal, resource) and not do.kind.manager_only):
             return str(DetectedManager(fact, (node,))), DetectedManager(fact, (node,)).operator_instructions()
     return None
 

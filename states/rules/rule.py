@@ -6,10 +6,12 @@ from collections.abc import Callable
 
 from attrs import field, frozen
 
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, NodeFacts, Side
-from states.model.goal import Action, Goal, Refused, RunLedger, Step, WantedResource
+from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, as_advice, task_then_retry_advice
+from states.model.step_kinds import Action
 from states.rules.split_brain_recovery import DiscardContext
 
 REPAIR = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "remove the cause that this message names"))
@@ -57,7 +59,7 @@ class RuleViolation:
 
     def to_refusal(self, step: Step) -> Refused:
         """The answer to whoever wants that step."""
-        return Refused(self.rule, step.description, self.evidence, self.advice)
+        return Refused(self.rule, step.description, self.evidence, self.advice, machine=step.stack_machine)
 
 
 @frozen
@@ -69,9 +71,8 @@ class RuleContext:
     wanted: WantedResource
     goal: Goal
     ledger: RunLedger = field(factory=RunLedger)
-    whole: ClusterFacts | None = (
-        None  # where `facts` are the view of one of several volumes: the resource with all of them
-    )
+    # where `facts` are the view of one of several volumes: the resource with all of them
+    whole: ClusterFacts | None = None
 
     @property
     def own_side(self) -> Side:
@@ -92,7 +93,7 @@ class RuleContext:
     @property
     def resource_pair(self) -> Pair:
         """Both, with the handshake predicted."""
-        return Pair.from_facts(self.facts, self.wanted, RunLedger())
+        return worst_pair(self.facts, self.wanted, RunLedger())
 
 
 Check = Callable[[RuleContext], tuple[str, str | Advice] | None]

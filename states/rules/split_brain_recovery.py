@@ -12,12 +12,14 @@ from attrs import evolve, frozen
 from states import handshake
 from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
-from states.machines.resource_pair import Pair, configured_handshake_settings, to_handshake_side
+from states.machines.resource import worst_pair
+from states.machines.resource_pair import configured_handshake_settings, to_handshake_side
 from states.model.discard_consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.generation_identifiers import MetadataFlag
-from states.model.goal import Action, Goal, RunLedger, Step, WantedResource
+from states.model.goal import Goal, RunLedger, Step, WantedResource
 from states.model.state_enums import DiskState, Layer, Role
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume
 
 Found = tuple[str, str] | None
@@ -163,9 +165,8 @@ def refuse_conflicting_victim(loss: DiscardContext) -> Found:
             continue
         if record is None:
             return f"{node} has no record of the chosen victim", AGAIN.format(loss.wanted.name)
-        stale = (
-            record.consent.identifiers_token != consent.identifiers_token
-        )  # of an earlier split: about other identifiers
+        # of an earlier split: about other identifiers
+        stale = record.consent.identifiers_token != consent.identifiers_token
         if record.consent.victim != consent.victim and not stale:
             return (
                 f"{node} has {record.consent.victim} on record as the victim, not {consent.victim}",
@@ -302,14 +303,12 @@ def refuse_discard_before_save(loss: DiscardContext) -> Found:
     where."""
     victim = loss.victim_or_survivor(victim=True)
     unasked = loss.operator_consent is not None and loss.operator_consent.by == NOTHING_CHANGED
-    if loss.victim_changed_nothing or (
-        unasked and loss.has_overwrite_begun
-    ):  # what is marked on a disk that was being copied over is the survivor's
+    # what is marked on a disk that was being copied over is the survivor's
+    if loss.victim_changed_nothing or (unasked and loss.has_overwrite_begun):
         return None
     place = dict(loss.ledger.archives).get(loss.wanted.name, "")
-    if not place and (
-        loss.step.do is Action.CONNECT or loss.has_overwrite_begun
-    ):  # the victim was armed by a run that had verified what is on record
+    # the victim was armed by a run that had verified what is on record
+    if not place and (loss.step.do is Action.CONNECT or loss.has_overwrite_begun):
         record = loss.facts.node(victim.node).recovery_record(loss.wanted.name)
         place = record.saved if record is not None else ""
     if not place:
@@ -401,7 +400,7 @@ def is_connect_covered_by_consent(loss: DiscardContext) -> bool:
     ):
         return False
     victim, at = loss.victim_or_survivor(victim=True), loss.both_sides.index(loss.victim_or_survivor(victim=True))
-    pairs = [Pair.from_facts(one.facts, loss.wanted, loss.ledger) for one in loss.per_volume_contexts]
+    pairs = [worst_pair(one.facts, loss.wanted, loss.ledger) for one in loss.per_volume_contexts]
     losers = frozenset(loser for pair in pairs for loser in pair.predicted_handshake.losers)
     if not victim.trying or not losers <= {at}:  # were the flag gone, a policy would decide
         return False

@@ -9,35 +9,23 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from attrs import field, frozen
+from attrs import frozen
 
 from states.model.facts import ClusterFacts, LayerFact, Side
-from states.model.goal import Action, Direction, Goal, RefusalKind, Step
-from states.model.profiles import MEMBERSHIP_LAYERS, LayerStack, PlacedLayer
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, as_advice
-from states.model.state_enums import ConnectionState, DiskState, Layer, Role
+from states.model.goal import Goal, Step
+from states.model.profiles import LayerStack, PlacedLayer
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, Role
+from states.model.state_table import Row
+from states.model.step_kinds import Action
 from states.rules.backing_disk_repair import untrusted_disk_message
 from states.rules.config import APPLY_CONFIG_ADVICE
+from states.rules.guarded_machine import GuardedMachines
 from states.rules.node_reachability import advice_for_unreachable_node, fencing_mode
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule import KEEP_DATA
+from states.rules.rule import KEEP_DATA, RuleViolation
 from states.rules.split_brain_recovery import LVM_UNDER_DRBD, how_to_free_backing_disk
 from states.rules.supervisor_limits import refuse_unattended_step
-
-
-@frozen
-class LayerViolation:
-    """A step that must not be sent: the rule, what was seen, what to type next, and whose fault it is."""
-
-    rule: str
-    evidence: str
-    advice: Advice = field(alias="remedy", converter=as_advice)
-    kind: RefusalKind = RefusalKind.RULE
-
-    @property
-    def advice_text(self) -> str:
-        """The advice in words."""
-        return str(self.advice)
 
 
 @frozen
@@ -205,7 +193,8 @@ def _refuse_service_on_two_nodes(asked: LayerRuleContext) -> Found:
 
 def _refuse_start_without_quorum(asked: LayerRuleContext) -> Found:
     member = next(
-        (one for one in asked.stack.layers_below(asked.step_layer.name) if one.name in MEMBERSHIP_LAYERS), None
+        (one for one in asked.stack.layers_below(asked.step_layer.name) if one.name == asked.stack.profile.membership),
+        None,
     )
     if member is None:
         return None
@@ -244,9 +233,8 @@ def _refuse_differing_corosync_keys(asked: LayerRuleContext) -> Found:
     if asked.step.layer != "corosync":
         return None
     keys = {node: asked.facts.node(node).layer("authkey") for node in asked.stack.nodes}
-    seen = {
-        fact.detail for fact in keys.values() if fact.state is Layer.UP and fact.detail.startswith("sha256")
-    }  # a plan has none
+    # a plan has none
+    seen = {fact.detail for fact in keys.values() if fact.state is Layer.UP and fact.detail.startswith("sha256")}
     if len(seen) < 2:
         return None
     return (
@@ -367,9 +355,8 @@ def _refuse_config_drift(asked: LayerRuleContext) -> Found:
 
 def _refuse_if_node_unreachable(asked: LayerRuleContext) -> Found:
     """What is shared is not touched while a node that may be using it cannot be seen."""
-    own_files = (
-        asked.goal.unasked and asked.stack.profile == "service" and not asked.step_layer.spec.data
-    )  # they concern no other node
+    # they concern no other node
+    own_files = asked.goal.unasked and asked.stack.profile.fails_over and not asked.step_layer.spec.data
     if own_files or _may_start_without_peer(asked.goal, asked.facts, asked.step_layer, asked.step.node):
         return None
     for node in asked.stack.nodes:
@@ -452,16 +439,20 @@ LAYER_RULES: tuple[LayerRule, ...] = (
 )
 
 
-def find_layer_step_violation(
-    facts: ClusterFacts, step: Step, goal: Goal, named: tuple[str, ...] = ()
-) -> LayerViolation | None:
-    """The first rule this step of a layer would break. `named` are those of its table row: all of them judge anyway."""
+def _rules_of_layer_row(row: Row) -> list[int]:
+    return [at for at, rule in enumerate(LAYER_RULES) if rule.judges is row.step]
+
+
+def _check_layer_rule(at: int, asked: LayerRuleContext) -> RuleViolation | None:
+    found = LAYER_RULES[at].check(asked)
+    return None if found is None else RuleViolation(LAYER_RULES[at].name, *found)
+
+
+_MACHINES = GuardedMachines(_rules_of_layer_row, _check_layer_rule)
+
+
+def find_layer_step_violation(facts: ClusterFacts, step: Step, goal: Goal) -> RuleViolation | None:
+    """The first rule that this step of a layer would break."""
     if goal.stack is None:
         raise ValueError(f"{step.key}: a step of the stack in a cluster without one")
-    asked = LayerRuleContext(facts, step, goal.for_step(step), goal.stack)
-    for rule in LAYER_RULES:
-        if rule.judges is step.do:
-            found = rule.check(asked)
-            if found is not None:
-                return LayerViolation(rule.name, *found)
-    return None
+    return _MACHINES.find_violation(step, LayerRuleContext(facts, step, goal.for_step(step), goal.stack))

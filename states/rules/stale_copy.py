@@ -11,9 +11,9 @@ from states.model.copy_age import (
     is_outdated_or_inconsistent,
 )
 from states.model.facts import ClusterFacts, Side
-from states.model.goal import Direction, Goal, RunLedger, WantedResource
+from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.state_enums import DiskState, Role
+from states.model.state_enums import Direction, DiskState, Role
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule import RuleContext
 

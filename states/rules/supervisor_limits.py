@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from states.model.discard_consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts
-from states.model.goal import Action, Goal, Step
+from states.model.goal import Goal, Step
+from states.model.step_kinds import Action
 
 TAKEN_DOWN = "down"
 """What a node remembers of an `orchestrate down`, until the next `up`."""

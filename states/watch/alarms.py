@@ -13,8 +13,8 @@ from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.quorum import IO_ERROR, has_quorum_without_peer, is_primary_without_quorum
-from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, target_state_for_goal
-from states.machines.resource_pair import Pair, current_uuids_differ
+from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, target_state_for_goal, worst_pair
+from states.machines.resource_pair import current_uuids_differ
 from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
@@ -143,7 +143,7 @@ def cluster_alarms(run: RunState, kept: frozenset[str], off: frozenset[str]) -> 
 
 
 def _has_services(goal: Goal) -> bool:
-    return goal.stack is not None and goal.stack.profile == "service"
+    return goal.stack is not None and goal.stack.profile.fails_over
 
 
 def _add_next_step_advice(alarms: tuple[Alarm, ...], run: RunState) -> tuple[Alarm, ...]:
@@ -248,7 +248,7 @@ def _cluster_survives_node_loss(goal: Goal, facts: ClusterFacts, lost: str) -> b
 
 def _resource_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Alarm]:
     goal, facts = run.goal, run.facts
-    pair = Pair.from_facts(facts, wanted, run.ledger)
+    pair = worst_pair(facts, wanted, run.ledger)
     state = classify_pair(pair)
     if has_reached_goal_state(goal, wanted, state) or (
         kept & set(wanted.nodes) and state not in ALARMED_IN_MAINTENANCE
@@ -341,7 +341,7 @@ def has_reached_goal_state(goal: Goal, wanted: WantedResource, state: Resource) 
 def _drbd_prerequisite_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Alarm]:
     """DRBD's own layers: files that differ, units that start it at boot. What is not there yet is the resource's
     alarm."""
-    there = has_reached_goal_state(run.goal, wanted, classify_pair(Pair.from_facts(run.facts, wanted, run.ledger)))
+    there = has_reached_goal_state(run.goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
     for node in (run.facts.node(name) for name in wanted.nodes if name not in kept):
         for fact in (
             node.layer(name) for name in wanted.layers if node.reachable and not layer_spec_by_name(name).holds_role
@@ -455,14 +455,14 @@ def is_not_served_alarm_disproved(goal: Goal, facts: ClusterFacts, alarm: Alarm)
 def may_be_caused_by_resize(goal: Goal, facts: ClusterFacts, alarm: Alarm) -> bool:
     """The alarm is only about marked blocks, which a resource also has for some seconds after it was enlarged."""
     wanted = goal.resources.find(alarm.about) if alarm.name == "suspect" else None
-    return wanted is not None and not current_uuids_differ(Pair.from_facts(facts, wanted, RunLedger()))
+    return wanted is not None and not current_uuids_differ(worst_pair(facts, wanted, RunLedger()))
 
 
 def _is_resource_state_uncertain(facts: ClusterFacts, ledger: RunLedger, wanted: WantedResource) -> bool:
     """A side cannot be seen, or something has happened since it was; the one that is connected to it may still be
     seen."""
     nodes = [facts.node(name) for name in wanted.nodes if name not in facts.nodes_known_off]
-    pair = Pair.from_facts(facts, wanted, ledger)
+    pair = worst_pair(facts, wanted, ledger)
     cut = pair.has_unobserved_side and any(side.connected for side in pair.sides)
     old = any(node.reachable and not node.fresh for node in nodes)
     return bool(nodes) and (old or cut or classify_pair(pair) is S.UNKNOWN)
@@ -476,7 +476,7 @@ def healthy_resources_and_layers(run: RunState) -> frozenset[str]:
     found = {
         wanted.name
         for wanted in goal.resources
-        if has_reached_goal_state(goal, wanted, classify_pair(Pair.from_facts(run.facts, wanted, run.ledger)))
+        if has_reached_goal_state(goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
     }
     for placed in stack_with_services_placed(goal, run.facts).layers:
         up = [node for node in placed.nodes if run.facts.node(node).layer(placed.name).state is L.UP]

@@ -105,9 +105,8 @@ def update_alarms_and_alerts(
 
 
 def _update_vanished_alarm(one: ActiveAlarm, now: float, settle: float) -> tuple[ActiveAlarm, AlertPhase | None]:
-    since = (
-        now if one.gone is None or one.gone > now + STARTUP_GRACE_SECONDS else one.gone
-    )  # so far ahead: the clock was set back
+    # so far ahead: the clock was set back
+    since = now if one.gone is None or one.gone > now + STARTUP_GRACE_SECONDS else one.gone
     return evolve(one, gone=since), AlertPhase.CLEARED if now - since >= settle else None
 
 

@@ -161,9 +161,8 @@ def _is_waiting_for_fence(facts: ClusterFacts, name: str) -> bool:
 def _why_stack_not_serving(stack: LayerStack, node: NodeFacts) -> str:
     for placed in _required_layers_by_node(stack)[node.name]:
         fact = node.layer(placed.name)
-        if fact.state is not Layer.UP and not (
-            placed.spec.renews and fact.state is Layer.FAILED
-        ):  # that runs, with older files
+        # that runs, with older files
+        if fact.state is not Layer.UP and not (placed.spec.renews and fact.state is Layer.FAILED):
             return f"{placed.name} is {fact.state.value}"
         trouble = _why_side_not_serving(placed.resource, node.side(placed.resource)) if placed.resource else ""
         if trouble:

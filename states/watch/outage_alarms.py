@@ -27,7 +27,7 @@ def outage_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str], off: fr
     `kept`: nodes in maintenance. `off`: machines without alarms."""
     if goal.stack is None:
         return
-    if goal.stack.profile != "service":
+    if not goal.stack.profile.fails_over:
         found, resource = summarize_serving(goal, facts), goal.resources[0].name
         if found.answer is ServingState.NO and not kept and not off:
             yield Alarm(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from attrs import evolve, field, frozen
 
-from states.model.goal import Action, Step
+from states.model.goal import Step
 
 RETRY_PAUSES_SECONDS = (2.0, 10.0, 30.0, 60.0)
 """Seconds from a repair that came to nothing to the next; the last one from then on."""
@@ -87,8 +87,4 @@ def step_resource_or_layer(step: Step) -> str:
 
 def repair_step_keys_and_targets(steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
     """Key and machine of each that repairs something. To tell a side that it is old repairs nothing."""
-    return tuple(
-        (step.key, step_resource_or_layer(step))
-        for step in steps
-        if step.do not in (Action.OUTDATE, Action.NOTE_GUARDS, Action.RECORD_SERVICE)
-    )
+    return tuple((step.key, step_resource_or_layer(step)) for step in steps if not step.do.kind.only_records)

@@ -11,10 +11,11 @@ from attrs import evolve, frozen
 
 from states.machines.layer_state import node_to_run_service
 from states.machines.quorum import is_primary_without_quorum
-from states.model.goal import Action, RunState, Step, WantedResource
+from states.model.goal import RunState, Step, WantedResource
 from states.model.profiles import NO_STACK, PlacedLayer
 from states.model.service_checks import RepairAction, ServiceFault, layer_to_blame, single_node_layers
 from states.model.state_enums import Layer, Role
+from states.model.step_kinds import Action
 from states.planning.service_failover import refuse_unfit_move_target
 from states.watch.repair_limits import RepairHistory
 

@@ -12,14 +12,13 @@ from collections.abc import Iterator, Mapping
 
 from attrs import Factory, field, frozen
 
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.machines.split_brain_recovery import find_victim_without_changes
 from states.model.alarm import Alarm, Severity
 from states.model.discard_consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
-    Action,
     Decision,
     FreshFactsNeeded,
     Goal,
@@ -29,6 +28,7 @@ from states.model.goal import (
     Refused,
     RunLedger,
     RunState,
+    Step,
     WantedResource,
 )
 from states.model.profiles import NO_STACK, LayerStack
@@ -40,6 +40,7 @@ from states.model.service_checks import (
     why_lost_node_serves_nobody,
 )
 from states.model.state_enums import Layer
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import describe_step
 from states.planning.service_failover import refuse_unfit_move_target
@@ -119,9 +120,8 @@ def decide_alarms_and_repair(
         *mine.stopped,
         *_service_check_alarms(run, failing, kept, off),
     )
-    if (
-        history.failures and alarms and (verdict.repair is not None or verdict.why)
-    ):  # else there is nothing left to try again
+    # else there is nothing left to try again
+    if history.failures and alarms and (verdict.repair is not None or verdict.why):
         alarms = (*alarms, _repair_failed_alarm(history))
     return evolve(verdict, alarms=alarms, unclear=machines_with_unknown_health(run, kept, off))
 
@@ -284,7 +284,7 @@ class _AutoRepairPlanner:
             if wanted.name not in leave
             for one in self._lossless_discard_consents(goal, wanted)
         )
-        fences = self._stack.profile == "service" and self._stack.fencing == "agent"
+        fences = self._stack.profile.fails_over and self._stack.fencing == "agent"
         self.goal = evolve(
             goal,
             unasked=True,
@@ -298,14 +298,14 @@ class _AutoRepairPlanner:
         """A split brain that no human has to decide: one side provably changed nothing, and nothing stands on it; or
         one that a supervisor has begun to end."""
         if wanted.node_pair_links or (
-            Pair.from_facts(self._facts, wanted, RunLedger()).is_connected
+            worst_pair(self._facts, wanted, RunLedger()).is_connected
             and not any(node.recoveries for node in self._facts.nodes)
         ):
             return ()
         known = resumable_recovery_record(goal, self._facts, wanted.name)
         if known is not None:
             return (known.consent,) if known.consent.by == NOTHING_CHANGED else ()
-        victim = find_victim_without_changes(Pair.from_facts(self._facts, wanted, RunLedger()), goal, self._facts)
+        victim = find_victim_without_changes(worst_pair(self._facts, wanted, RunLedger()), goal, self._facts)
         found = build_consent(goal, self._facts, wanted.name, victim, NOTHING_CHANGED) if victim is not None else None
         return (found,) if found is not None else ()
 
@@ -313,7 +313,7 @@ class _AutoRepairPlanner:
         """Wish for a restart or a move of each service that serves nobody. Returns the history with what was given
         up."""
         history, faults = self._history, {one.route.resource: one for one in failing}
-        for wanted in self.goal.resources if self._stack.profile == "service" else ():
+        for wanted in self.goal.resources if self._stack.profile.fails_over else ():
             found = ServiceRepairPlanner(
                 RunState(self.goal, self._facts, self._ledger), wanted, history, self._now
             ).choose_restart_or_move(faults.get(wanted.name))
@@ -331,9 +331,8 @@ class _AutoRepairPlanner:
         answers = [
             self._decide_resource_alone(wanted) for wanted in self.goal.resources if wanted.name not in self.goal.leave
         ]
-        known = (
-            answers[0] if len(answers) == 1 and not self._stack.layers and not self.refused else None
-        )  # alone it is all there is
+        # alone it is all there is
+        known = answers[0] if len(answers) == 1 and not self._stack.layers and not self.refused else None
         while True:  # each round leaves a machine out or moves a service, and there are only so many of them
             before = self.goal
             decision, known = known or decide(self.goal, self._facts, self._ledger), None
@@ -352,15 +351,14 @@ class _AutoRepairPlanner:
     def _decide_resource_alone(self, wanted: WantedResource) -> Decision:
         """One resource that is refused must not hold back the others."""
         others = {one.name for one in self.goal.resources if one is not wanted}
-        staying = tuple(
-            evolve(one, to="") if one.to else one for one in self.goal.resources
-        )  # no role moves while the layers stand still
+        # no role moves while the layers stand still
+        staying = tuple(evolve(one, to="") if one.to else one for one in self.goal.resources)
         decision = decide(
             evolve(self.goal, resources=staying, leave=self.goal.leave | others, still=True), self._facts, self._ledger
         )
         if isinstance(decision, Refused):
             self.refused[wanted.name] = decision
-            if decision.kind is RefusalKind.UNREACHABLE and self._stack.profile == "service":
+            if decision.kind is RefusalKind.UNREACHABLE and self._stack.profile.fails_over:
                 self.goal = evolve(self.goal, leave=self.goal.leave | {wanted.name})  # the node that serves goes on
             else:
                 self._exclude_with_dependents(wanted.name)
@@ -390,11 +388,11 @@ class _AutoRepairPlanner:
         layer, _, node = machine.partition(" on ")
         placed = next((one for one in self._stack.layers if one.name == layer and one.spec.single), None)
         wanted = None if placed is None else self.goal.resources.find(placed.resource)
-        if wanted is None or wanted.to or not key.startswith(Action.START_LAYER.value):
+        if wanted is None or wanted.to or key != Step(Action.START_LAYER, node, "", layer).key:
             return False
         other = next(name for name in wanted.nodes if name != node)
         kept = (
-            self._history.is_step_given_up(f"{key.removesuffix(node)}{other}", self._now)
+            self._history.is_step_given_up(Step(Action.START_LAYER, other, "", layer).key, self._now)
             or not self._facts.node(other).reachable
         )
         if kept or refuse_unfit_move_target(RunState(self.goal, self._facts, self._ledger), wanted, other) is not None:

@@ -19,7 +19,7 @@ LOST_NODE_ALARMS = frozenset({"node-unreachable", "fencing", "frozen"})
 def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
     """The node of a service that is lost, and the one that can go on without a person. None if there is no such
     pair."""
-    if goal.stack is None or goal.stack.profile != "service" or lost_node_fencing_method(goal) == "manual":
+    if goal.stack is None or not goal.stack.profile.fails_over or lost_node_fencing_method(goal) == "manual":
         return None
     storage = dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes)
     lost = [name for name in storage if not facts.node(name).reachable]

@@ -9,7 +9,7 @@ from attrs import define, field
 from orchestrator.cli.common import wall_clock
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.observer import Observer
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.lab.cluster import N2, Cluster
 from tests.lab.saved import on

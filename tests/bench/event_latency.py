@@ -36,7 +36,7 @@ from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.supervisor.observe.observer import Observer
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.progress import Progress, table
 

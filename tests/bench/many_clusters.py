@@ -24,7 +24,7 @@ from attrs import define, field
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import load
 from orchestrator.supervisor.observe.observer import Observer
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.event_latency import Cost, resident, spent
 from tests.bench.progress import Progress, table

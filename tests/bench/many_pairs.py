@@ -47,7 +47,7 @@ from orchestrator.transport import (
     OutputByteStream,
     TransportFailure,
 )
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.planning.plan import build_plan
 from tests.bench.critical_path import NODES, durations, longest
 from tests.bench.progress import Progress, table

@@ -20,7 +20,7 @@ from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.transport import SimTransport
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.observer import Observer
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.progress import Progress, table
 

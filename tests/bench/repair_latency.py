@@ -42,8 +42,8 @@ from orchestrator.supervisor.listeners.protocols import PictureListener
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import Supervisor
-from states.model.goal import Direction, RunLedger
-from states.model.state_enums import Role
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction, Role
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.repair_limits import RepairHistory
 from tests.bench.event_latency import EPOCH, brought_up, staged_apart

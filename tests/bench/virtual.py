@@ -17,7 +17,7 @@ from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.cli.plan import plan_to_json
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.planning.plan import build_plan
 from tests.bench.critical_path import NODES, durations, longest
 

@@ -13,12 +13,20 @@ from rich.console import Console
 from orchestrator.config import Config
 from orchestrator.render import make_console
 from orchestrator.render.dashboard import format_duration, format_utc_time, render_dashboard
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, RunLedger
-from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
+from states.model.goal import RunLedger
+from states.model.state_enums import (
+    ConnectionState,
+    Direction,
+    DiskState,
+    Layer,
+    Node,
+    ReplicationState,
+    Resource,
+    Role,
+)
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus, StateTransition
 from states.watch.resync_progress import ResyncProgress
 from tests.support.stack_cluster import CTDB, FENCED, ONE, OTHER, away, facts_of, loaded, off, with_layer, with_side
@@ -47,7 +55,7 @@ def seen(config: Config, facts: ClusterFacts | None = None, **more: Any) -> Clus
     goal = config.build_goal(Direction.UP)
     picture = evolve(ClusterSnapshot(config.cluster.name, NOW, goal, facts or facts_of(config)), **more)
     machines = [
-        StateMachineStatus(one.name, classify_pair(Pair.from_facts(picture.facts, one, RunLedger())), NOW - 240)
+        StateMachineStatus(one.name, classify_pair(worst_pair(picture.facts, one, RunLedger())), NOW - 240)
         for one in goal.resources
     ]
     machines += [StateMachineStatus(node.name, node.state, NOW - 7200) for node in picture.facts.nodes]

@@ -18,10 +18,10 @@ from orchestrator.recovery.archive import SaveFailedError
 from orchestrator.recovery.extents import Extents
 from orchestrator.run.journal import Journal
 from orchestrator.run.online_verify import VerifyOutcome
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration, Side
-from states.model.goal import Direction, Goal, RunLedger
-from states.model.state_enums import DiskState, Role
+from states.model.goal import Goal, RunLedger
+from states.model.state_enums import Direction, DiskState, Role
 from states.rules.online_verify import why_repair_cannot_run
 
 GOOD, BAD = NAMES
@@ -129,7 +129,7 @@ def test_in_words_and_as_json() -> None:
 
 
 def repairable(seen: ClusterFacts, *, complete: bool = True) -> tuple[str, str] | None:
-    return why_repair_cannot_run(Pair.from_facts(seen, WANTED, RunLedger()), seen, BAD, complete=complete)
+    return why_repair_cannot_run(worst_pair(seen, WANTED, RunLedger()), seen, BAD, complete=complete)
 
 
 def test_what_was_found_is_mended_from_a_primary() -> None:
@@ -190,7 +190,7 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
         seen.append(pair() if goal.direction is Direction.UP else lost)
 
     async def compares(_: Config, resource: str, journal: Journal, __: object) -> VerifyOutcome:
-        assert Pair.from_facts(seen[-1], WANTED, RunLedger()).is_connected, "refused: verify-at-rest"
+        assert worst_pair(seen[-1], WANTED, RunLedger()).is_connected, "refused: verify-at-rest"
         differ = Direction.UP.value not in done
         journal.write(
             {"kind": "verified", "resource": resource, "node": BAD, "finished": True, "blocks": int(differ), "runs": []}

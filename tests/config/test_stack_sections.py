@@ -12,7 +12,7 @@ import pytest
 from orchestrator.config import Config, load
 from orchestrator.config.stack_sections import CorosyncSection, SambaSection
 from orchestrator.errors import ConfigError
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from tests.support.stack_cluster import CTDB, FENCED, OLD_STACK, ONE, OTHER, PLAIN, THIRD, VOTED, loaded
 
 FILE = '[filesystem.opt]\nresource = "r0"\nmount = "/opt"\nvg = "vg0"\n'

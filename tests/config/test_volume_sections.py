@@ -2,6 +2,7 @@
 
 import pytest
 
+from fixtures.rules import step_violation
 from fixtures.situations import LIKE, WANTED, pair
 from orchestrator.config import load
 from orchestrator.config.resource_on_node import VolumePlacement
@@ -11,9 +12,9 @@ from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
 from states.model.facts import DrbdGeneration, merge_volume_sides
 from states.model.fast_evolve import evolve
-from states.model.goal import Action, Direction, Goal, Step
-from states.model.state_enums import Layer
-from states.rules.invariants import find_step_violation
+from states.model.goal import Goal, Step
+from states.model.state_enums import Direction, Layer
+from states.model.step_kinds import Action
 from tests.config.test_config import GOOD, written
 
 SECOND = """
@@ -143,7 +144,7 @@ def test_metadata_is_not_created_on_a_device_that_others_may_share():
         .with_side("r0", merge_volume_sides((evolve(side, volume=0, metadata_on=""), side)))
     )
     facts = pair("blank").with_node(node)
-    found = find_step_violation(
+    found = step_violation(
         facts, Step(Action.CREATE_METADATA, "linux-nas01", "r0", volume=1), WANTED, Goal(Direction.UP, (WANTED,))
     )
     assert found is not None

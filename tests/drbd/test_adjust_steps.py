@@ -20,14 +20,15 @@ from states.advice.drift_findings import config_drift_findings
 from states.advice.finding import FindingSeverity
 from states.advice.quorum_messages import quorum_warnings
 from states.advice.serving_summary import ServingState, summarize_serving
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair, parse_handshake_settings
+from states.machines.resource import classify_pair, worst_pair
+from states.machines.resource_pair import parse_handshake_settings
 from states.model.facts import DrbdGeneration
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, MetadataFlag
-from states.model.goal import Action, Direction, Refused, RunLedger
+from states.model.goal import Refused, RunLedger
 from states.model.running_config import RecordsOnNode, ServicePart, ServiceRecord
-from states.model.state_enums import DiskState, Resource, Role
+from states.model.state_enums import Direction, DiskState, Resource, Role
+from states.model.step_kinds import Action
 from states.planning.drift_remarks import why_takeover_is_disabled
 from states.planning.plan import build_plan
 from tests.states.test_tie_breaker import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
@@ -215,7 +216,7 @@ def test_the_new_part_of_enlarged_disks_is_copied_before_a_side_is_promoted():
     ids=["drbdadm-resize", "more", "less", "no-log", "verified-since"],
 )
 def test_only_marks_that_are_exactly_the_new_part_are_no_ground_for_suspicion(log, kib, suspect):
-    pair = Pair.from_facts(marked(log, kib), CASES["one-primary-from-secondary"].goal.resources[0], RunLedger())
+    pair = worst_pair(marked(log, kib), CASES["one-primary-from-secondary"].goal.resources[0], RunLedger())
     assert (classify_pair(pair) is Resource.SUSPECT) is suspect
 
 

@@ -17,8 +17,8 @@ from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.look import ExpectedResource
 from orchestrator.render import print_status_and_next_step
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Direction, Refused
-from states.model.state_enums import Node
+from states.model.goal import Refused
+from states.model.state_enums import Direction, Node
 from states.planning.plan import build_plan
 from states.rules.node_reachability import evidence_node_is_running
 

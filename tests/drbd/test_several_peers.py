@@ -11,7 +11,7 @@ from fixtures.situations import WANTED
 from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.look import ExpectedResource
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
 from states.model.state_enums import ConnectionState, Role
@@ -73,7 +73,7 @@ def with_third(name: str, role: str, third_disk: str, link: str = "StandAlone") 
 
 def found(*nodes: NodeFacts) -> Diagnosis:
     facts = ClusterFacts(nodes)
-    return diagnose(Pair.from_facts(facts, evolve(WANTED, nodes=NAMES), RunLedger()), facts)
+    return diagnose(worst_pair(facts, evolve(WANTED, nodes=NAMES), RunLedger()), facts)
 
 
 @pytest.mark.parametrize("third_disk", ["Diskless", "UpToDate"])

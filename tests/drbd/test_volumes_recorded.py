@@ -12,8 +12,7 @@ from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
 from orchestrator.render import unhealthy_volume_lines
 from states.handshake import HandshakeVerdict
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
@@ -57,7 +56,7 @@ def both(name: str) -> ClusterFacts:
 def states(name: str) -> list[Resource]:
     """The resource's, then that of each volume."""
     facts = both(name)
-    return [classify_pair(Pair.from_facts(one, ONE, RunLedger())) for one in (facts, *facts_per_volume(facts, "r0"))]
+    return [classify_pair(worst_pair(one, ONE, RunLedger())) for one in (facts, *facts_per_volume(facts, "r0"))]
 
 
 R = Resource
@@ -84,7 +83,7 @@ def test_the_worst_volume_is_the_state(name: str, seen: list[Resource]) -> None:
 def test_only_the_volume_that_both_wrote_is_split() -> None:
     assert states("9-split")[:2] == [R.SPLIT_BRAIN, R.SPLIT_BRAIN]
     verdicts = [
-        Pair.from_facts(view, ONE, RunLedger()).predicted_handshake.verdict
+        worst_pair(view, ONE, RunLedger()).predicted_handshake.verdict
         for view in facts_per_volume(both("9-split"), "r0")
     ]
     assert verdicts == [HandshakeVerdict.SPLIT_BRAIN, HandshakeVerdict.IN_SYNC, HandshakeVerdict.IN_SYNC]
@@ -93,7 +92,7 @@ def test_only_the_volume_that_both_wrote_is_split() -> None:
 def test_a_primary_refuses_to_become_a_target_of_one_volume() -> None:
     """As its kernel said there: "I shall become SyncTarget, but I am primary!" """
     views = facts_per_volume(both("9-crossed"), "r0")
-    assert [Pair.from_facts(view, ONE, RunLedger()).predicted_handshake.verdict for view in views] == [
+    assert [worst_pair(view, ONE, RunLedger()).predicted_handshake.verdict for view in views] == [
         HandshakeVerdict.BITMAP_SYNC,
         HandshakeVerdict.REFUSED,
         HandshakeVerdict.IN_SYNC,

@@ -6,18 +6,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum
 
+from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
-from states.machines.resource import PLANNED, classify_pair
+from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
-from states.model.goal import Action, Direction, FreshFactsNeeded, Waiting
-from states.model.state_enums import DiskContents, DiskState, Layer, Resource
+from states.model.goal import FreshFactsNeeded, Waiting
+from states.model.state_enums import Direction, DiskContents, DiskState, Layer, Resource
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
-from states.rules.invariants import RULES, find_step_violation
-from states.rules.stack_layers import LAYER_RULES, find_layer_step_violation
+from states.rules.invariants import RULES
+from states.rules.stack_layers import LAYER_RULES
 from tests.goldens.test_situations import planned
 
 ALL = situations()
@@ -66,18 +68,18 @@ def refusals(situation: Situation) -> Iterator[str]:
         yield refused.rule
     for step in situation.asks:
         found = (
-            find_step_violation(
+            step_violation(
                 situation.facts, step, situation.wanted(step.resource), situation.goal, ledger=situation.ledger
             )
             if step.resource
-            else find_layer_step_violation(situation.facts, step, situation.goal)
+            else layer_step_violation(situation.facts, step, situation.goal)
         )
         if found is not None:
             yield found.rule
 
 
 def pairs(situation: Situation) -> tuple[Pair, ...]:
-    return tuple(Pair.from_facts(situation.facts, wanted, situation.ledger) for wanted in situation.goal.resources)
+    return tuple(worst_pair(situation.facts, wanted, situation.ledger) for wanted in situation.goal.resources)
 
 
 def uncovered(wanted: set[str], covered: set[str], what: str) -> set[str]:

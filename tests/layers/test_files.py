@@ -23,7 +23,8 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.text.file_templates import FENCE_PATH
 from orchestrator.text.shell_scripts import PACKAGE
-from states.model.goal import Action, Step
+from states.model.goal import Step
+from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, FENCED, ONE, OTHER, PLAIN, facts_of, loaded
 
 SCRIPT = "\n".join(MODERN_PROFILE.act_scripts)

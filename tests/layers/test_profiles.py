@@ -11,7 +11,7 @@ from orchestrator.layers.profiles import MODERN_PROFILE, RHCS_PROFILE, SERVICE_P
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import steps
 from states.machines import layer
-from states.model.goal import Action, Direction, Step
+from states.model.goal import Step
 from states.model.profiles import (
     DRBD,
     MODERN,
@@ -26,8 +26,9 @@ from states.model.profiles import (
     place_layers,
     specs_without_layer,
 )
-from states.model.state_enums import Layer, TransitionTrigger
+from states.model.state_enums import Direction, Layer, TransitionTrigger
 from states.model.state_table import next_row_towards_goal
+from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, OLD_STACK, ONE, OTHER, SIZED, facts_of, loaded
 
 NODES = ("a", "b", "c")

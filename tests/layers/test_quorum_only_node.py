@@ -19,8 +19,9 @@ from orchestrator.run.fencing import evidence_victim_runs
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from states.advice.cluster_findings import collect_findings
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
-from states.model.goal import Action, Direction, GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step
-from states.model.state_enums import Layer, Node
+from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step
+from states.model.state_enums import Direction, Layer, Node
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from tests.support.stack_cluster import ONE, OTHER, THIRD, VOTED, facts_of, loaded, with_layer

@@ -12,7 +12,8 @@ import pytest
 from orchestrator.layers.profiles import MODERN_PROFILE, layer_step_argv
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
-from states.model.goal import Action, Step
+from states.model.goal import Step
+from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, ONE, PLAIN, facts_of, loaded
 
 SCRIPT = "\n".join(MODERN_PROFILE.act_scripts)

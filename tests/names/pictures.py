@@ -9,8 +9,7 @@ from attrs import evolve
 
 from orchestrator.config import Config
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.support.stack_cluster import FENCED, ONE, OTHER, facts_of, loaded, with_layer
 

@@ -11,8 +11,7 @@ from hypothesis import strategies as st
 
 from orchestrator.config import Config
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction
-from states.model.state_enums import DiskState, Layer, Role
+from states.model.state_enums import Direction, DiskState, Layer, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish, nodes_meant_to_serve
 from tests.names.pictures import configured, picture, without

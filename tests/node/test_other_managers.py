@@ -15,7 +15,8 @@ from states.advice.boot_facts import BootFacts, BootUnit
 from states.advice.cluster_findings import collect_findings, exit_code_for_findings
 from states.advice.finding import FindingSeverity
 from states.model.facts import ClusterFacts, OtherManagerFact
-from states.model.goal import Direction, Goal, Refused, RunLedger
+from states.model.goal import Goal, Refused, RunLedger
+from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from tests.support.captures import captured

@@ -84,7 +84,11 @@ def test_states_are_pure() -> None:
     allowed = {"states", "attrs", *sys.stdlib_module_names} - IMPURE
 
     def wrong(path: Path) -> Iterator[str]:
-        yield from roots(path) - allowed - ({"transitions"} if path.name == "state_tracker.py" else set())
+        yield from (
+            roots(path)
+            - allowed
+            - ({"transitions"} if path.name in ("state_tracker.py", "guarded_machine.py") else set())
+        )
         for node in ast.walk(tree_of(path)):
             if isinstance(node, ast.Await | ast.AsyncFunctionDef):
                 yield f"line {node.lineno} waits"

@@ -104,7 +104,7 @@ def names_of_refusals() -> set[str]:
     """Every name that can stand behind `(rule ...)`."""
     literal = re.compile(r"Refused\(\s*\"([a-z-]+)\"")
     found = {name for path in SOURCES for name in literal.findall(path.read_text())}
-    found |= {name for path in SOURCES for name in re.findall(r"LayerViolation\(\s*\"([a-z-]+)\"", path.read_text())}
+    found |= {name for path in SOURCES for name in re.findall(r"RuleViolation\(\s*\"([a-z-]+)\"", path.read_text())}
     return (
         found
         | set(RULES)

@@ -16,7 +16,7 @@ from fixtures.situations.simulated import furnish, make
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.planning.split_brain_assessment import assess_split_brain, goal_for_single_resource
 
 

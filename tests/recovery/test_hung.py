@@ -13,8 +13,8 @@ from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.errors import StepFailedError
 from orchestrator.recovery import node_disk
 from orchestrator.run.journal import Journal, close_unfinished_steps, intents_without_outcome, read_records
-from states.model.goal import Direction, Goal
-from states.model.state_enums import ConnectionState, Role
+from states.model.goal import Goal
+from states.model.state_enums import ConnectionState, Direction, Role
 from states.planning.split_brain_assessment import assess_split_brain
 from tests.states.test_recovery_rules import NAMES, hung
 

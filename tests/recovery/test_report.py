@@ -24,7 +24,8 @@ from orchestrator.recovery.report import (
 )
 from orchestrator.run.journal import Record
 from states.model.discard_consent import NOT_SAVED, NOTHING_CHANGED, Consent
-from states.model.goal import Direction, Goal
+from states.model.goal import Goal
+from states.model.state_enums import Direction
 from states.planning.split_brain_assessment import assess_split_brain
 from tests.states.test_recovery_rules import ONE, OTHER, consent, split
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
+from fixtures.rules import step_violation
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.errors import RefusedError
 from orchestrator.layers.step_context import StepContext
@@ -14,13 +15,13 @@ from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
 from orchestrator.recovery.victim_saver import build_save_request
 from states.model.facts import Side
 from states.model.generation_identifiers import Identifiers
-from states.model.goal import Action, Direction, RunLedger, Step
-from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
+from states.model.goal import RunLedger, Step
+from states.model.state_enums import ConnectionState, Direction, DiskState, ReplicationState, Role
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.planning.split_brain_assessment import build_consent
 from states.planning.split_brain_links import goal_narrowed_to_link
-from states.rules.invariants import find_step_violation
 from tests.states.test_three_copies_planning import ONE, THREE, TWO, seen, unseen, with_side, words, written
 
 
@@ -78,7 +79,7 @@ def test_only_the_victim_is_saved_and_discarded(config, facts, victim, survivor,
 def test_a_consent_is_not_for_another_link(config, facts):
     step = Step(Action.DISCARD, ONE, "r0", peer=THREE)
     assert (
-        find_step_violation(facts, step, config.wanted_resource_state("r0"), agreed(config, facts, ONE, TWO)).rule
+        step_violation(facts, step, config.wanted_resource_state("r0"), agreed(config, facts, ONE, TWO)).rule
         == "no-discard-without-consent"
     )
 

@@ -34,8 +34,9 @@ from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
 from states.model.generation_identifiers import Identifiers
-from states.model.goal import Action, Step
+from states.model.goal import Step
 from states.model.state_enums import Node
+from states.model.step_kinds import Action
 from tests.support.two_nodes import GI, SURVIVOR, VICTIM, Here, Machines, dumped, two_nodes
 
 

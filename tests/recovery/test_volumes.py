@@ -9,7 +9,8 @@ from orchestrator.recovery.assessment_json import assessment_as_json, identifier
 from states.model.discard_consent import Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration, merge_volume_sides
 from states.model.generation_identifiers import Identifiers
-from states.model.goal import Action, Goal
+from states.model.goal import Goal
+from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import PlanItem, build_plan
 from states.planning.split_brain_assessment import SplitBrainAssessment, assess_split_brain, build_consent

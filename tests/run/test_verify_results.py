@@ -17,7 +17,8 @@ from orchestrator.supervisor.listeners.metrics import MetricCollector, Published
 from orchestrator.supervisor.listeners.prometheus_format import render_families
 from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, Goal
+from states.model.goal import Goal
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

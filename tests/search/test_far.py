@@ -16,8 +16,9 @@ from fixtures.search.state import NODES, RESOURCE, Sent, World
 from fixtures.search.view import look, with_defaults
 from orchestrator.node import steps
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Action, Direction, Step
-from states.model.state_enums import ConnectionState
+from states.model.goal import Step
+from states.model.state_enums import ConnectionState, Direction
+from states.model.step_kinds import Action
 
 NAMES = (
     "blank-up2-8.4",

@@ -11,8 +11,9 @@ from fixtures.search import three
 from fixtures.search.mesh import NODES, befalls
 from fixtures.search.three import BLANK, DOWN, GOALS, REPLACED, ends, played, repaired, search
 from states.model.fast_evolve import evolve
-from states.model.goal import Action, GoalReached, ReadySteps, Refused
+from states.model.goal import GoalReached, ReadySteps, Refused
 from states.model.state_enums import DiskState
+from states.model.step_kinds import Action
 from states.planning import three_copies
 
 STARTS = {"blank": BLANK, "down": DOWN, "two disks replaced": REPLACED}

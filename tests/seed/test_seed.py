@@ -19,7 +19,7 @@ from states.advice.boot_facts import BootFacts
 from states.advice.cluster_findings import collect_findings
 from states.advice.finding import Finding, FindingSeverity
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.planning.plan import build_plan
 
 SEED = Path(__file__).parents[2] / "fixtures" / "seed"

@@ -21,8 +21,9 @@ from orchestrator.run.journal import read_records
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
 from orchestrator.text.file_templates import FENCE_PATH
 from states.advice.finding import FindingSeverity
-from states.model.goal import Action, RunLedger, Step
+from states.model.goal import RunLedger, Step
 from states.model.remedy import orchestrate_command
+from states.model.step_kinds import Action
 from tests.sim.test_service import served
 from tests.sim.test_service_supervised import supervised, until_answered
 

@@ -12,7 +12,7 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.transport import Outcome, OutcomeUnknown, TransportFailure
 from states.model.facts import DrbdGeneration
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from tests.sim.bare_pair import Bare, play
 
 

@@ -20,8 +20,7 @@ from orchestrator.errors import LeaseHeldError
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.observer import Observer
-from states.model.goal import Direction
-from states.model.state_enums import Layer, Node, Resource
+from states.model.state_enums import Direction, Layer, Node, Resource
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 
 ONE, OTHER = NAMES

@@ -11,8 +11,8 @@ from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.generation_identifiers import MetadataFlag
-from states.model.goal import Direction
 from states.model.remedy import ManualTaskKind
+from states.model.state_enums import Direction
 from tests.sim.test_service import served
 from tests.sim.test_service_supervised import supervised, until_answered
 

@@ -24,7 +24,8 @@ from orchestrator.run.journal import Journal, read_records
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, Goal
+from states.model.goal import Goal
+from states.model.state_enums import Direction
 from states.planning.split_brain_assessment import VictimOption, assess_split_brain, build_consent
 from states.rules.split_brain_recovery import hung_layer_names
 

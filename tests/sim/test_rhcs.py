@@ -28,8 +28,8 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.transport import Outcome
 from states.model.discard_consent import Consent
 from states.model.facts import DrbdGeneration
-from states.model.goal import Direction, RunLedger
-from states.model.state_enums import Layer
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction, Layer
 from tests.sim.rhcs_scene import by_hand, old_config, played, typed
 
 STARTS = ("service cman start", "service clvmd start", "mount /opt", "service smb start")

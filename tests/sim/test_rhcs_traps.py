@@ -18,8 +18,7 @@ from orchestrator.drbd.files import render_resource_file
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.advice.cluster_findings import collect_findings
 from states.model.facts import DrbdGeneration
-from states.model.goal import Direction
-from states.model.state_enums import DiskState
+from states.model.state_enums import Direction, DiskState
 from tests.sim.rhcs_scene import by_hand, played, typed
 
 ONE, TWO = NAMES

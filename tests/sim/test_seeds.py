@@ -20,7 +20,7 @@ from fixtures.sim.world import Tempo
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.transport import CommandExited, Outcome
 from states.model.facts import DrbdGeneration
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 
 SEEDS = 100
 

@@ -13,8 +13,8 @@ from orchestrator.config.service_checks import CheckSection
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.run_health_checks import add_health_check_results
 from states.advice.service_status import service_statuses
-from states.model.goal import Direction
 from states.model.service_checks import failed_check_advice
+from states.model.state_enums import Direction
 from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
 
 

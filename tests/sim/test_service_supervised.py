@@ -15,7 +15,7 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from tests.sim.test_service import served
 
 ONE, OTHER = NAMES

@@ -12,7 +12,7 @@ import pytest
 
 from fixtures.sim.drbd import kernel
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import RunLedger, WantedResource
 from tests.sim.drbd_stage import BOTH, NODES, Stage
@@ -43,7 +43,7 @@ def found(generation: DrbdGeneration, act: Act, policy: str = "disconnect") -> D
         return ClusterFacts((await stage.look(0), await stage.look(1)))
 
     facts = anyio.run(play)
-    return diagnose(Pair.from_facts(facts, WANTED, RunLedger()), facts)
+    return diagnose(worst_pair(facts, WANTED, RunLedger()), facts)
 
 
 async def quiet(stage: Stage) -> None:

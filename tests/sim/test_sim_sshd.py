@@ -30,10 +30,9 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.ssh import Identity, SshTransport, Target, Timing
 from orchestrator.ssh.reusable_shell import START
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, OutcomeUnknown, TransportFailure
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
-from states.model.goal import Direction, GoalReached, RunLedger
-from states.model.state_enums import Resource
+from states.machines.resource import classify_pair, worst_pair
+from states.model.goal import GoalReached, RunLedger
+from states.model.state_enums import Direction, Resource
 
 pytestmark = pytest.mark.anyio
 QUICK = Staging(cells=8, cell=0.01, fork=0.0005)
@@ -115,8 +114,7 @@ async def test_up_reaches_its_goal_over_real_ssh(tmp_path: Path, secret: str) ->
             assert isinstance(await engine.run(), GoalReached)
         facts = await look_at_all_nodes(remote)
         assert (
-            classify_pair(Pair.from_facts(facts, config.wanted_resource_state("r0"), RunLedger()))
-            is Resource.DUAL_PRIMARY
+            classify_pair(worst_pair(facts, config.wanted_resource_state("r0"), RunLedger())) is Resource.DUAL_PRIMARY
         )
         assert all(half.primary for half in world.drbd.volumes[0].pair.halves)
         assert not [what for machine in world.machines for what in machine.unknown]
@@ -141,8 +139,7 @@ async def test_up_where_sshd_gives_few_sessions(tmp_path: Path, most: int) -> No
                 assert isinstance(await engine.run(), GoalReached)
         facts = await look_at_all_nodes(remote)
         assert (
-            classify_pair(Pair.from_facts(facts, config.wanted_resource_state("r0"), RunLedger()))
-            is Resource.DUAL_PRIMARY
+            classify_pair(worst_pair(facts, config.wanted_resource_state("r0"), RunLedger())) is Resource.DUAL_PRIMARY
         )
 
 

@@ -12,8 +12,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Call
 from fixtures.sim.supervising import Watchman
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from states.model.goal import Direction
-from states.model.state_enums import ConnectionState, Resource
+from states.model.state_enums import ConnectionState, Direction, Resource
 from tests.sim.bare_pair import Bare, play
 
 NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")

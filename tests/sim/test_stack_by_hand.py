@@ -19,7 +19,8 @@ from orchestrator.config.stack_sections import FenceSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import intents_without_outcome, read_records
 from orchestrator.text.file_templates import FENCE_PATH
-from states.model.goal import Direction, RefusalKind
+from states.model.goal import RefusalKind
+from states.model.state_enums import Direction
 
 ONE, OTHER = NAMES
 

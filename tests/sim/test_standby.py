@@ -14,7 +14,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.standby import Standby
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from states.model.supervisor_status import describe_supervisor_status
 from tests.sim.test_service_supervised import supervised, until_answered
 

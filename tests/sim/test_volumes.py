@@ -19,12 +19,11 @@ from fixtures.sim.seeds import run_seed, with_two_volumes
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.world import World
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, VolumeSection
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.fast_evolve import evolve
-from states.model.goal import Direction, RunLedger
-from states.model.state_enums import DiskState, Resource
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction, DiskState, Resource
 from states.model.volume_views import facts_per_volume
 from states.planning.split_brain_assessment import build_consent
 
@@ -88,7 +87,7 @@ class Scene:
         """The resource's state, then that of each volume, as the last run saw them."""
         wanted = self.world.config.wanted_resource_state("r0")
         return [
-            classify_pair(Pair.from_facts(facts, wanted, RunLedger()))
+            classify_pair(worst_pair(facts, wanted, RunLedger()))
             for facts in (self.facts, *facts_per_volume(self.facts, "r0"))
         ]
 

@@ -12,7 +12,7 @@ from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE, service_c
 from fixtures.sim.machine import Call
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
-from states.model.goal import Direction
+from states.model.state_enums import Direction
 from tests.sim.test_service import on, served
 from tests.sim.test_service_quorum import replication, voted
 from tests.sim.test_service_supervised import supervised, until_answered

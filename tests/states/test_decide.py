@@ -6,15 +6,13 @@ import pytest
 from attrs import evolve
 from hypothesis import given
 
+from fixtures.rules import step_violation
 from fixtures.situations import NAMES, WANTED, pair, situations
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.handshake import loses_no_writes
-from states.machines.resource import classify_pair, target_state_for_goal
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, target_state_for_goal, worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import (
-    Action,
-    Direction,
     FreshFactsNeeded,
     Goal,
     GoalReached,
@@ -25,10 +23,10 @@ from states.model.goal import (
     Step,
     Waiting,
 )
-from states.model.state_enums import DiskState, Layer, Node, ReplicationState, Role
+from states.model.state_enums import Direction, DiskState, Layer, Node, ReplicationState, Role
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules.invariants import find_step_violation
 from tests.support.strategies import STEADY, facts, goal_of, goals, ledgers
 
 UP = Goal(Direction.UP, (WANTED,))
@@ -55,7 +53,7 @@ def test_it_is_total_and_deterministic_and_knows_every_state(goal: Goal, seen: C
 @given(goals, facts, ledgers)
 def test_no_step_is_handed_out_that_a_rule_would_stop(goal: Goal, seen: ClusterFacts, ledger: RunLedger) -> None:
     for step in steps_of(goal, seen, ledger):
-        assert find_step_violation(seen, step, goal.resources[0], goal) is None
+        assert step_violation(seen, step, goal.resources[0], goal) is None
 
 
 @STEADY
@@ -76,7 +74,7 @@ def test_two_sides_are_connected_only_if_that_discards_nothing(
 ) -> None:
     for step in steps_of(goal, seen, ledger):
         if step.do is Action.CONNECT:
-            prediction = Pair.from_facts(seen, goal.resources[0], RunLedger()).predicted_handshake
+            prediction = worst_pair(seen, goal.resources[0], RunLedger()).predicted_handshake
             assert prediction.will_connect
             assert loses_no_writes(prediction)
 
@@ -163,7 +161,7 @@ def test_every_plan_ends(goal: Goal, seen: ClusterFacts, ledger: RunLedger) -> N
         assert not isinstance(after, ReadySteps | Waiting | Refused)
     if isinstance(decide(goal, found.after, ledger), GoalReached):
         one = goal.resources[0]
-        state = classify_pair(Pair.from_facts(found.after, one, ledger))
+        state = classify_pair(worst_pair(found.after, one, ledger))
         assert goal.direction is Direction.DOWN or state.value in {
             target_state_for_goal(goal, one).value,
             "DualPrimary",
@@ -229,7 +227,7 @@ def test_a_wait_that_is_overdue_names_both_sides_and_the_firewall() -> None:
     connecting = next(each for each in situations() if each.name == "connecting")
     waiting = decide(connecting.goal, connecting.facts, RunLedger())
     assert isinstance(waiting, Waiting)
-    seen = Pair.from_facts(connecting.facts, WANTED, RunLedger())
+    seen = worst_pair(connecting.facts, WANTED, RunLedger())
     late = refusal_for_wait_timeout(waiting, connecting.facts, seen, classify_pair(seen), 60.0)
     assert late.kind is RefusalKind.DEADLINE
     assert all(f"{name} is Connecting" in late.evidence and f"firewall of {name}" in late.evidence for name in NAMES)
@@ -239,7 +237,7 @@ def test_a_suspect_pair_that_does_not_settle_is_refused_by_its_own_rule() -> Non
     suspect = next(each for each in situations() if each.name == "suspect-out-of-sync")
     waiting = decide(suspect.goal, suspect.facts, RunLedger())
     assert isinstance(waiting, Waiting)
-    seen = Pair.from_facts(suspect.facts, WANTED, RunLedger())
+    seen = worst_pair(suspect.facts, WANTED, RunLedger())
     late = refusal_for_wait_timeout(waiting, suspect.facts, seen, classify_pair(seen), 5.0)
     assert (late.rule, late.kind) == ("suspect-is-not-healthy", RefusalKind.RULE)
     assert "40 KiB" in late.evidence

@@ -13,6 +13,7 @@ from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, SAME, WANTED, no
 from states.diagnosis import Cause, diagnose
 from states.diagnosis.causes import RULES
 from states.diagnosis.messages import EXPLAINER_BY_CAUSE
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.connection_log import ConnectionLog, DisconnectReason
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, Side
@@ -47,7 +48,7 @@ def of(one: Side, other: Side, facts: ClusterFacts | None = None) -> tuple[Pair,
     seen = facts or pair()
     for name, side in zip(NAMES, (one, other), strict=True):
         seen = seen.with_node(seen.node(name).with_side("r0", evolve(side, node=name)))
-    return Pair.from_facts(seen, WANTED, RunLedger()), seen
+    return worst_pair(seen, WANTED, RunLedger()), seen
 
 
 # -- what real kernels printed -----------------------------------------------------------------------------------------
@@ -313,11 +314,11 @@ def test_versions_without_a_common_protocol() -> None:
 def test_a_node_that_is_gone_is_not_said_to_be_off() -> None:
     alone = node(ONE).with_side("r0", evolve(TRYING, node=ONE))
     gone = evolve(node(OTHER), state=Node.UNREACHABLE, why="timed out", sides=())
-    found = diagnose(Pair.from_facts(facts := ClusterFacts((alone, gone)), WANTED, RunLedger()), facts)
+    found = diagnose(worst_pair(facts := ClusterFacts((alone, gone)), WANTED, RunLedger()), facts)
     assert found.kind is Cause.UNREACHABLE
     assert "may still be running" in found.summary
     facts = ClusterFacts((evolve(alone, off=(OTHER,)), gone))
-    assert "known to be off" in diagnose(Pair.from_facts(facts, WANTED, RunLedger()), facts).summary
+    assert "known to be off" in diagnose(worst_pair(facts, WANTED, RunLedger()), facts).summary
 
 
 def test_a_crash_is_noted_beside_the_count() -> None:
@@ -384,7 +385,7 @@ def test_it_is_total_and_never_healthy_by_ignorance(
             facts = facts.with_node(
                 facts.node(name).with_side("r0", evolve(side, link=link, trouble=trouble or side.trouble))
             )
-    both = Pair.from_facts(facts, wanted, ledger)
+    both = worst_pair(facts, wanted, ledger)
     found = diagnose(both, facts)
     assert found.summary
     assert found.evidence
@@ -402,8 +403,8 @@ def test_it_is_total_and_never_healthy_by_ignorance(
 def test_it_does_not_matter_which_side_is_first(facts: ClusterFacts) -> None:
     turned = evolve(WANTED, nodes=(OTHER, ONE))
     assert (
-        diagnose(Pair.from_facts(facts, WANTED, RunLedger()), facts).kind
-        is diagnose(Pair.from_facts(facts, turned, RunLedger()), facts).kind
+        diagnose(worst_pair(facts, WANTED, RunLedger()), facts).kind
+        is diagnose(worst_pair(facts, turned, RunLedger()), facts).kind
     )
 
 
@@ -413,9 +414,7 @@ def test_it_does_not_matter_which_side_is_first(facts: ClusterFacts) -> None:
 def test_every_kind_has_a_rule_a_sentence_and_a_case() -> None:
     cases = {kind for _, _, kind, _ in MADE.values()}
     for one in situations():
-        cases |= {
-            diagnose(Pair.from_facts(one.facts, wanted, one.ledger), one.facts).kind for wanted in one.goal.resources
-        }
+        cases |= {diagnose(worst_pair(one.facts, wanted, one.ledger), one.facts).kind for wanted in one.goal.resources}
     assert (
         set(EXPLAINER_BY_CAUSE) == set(Cause) == cases | {Cause.WRONG_SECRET, Cause.PORT_BLOCKED, *CASES}
     )  # these have tests of their own

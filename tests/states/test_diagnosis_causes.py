@@ -4,6 +4,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.looks import parse_node_facts
+from fixtures.rules import key_from_text
 from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.drbd.kernel_log import last_disconnect_reason
@@ -12,14 +13,15 @@ from orchestrator.drbd.stalled_resync import is_resync_stalled
 from orchestrator.manual_search import read_manual_pages, search_manual
 from states.advice.cluster_findings import collect_findings
 from states.diagnosis import Cause, diagnose
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import DefinitionFact, LayerFact
-from states.model.goal import Direction, Goal, Refused, RunLedger, Waiting
+from states.model.goal import Goal, Refused, RunLedger, Waiting
 from states.model.remedy import UP, ManualTaskKind
 from states.model.state_enums import (
     NO_MODULE,
     ConnectionEnding,
     ConnectionState,
+    Direction,
     DiskState,
     Layer,
     MetadataState,
@@ -53,7 +55,7 @@ def seen(one, other, *layers, **of_other):
 
 
 def diagnosed(facts, wanted=WANTED):
-    return diagnose(Pair.from_facts(facts, wanted, RunLedger()), facts)
+    return diagnose(worst_pair(facts, wanted, RunLedger()), facts)
 
 
 def up(wanted=WANTED):
@@ -133,7 +135,10 @@ def test_the_owners_firewall_gets_the_command_that_opens_it():
 
 def test_up_waits_if_one_direction_is_open_or_the_sides_have_just_begun():
     assert isinstance(decide(up(BY_HAND), blocked(ONE), RunLedger()), Waiting)
-    assert decide(up(BY_HAND), blocked(*NAMES), RunLedger(sent=((f"connect:r0:{ONE}", 1.0),))).deadline == 15
+    assert (
+        decide(up(BY_HAND), blocked(*NAMES), RunLedger(sent=((key_from_text(f"connect:r0:{ONE}"), 1.0),))).deadline
+        == 15
+    )
 
 
 PROC = """version: 8.4.11 (api:1/proto:86-101)

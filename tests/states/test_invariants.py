@@ -8,16 +8,18 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from fixtures.rules import step_violation
 from fixtures.situations import HEALTHY, NAMES, SAME, WANTED, pair, situations
 from fixtures.situations.stacked import read_stack, with_stack
 from states.model.connection_log import ConnectionLog
 from states.model.discard_consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
 from states.model.generation_identifiers import Identifiers, MetadataFlag
-from states.model.goal import Action, Direction, Goal, ReadySteps, RunLedger, Step
+from states.model.goal import Goal, ReadySteps, RunLedger, Step
 from states.model.profiles import PROFILES, LayerSpec
 from states.model.state_enums import (
     ConnectionState,
+    Direction,
     DiskContents,
     DiskState,
     Layer,
@@ -26,10 +28,11 @@ from states.model.state_enums import (
     ReplicationState,
     Role,
 )
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.rules import invariants
-from states.rules.invariants import RULES, find_step_violation
+from states.rules.invariants import RULES
 from states.rules.rule import RuleContext, SafetyRule
 from tests.states.test_recovery_rules import HANGS, LOSSES
 
@@ -561,7 +564,8 @@ def test_every_rule_is_asked_about_here() -> None:
 
 @pytest.mark.parametrize(("rule", "seen", "step"), PASSES, ids=[f"{name}-{n}" for n, (name, *_) in enumerate(PASSES)])
 def test_it_lets_pass(rule: str, seen: ClusterFacts, step: Step) -> None:
-    assert find_step_violation(seen, step, WANTED, GOALS.get(rule, goal()), (rule,)) is None
+    assert step_violation(seen, step, WANTED, GOALS.get(rule, goal())) is None
+    assert RULES[rule].check(RuleContext(seen, step, WANTED, GOALS.get(rule, goal()))) is None
 
 
 @pytest.mark.parametrize(
@@ -574,7 +578,7 @@ def test_it_refuses(rule: str, seen: ClusterFacts, do: Action, node: str, eviden
     assert found is not None
     assert evidence in found[0]
     assert remedy in str(found[1])
-    assert find_step_violation(seen, Step(do, node, "r0"), WANTED, goal()) is not None
+    assert step_violation(seen, Step(do, node, "r0"), WANTED, goal()) is not None
 
 
 NEWER = Identifiers.parse("1111111111111110:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:0:1:0:0:0")
@@ -584,7 +588,7 @@ NEWER = Identifiers.parse("1111111111111110:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:00
     ("resource", "node", "refused"), [("r0", OTHER, True), ("r0", ONE, True), ("r1", OTHER, False)]
 )
 def test_a_side_is_not_served_alone_when_newer_data_were_seen_anywhere(resource: str, node: str, refused: bool) -> None:
-    found = find_step_violation(
+    found = step_violation(
         ALONE,
         Step(Action.PROMOTE_ALONE, ONE, "r0"),
         WANTED,
@@ -599,7 +603,7 @@ def test_a_side_is_not_served_alone_when_newer_data_were_seen_anywhere(resource:
 
 
 def test_that_a_node_is_off_has_to_be_allowed_for() -> None:
-    found = find_step_violation(ALONE, Step(Action.PROMOTE_ALONE, ONE, "r0"), WANTED, goal())
+    found = step_violation(ALONE, Step(Action.PROMOTE_ALONE, ONE, "r0"), WANTED, goal())
     assert found is not None
     assert found.rule == "alone-needs-fenced-peer"
 
@@ -627,28 +631,28 @@ def test_nothing_is_taken_from_under_the_stack(stands: str, refused: bool) -> No
     seen = pair()
     for node in seen.nodes:
         seen = seen.with_node(with_stack(node, STACK, stands))
-    found = find_step_violation(seen, Step(Action.DEMOTE, ONE, "r0"), WANTED, DOWN_ALL)
+    found = step_violation(seen, Step(Action.DEMOTE, ONE, "r0"), WANTED, DOWN_ALL)
     assert (found is not None) == refused
     assert found is None or (found.rule, "first stop what uses" in found.advice_text) == ("stop-from-top", True)
 
 
 @pytest.mark.parametrize(("do", "seen"), [(Action.CONNECT, ATTACHED), (Action.ATTACH, DOWN)])
 def test_a_discarding_policy_is_refused_unless_it_was_accepted(do: Action, seen: ClusterFacts) -> None:
-    found = find_step_violation(seen, Step(do, ONE, "r0"), DISCARDING, goal())
+    found = step_violation(seen, Step(do, ONE, "r0"), DISCARDING, goal())
     assert found is not None
     assert (found.rule, "discard-zero-changes" in found.evidence, "accept_auto_discard" in found.advice_text) == (
         "no-auto-discard",
         True,
         True,
     )
-    assert find_step_violation(seen, Step(do, ONE, "r0"), evolve(DISCARDING, accept_auto_discard=True), goal()) is None
+    assert step_violation(seen, Step(do, ONE, "r0"), evolve(DISCARDING, accept_auto_discard=True), goal()) is None
 
 
 def test_a_discarding_policy_is_not_written_either() -> None:
-    found = find_step_violation(BLANK, Step(Action.START_LAYER, ONE, "r0", "config"), DISCARDING, goal())
+    found = step_violation(BLANK, Step(Action.START_LAYER, ONE, "r0", "config"), DISCARDING, goal())
     assert found is not None
     assert found.rule == "no-discarding-config"
-    assert find_step_violation(BLANK, Step(Action.START_LAYER, ONE, "r0", "module"), DISCARDING, goal()) is None
+    assert step_violation(BLANK, Step(Action.START_LAYER, ONE, "r0", "module"), DISCARDING, goal()) is None
 
 
 def test_a_file_that_is_to_replace_a_discarding_policy_may_be_written() -> None:
@@ -657,8 +661,8 @@ def test_a_file_that_is_to_replace_a_discarding_policy_may_be_written() -> None:
         seen = seen.with_node(
             evolve(node, sides=tuple((name, evolve(side, running=DISCARDING.net)) for name, side in node.sides))
         )
-    assert find_step_violation(seen, Step(Action.START_LAYER, ONE, "r0", "config"), WANTED, goal(apply=True)) is None
-    found = find_step_violation(seen, Step(Action.CONNECT, ONE, "r0"), WANTED, goal(apply=True))
+    assert step_violation(seen, Step(Action.START_LAYER, ONE, "r0", "config"), WANTED, goal(apply=True)) is None
+    found = step_violation(seen, Step(Action.CONNECT, ONE, "r0"), WANTED, goal(apply=True))
     assert found is not None
     assert found.rule == "same-settings"
 
@@ -668,21 +672,19 @@ def test_a_file_that_differs_is_replaced_only_when_told() -> None:
         Step(Action.START_LAYER, ONE, "r0", "config"),
         layer(pair(), "config", Layer.FAILED, "net/protocol: A and C"),
     )
-    found = find_step_violation(seen, step, WANTED, goal(), ("config-drift",))
+    found = step_violation(seen, step, WANTED, goal(), ("config-drift",))
     assert found is not None
     assert (found.evidence, "--apply-config" in found.advice_text) == ("net/protocol: A and C", True)
-    assert find_step_violation(seen, step, WANTED, goal(apply=True), ("config-drift",)) is None
+    assert step_violation(seen, step, WANTED, goal(apply=True), ("config-drift",)) is None
 
 
 def test_two_primaries_without_fencing_have_to_be_accepted() -> None:
     step = Step(Action.PROMOTE, OTHER, "r0")
-    found = find_step_violation(SERVED, step, evolve(WANTED, accept_no_fencing=False), goal())
+    found = step_violation(SERVED, step, evolve(WANTED, accept_no_fencing=False), goal())
     assert found is not None
     assert (found.rule, "no fencing" in found.evidence) == ("dual-primary-gate", True)
     assert (
-        find_step_violation(
-            SERVED, step, evolve(WANTED, accept_no_fencing=False, fencing="resource-and-stonith"), goal()
-        )
+        step_violation(SERVED, step, evolve(WANTED, accept_no_fencing=False, fencing="resource-and-stonith"), goal())
         is None
     )
 
@@ -771,11 +773,11 @@ def test_without_the_rule_the_executor_would_send_it(
     if rule == "layer-needs-lower":
         upper = LayerSpec("upper", ("module",), "", "")
         monkeypatch.setitem(PROFILES, "test", (upper,))
-    found = find_step_violation(seen, step, WANTED, goal())
+    found = step_violation(seen, step, WANTED, goal())
     assert found is not None
     assert found.rule == rule
     monkeypatch.setitem(invariants.RULES, rule, SafetyRule(rule, RULES[rule].judges, lambda _: None))
-    assert find_step_violation(seen, step, WANTED, goal()) is None
+    assert step_violation(seen, step, WANTED, goal()) is None
 
 
 def test_taking_all_rules_away_lets_a_plan_destroy_data(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,7 +16,6 @@ from orchestrator.cli import COMMANDS, main, status
 from orchestrator.render import print_status_and_next_step
 from states.advice.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Direction
 from states.model.remedy import (
     UP,
     Advice,
@@ -27,7 +26,7 @@ from states.model.remedy import (
     task_then_retry_advice,
     with_command_to_repeat,
 )
-from states.model.state_enums import ConnectionState, Node, Role
+from states.model.state_enums import ConnectionState, Direction, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
 from states.planning.next_step_advice import next_step
 from states.rules.online_verify import VerifyResult

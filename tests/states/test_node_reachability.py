@@ -11,7 +11,7 @@ from fixtures.situations import NAMES, WANTED, pair
 from fixtures.situations.stacked import read_stack
 from states.diagnosis import diagnose
 from states.diagnosis.stuck_refusals import rule_and_advice_for_state
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.facts import NodeFacts, PendingFenceFact
 from states.model.goal import RunLedger, RunState
 from states.model.state_enums import ConnectionState, Node, Resource
@@ -71,7 +71,7 @@ def test_of_two_nodes_that_answer_neither_is_to_be_switched_off(fencing: str, li
     alarms = {one.name: one for one in cluster_alarms(RunState(wanted, frozen), frozenset(), frozenset())}
     assert says in alarms["frozen"].remedy
     assert rule_and_advice_for_state(wanted, frozen, WANTED, Resource.FROZEN)[1] == alarms["frozen"].advice
-    assert says in diagnose(Pair.from_facts(frozen, WANTED, RunLedger()), frozen).advice_text
+    assert says in diagnose(worst_pair(frozen, WANTED, RunLedger()), frozen).advice_text
     assert [one for one in alarms.values() if "orchestrate fence" in one.remedy or "To switch" in one.remedy] == []
 
 

@@ -10,8 +10,9 @@ import states.planning.plan
 from fixtures.situations import NAMES, STANDS, WANTED, pair
 from fixtures.situations.stacked import read_stack, under, with_stack
 from states.model.facts import ClusterFacts, LayerFact
-from states.model.goal import Action, Decision, Direction, Goal, RunLedger
-from states.model.state_enums import Layer
+from states.model.goal import Decision, Goal, RunLedger
+from states.model.state_enums import Direction, Layer
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 

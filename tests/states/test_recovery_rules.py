@@ -10,15 +10,17 @@ from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fixtures.rules import step_violation
 from fixtures.situations import NAMES, WANTED, pair
 from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, OperationClaimFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
-from states.model.goal import DESTRUCTIVE, Action, Direction, Goal, RunLedger, RunState, Step
-from states.model.state_enums import ConnectionState, DiskState, Layer, Role
+from states.model.goal import Goal, RunLedger, RunState, Step
+from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, Role
+from states.model.step_kinds import Action
 from states.planning.split_brain_assessment import assess_split_brain
 from states.rules import invariants
-from states.rules.invariants import RULES, find_step_violation
+from states.rules.invariants import RULES
 from states.rules.rule import RuleContext, RuleViolation, SafetyRule
 
 ONE, OTHER = NAMES
@@ -184,13 +186,13 @@ def test_it_lets_the_agreed_discard_pass(rule: str) -> None:
 
 def test_a_discard_that_was_agreed_and_saved_may_be_sent() -> None:
     case = asked(AGREED)
-    assert find_step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=VERIFIED) is None
+    assert step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=VERIFIED) is None
 
 
 def test_after_a_boot_with_fencing_neither_side_calls_itself_up_to_date_and_one_may_stay() -> None:
     for disk, passes in ((DiskState.CONSISTENT, True), (DiskState.OUTDATED, False)):
         case = asked(kept(split({"disk": disk}, {"disk": disk})))
-        assert (find_step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=VERIFIED) is None) is passes
+        assert (step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=VERIFIED) is None) is passes
 
 
 @pytest.mark.parametrize(
@@ -201,7 +203,7 @@ def test_it_refuses(rule: str, case: RuleContext, evidence: str, remedy: str) ->
     assert found is not None
     assert evidence in found[0]
     assert remedy in found[1]
-    assert find_step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger) is not None
+    assert step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger) is not None
 
 
 def broken_off(
@@ -231,13 +233,13 @@ def test_a_discard_that_was_broken_off_goes_on_with_the_archive_on_record() -> N
 def test_who_changed_nothing_loses_nothing_and_need_not_be_saved() -> None:
     idle = kept(split(None, {"out_of_sync": 0}), consent(by=NOTHING_CHANGED), saved="")
     case = asked(idle, agreed=consent(by=NOTHING_CHANGED), ledger=RunLedger())
-    assert find_step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=RunLedger()) is None
+    assert step_violation(case.facts, DISCARD, case.wanted, case.goal, ledger=RunLedger()) is None
     crashed = kept(
         split(None, {"out_of_sync": 0, "identifiers": evolve(IDS_2, flags=GOOD | {MetadataFlag.CRASHED_PRIMARY})}),
         consent(by=NOTHING_CHANGED),
         saved="",
     )
-    found = find_step_violation(crashed, DISCARD, case.wanted, case.goal, ledger=RunLedger())
+    found = step_violation(crashed, DISCARD, case.wanted, case.goal, ledger=RunLedger())
     assert found is not None
     assert found.rule == "no-discard-without-consent"
 
@@ -282,9 +284,9 @@ def test_what_still_runs_on_the_victim_forbids_it() -> None:
         seen = seen.with_node(with_stack(node, stack, "lvmlockd"))
     case = asked(seen)
     served = evolve(case.goal, stack=stack)
-    assert find_step_violation(seen, DISCARD, case.wanted, served, ledger=VERIFIED) is None
+    assert step_violation(seen, DISCARD, case.wanted, served, ledger=VERIFIED) is None
     mounted = seen.with_node(seen.node(OTHER).with_layer(LayerFact("mount opt", Layer.UP, "mounted")))
-    found = find_step_violation(mounted, DISCARD, case.wanted, served, ledger=VERIFIED)
+    found = step_violation(mounted, DISCARD, case.wanted, served, ledger=VERIFIED)
     assert found is not None
     assert (found.rule, "mount opt" in found.evidence) == ("victim-is-idle", True)
 
@@ -312,9 +314,9 @@ WAITS = kept(split(None, {"connection": ConnectionState.CONNECTING}))
 
 def test_the_survivor_connects_only_to_a_victim_that_waits() -> None:
     case = asked(WAITS, CONNECT)
-    assert find_step_violation(WAITS, CONNECT, case.wanted, case.goal, ledger=VERIFIED) is None
+    assert step_violation(WAITS, CONNECT, case.wanted, case.goal, ledger=VERIFIED) is None
     for seen, ledger in ((AGREED, VERIFIED), (kept(WAITS, saved=""), RunLedger())):
-        found = find_step_violation(seen, CONNECT, case.wanted, case.goal, ledger=ledger)
+        found = step_violation(seen, CONNECT, case.wanted, case.goal, ledger=ledger)
         assert found is not None
         assert found.rule == "look-before-connect"
 
@@ -322,16 +324,16 @@ def test_the_survivor_connects_only_to_a_victim_that_waits() -> None:
 def test_a_flag_that_may_be_gone_is_not_relied_on_where_a_policy_would_decide() -> None:
     seen = kept(split({"out_of_sync": 4}, {"connection": ConnectionState.CONNECTING}))
     case = asked(seen, CONNECT, **LEAST)
-    assert find_step_violation(seen, CONNECT, case.wanted, case.goal, ledger=VERIFIED) is not None
+    assert step_violation(seen, CONNECT, case.wanted, case.goal, ledger=VERIFIED) is not None
 
 
 def test_without_the_rules_a_side_that_serves_would_be_discarded(monkeypatch: pytest.MonkeyPatch) -> None:
     seen = kept(split(None, {"role": Role.PRIMARY}), saved="")
     case = asked(seen, ledger=RunLedger())
-    assert find_step_violation(seen, DISCARD, case.wanted, case.goal) is not None
+    assert step_violation(seen, DISCARD, case.wanted, case.goal) is not None
     for name in LOSSES:
         monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
-    assert find_step_violation(seen, DISCARD, case.wanted, case.goal) is None
+    assert step_violation(seen, DISCARD, case.wanted, case.goal) is None
 
 
 # -- a victim that hangs -------------------------------------------------------------------------------------------------
@@ -357,7 +359,7 @@ def ask_power(seen: ClusterFacts, step: Step = CYCLE, agreed: Consent | None = N
     from fixtures.situations.stacked import read_stack
 
     goal = Goal(Direction.UP, (WANTED,), stack=read_stack({}, NAMES), consents=() if agreed is None else (agreed,))
-    return find_step_violation(seen, step, WANTED, goal)
+    return step_violation(seen, step, WANTED, goal)
 
 
 def test_a_victim_that_hangs_may_be_switched_off_and_on() -> None:
@@ -459,7 +461,11 @@ def test_a_claim_of_another_recovery_does_not_count_as_armed() -> None:
 
 
 @pytest.mark.parametrize(
-    "do", sorted((*DESTRUCTIVE, Action.SAVE, Action.RECORD_CONSENT, Action.RECORD_ARCHIVE), key=str)
+    "do",
+    sorted(
+        (*(one for one in Action if one.kind.destructive), Action.SAVE, Action.RECORD_CONSENT, Action.RECORD_ARCHIVE),
+        key=str,
+    ),
 )
 def test_nothing_is_ended_for_ever_beside_a_record_that_cannot_be_read(
     do: Action, monkeypatch: pytest.MonkeyPatch
@@ -474,7 +480,7 @@ def test_nothing_is_ended_for_ever_beside_a_record_that_cannot_be_read(
     for name in RULES.keys() - {"one-victim"}:
         monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
     case = asked(UNREAD, Step(do, OTHER, "r0"))
-    refused = find_step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger)
+    refused = step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger)
     assert refused is not None
     assert refused.rule == "one-victim"
 

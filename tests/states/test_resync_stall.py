@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HEALTHY, WANTED, pair
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts, Side
@@ -38,7 +39,7 @@ def sides(
     )
     seen = seen.with_node(seen.node(one).with_side("r0", good))
     seen = seen.with_node(seen.node(other).with_side("r0", behind))
-    return Pair.from_facts(seen, WANTED, RunLedger()), seen
+    return worst_pair(seen, WANTED, RunLedger()), seen
 
 
 def after(seconds: float, both: Pair, facts: ClusterFacts, progress: ResyncProgress | None = None) -> Alarm | None:
@@ -117,7 +118,7 @@ def test_a_resync_that_moves_is_no_stall() -> None:
 def test_a_pair_at_rest_and_a_pair_apart_show_no_sign() -> None:
     healthy, _ = sides(R.ESTABLISHED, R.ESTABLISHED, left=0, disk=DiskState.UP_TO_DATE)
     assert stall_symptoms(healthy, None) == {}
-    fresh = Pair.from_facts(pair("attached"), WANTED, RunLedger())
+    fresh = worst_pair(pair("attached"), WANTED, RunLedger())
     assert stall_symptoms(fresh, None) == {}
     unseen = evolve(healthy, sides=(healthy.sides[0], Side(WANTED.nodes[1])))
     assert stall_symptoms(unseen, None) == {}

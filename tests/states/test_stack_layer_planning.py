@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
+from fixtures.rules import key_from_text
 from orchestrator.config import Config
 from states.machines.layer_state import (
     can_side_serve_layer,
@@ -16,9 +17,7 @@ from states.machines.layer_state import (
 )
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.goal import (
-    Action,
     Decision,
-    Direction,
     FreshFactsNeeded,
     GoalReached,
     ReadySteps,
@@ -28,7 +27,8 @@ from states.model.goal import (
     RunState,
     Waiting,
 )
-from states.model.state_enums import DiskState, Layer, Role
+from states.model.state_enums import Direction, DiskState, Layer, Role
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_step
 from states.planning.plan import build_plan
@@ -289,7 +289,9 @@ def test_nobody_stands_on_what_is_still_being_made(config: Config) -> None:
     assert named(decide_stack(RunState(goal_of(config), seen))) == {("mount opt", ONE), ("mount opt", OTHER)}
     for layer in ("vg-opt", "gfs2-opt"):
         ours = decide_stack(
-            RunState(goal_of(config), seen, RunLedger(in_flight=frozenset({f"start-layer:{layer}:{ONE}"})))
+            RunState(
+                goal_of(config), seen, RunLedger(in_flight=frozenset({key_from_text(f"start-layer:{layer}:{ONE}")}))
+            )
         )
         assert isinstance(ours, Waiting)
         assert ours.event == "answers"
@@ -299,7 +301,7 @@ def test_nobody_stands_on_what_is_still_being_made(config: Config) -> None:
 
 
 def test_nothing_is_sent_twice_while_it_is_under_way(config: Config) -> None:
-    ledger = RunLedger(in_flight=frozenset(f"start-layer:corosync:{node}" for node in (ONE, OTHER)))
+    ledger = RunLedger(in_flight=frozenset(key_from_text(f"start-layer:corosync:{node}") for node in (ONE, OTHER)))
     seen = blank(config)
     for name in ("files", "authkey"):
         seen = with_layer(seen, name, L.UP)
@@ -435,7 +437,7 @@ def not_mounted(config: Config) -> ClusterFacts:
 
 
 def test_nobody_stands_on_what_is_being_taken_away(config: Config) -> None:
-    ledger = RunLedger(in_flight=frozenset({f"stop-layer:active-opt:{ONE}"}))
+    ledger = RunLedger(in_flight=frozenset({key_from_text(f"stop-layer:active-opt:{ONE}")}))
     assert named(decide_stack(RunState(goal_of(config), not_mounted(config), ledger))) == {("mount opt", OTHER)}
 
 
@@ -443,5 +445,5 @@ def test_what_comes_up_with_the_layer_below_was_not_started_too_early(config: Co
     seen = with_layer(not_mounted(config), "lockspace opt", L.DOWN, nodes=(ONE,))
     early = decide_stack(RunState(goal_of(config), seen))
     assert ("active opt", ONE) in named(early)
-    ledger = RunLedger(in_flight=frozenset({f"start-layer:lockspace-opt:{ONE}"}))
+    ledger = RunLedger(in_flight=frozenset({key_from_text(f"start-layer:lockspace-opt:{ONE}")}))
     assert named(decide_stack(RunState(goal_of(config), seen, ledger))) == {("mount opt", OTHER)}

@@ -9,12 +9,14 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from fixtures.rules import layer_step_violation
 from orchestrator.config import Config
 from states.model.facts import ClusterFacts, OtherManagerFact
-from states.model.goal import Action, Direction, Step
-from states.model.state_enums import DiskState, Layer, Role
+from states.model.goal import Step
+from states.model.state_enums import Direction, DiskState, Layer, Role
+from states.model.step_kinds import Action
 from states.rules import stack_layers as stack_rules
-from states.rules.stack_layers import LAYER_RULES, find_layer_step_violation
+from states.rules.stack_layers import LAYER_RULES
 from tests.support.stack_cluster import (
     CTDB,
     FENCED,
@@ -288,17 +290,17 @@ def test_every_rule_is_asked_about_here() -> None:
 
 def test_what_nobody_asked_for_waits_for_a_human(config: Config) -> None:
     unasked, seen = evolve(goal_of(config), unasked=True), low(config)
-    found = find_layer_step_violation(seen, step("vg opt"), unasked)
+    found = layer_step_violation(seen, step("vg opt"), unasked)
     assert found is not None
     assert (found.rule, "making vg opt cannot be undone" in found.evidence) == ("nobody-asked", True)
     there = with_layer(facts_of(config), "samba", L.DOWN)
-    assert find_layer_step_violation(there, step("samba"), unasked) is None
+    assert layer_step_violation(there, step("samba"), unasked) is None
     kept = there.with_node(evolve(there.node(ONE), maintenance="new memory"))
     for do in (START, STOP):
-        found = find_layer_step_violation(kept, step("samba", do), unasked)
+        found = layer_step_violation(kept, step("samba", do), unasked)
         assert found is not None
         assert (found.rule, found.evidence) == ("nobody-asked", f"{ONE} is in maintenance: new memory")
-    assert find_layer_step_violation(kept, step("samba", node=OTHER), unasked) is None
+    assert layer_step_violation(kept, step("samba", node=OTHER), unasked) is None
 
 
 @pytest.mark.parametrize(
@@ -319,18 +321,18 @@ def test_it_refuses(tmp_path: Path, rule: str, text: str, seen: Any, what: Step,
     assert found
     assert evidence in found[0][0]
     assert remedy in str(found[0][1])
-    assert find_layer_step_violation(seen(config), what, goal) is not None
+    assert layer_step_violation(seen(config), what, goal) is not None
 
 
 def test_what_nothing_speaks_against_passes(config: Config) -> None:
     seen = low(config)
     for each in (step("vg opt"),):
-        assert find_layer_step_violation(seen, each, goal_of(config)) is None
+        assert layer_step_violation(seen, each, goal_of(config)) is None
     up = facts_of(config)
-    assert find_layer_step_violation(with_layer(up, "samba", L.DOWN), step("samba"), goal_of(config)) is None
-    assert find_layer_step_violation(up, step("samba", STOP), goal_of(config, DOWN)) is None
+    assert layer_step_violation(with_layer(up, "samba", L.DOWN), step("samba"), goal_of(config)) is None
+    assert layer_step_violation(up, step("samba", STOP), goal_of(config, DOWN)) is None
     lone = all_secondary(with_layer(low(config), "lvmlockd", L.DOWN))
-    assert find_layer_step_violation(lone, step("dlm", STOP), goal_of(config, DOWN)) is None
+    assert layer_step_violation(lone, step("dlm", STOP), goal_of(config, DOWN)) is None
 
 
 @pytest.mark.parametrize(
@@ -339,30 +341,30 @@ def test_what_nothing_speaks_against_passes(config: Config) -> None:
 )
 def test_the_lock_manager_needs_fencing_or_a_word_that_there_is_none(tmp_path: Path, text: str, passes: bool) -> None:
     config = loaded(tmp_path, text)
-    found = find_layer_step_violation(with_layer(low(config), "dlm", L.DOWN), step("dlm"), goal_of(config))
+    found = layer_step_violation(with_layer(low(config), "dlm", L.DOWN), step("dlm"), goal_of(config))
     assert (found is None) == passes
 
 
 def test_only_a_node_that_is_known_to_be_off_need_not_be_seen_and_only_where_that_is_allowed(config: Config) -> None:
     seen = with_layer(low(config), "corosync", L.DOWN)
-    assert find_layer_step_violation(off(seen), step("corosync"), goal_of(config, degraded=True)) is None
+    assert layer_step_violation(off(seen), step("corosync"), goal_of(config, degraded=True)) is None
     for unseen, goal in ((away(seen), goal_of(config, degraded=True)), (off(seen), goal_of(config))):
-        found = find_layer_step_violation(unseen, step("corosync"), goal)
+        found = layer_step_violation(unseen, step("corosync"), goal)
         assert found is not None
         assert found.rule == "unknown-is-not-down"
 
 
 def test_drift_may_be_replaced_when_told_but_not_what_is_no_file(config: Config) -> None:
     goal = goal_of(config, apply_config=True)
-    assert find_layer_step_violation(with_layer(low(config), "files", L.FAILED), step("files"), goal) is None
-    found = find_layer_step_violation(with_layer(facts_of(config), "samba", L.FAILED, "broken"), step("samba"), goal)
+    assert layer_step_violation(with_layer(low(config), "files", L.FAILED), step("files"), goal) is None
+    found = layer_step_violation(with_layer(facts_of(config), "samba", L.FAILED, "broken"), step("samba"), goal)
     assert found is not None
     assert found.rule == "config-drift"
 
 
 def test_a_step_of_the_stack_in_a_cluster_without_one_is_a_bug(config: Config) -> None:
     with pytest.raises(ValueError, match="without one"):
-        find_layer_step_violation(facts_of(config), step("dlm"), goal_of(config, stack=None))
+        layer_step_violation(facts_of(config), step("dlm"), goal_of(config, stack=None))
 
 
 @pytest.mark.parametrize(
@@ -382,8 +384,8 @@ def test_without_the_rule_the_step_would_be_sent(monkeypatch: pytest.MonkeyPatch
     _, text, seen, what, *_ = next(row for row in REFUSES if row[0] == rule)
     config = loaded(tmp_path, text)
     goal = goal_of(config)
-    found = find_layer_step_violation(seen(config), what, goal)
+    found = layer_step_violation(seen(config), what, goal)
     assert found is not None
     assert found.rule == rule
     monkeypatch.setattr(stack_rules, "LAYER_RULES", tuple(each for each in LAYER_RULES if each.name != rule))
-    assert find_layer_step_violation(seen(config), what, goal) is None
+    assert layer_step_violation(seen(config), what, goal) is None

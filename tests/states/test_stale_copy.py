@@ -12,9 +12,10 @@ from orchestrator.errors import RefusedError
 from states.advice.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes
 from states.model.generation_identifiers import MetadataFlag
-from states.model.goal import Action, GoalReached, RunLedger
+from states.model.goal import GoalReached, RunLedger
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import DiskState, Role
+from states.model.step_kinds import Action
 from states.planning.plan import build_plan
 from states.rules.stale_copy import first_manual_promote_advice
 from tests.cli.test_cli import UNREACHABLE, typed

@@ -14,8 +14,8 @@ from orchestrator.supervisor.supervisor import unreachable_nodes_to_skip
 from states.model.alarm import Severity
 from states.model.discard_consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Direction, RunLedger
-from states.model.state_enums import Layer, Node, Role
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction, Layer, Node, Role
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.repair_limits import RETRY_PAUSES_SECONDS, RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair

@@ -14,18 +14,20 @@ from attrs import evolve
 from hypothesis import given
 
 from fixtures.situations import ATTACHED, BLANK, DOWN, HEALTHY, NAMES, WANTED, situations
-from orchestrator.graph import MACHINES, SINGLE_NODE_ROWS, as_dot, as_mermaid, machines_markdown_page
+from orchestrator.graph import as_dot, as_mermaid, machines_markdown_page
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.machines import resource
-from states.machines.resource import STATE_CONDITIONS, classify_pair
+from states.machines.all_tables import MACHINES
+from states.machines.resource import STATE_CONDITIONS, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.machines.state_tracker import SEEN, TABLES, UNEXPECTED, StateChanged, StateTracker
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.generation_identifiers import JUST_CREATED, Identifiers
-from states.model.goal import Direction, RunLedger
+from states.model.goal import RunLedger
 from states.model.profiles import PROFILES, layer_spec_by_name
 from states.model.state_enums import (
     ConnectionState,
+    Direction,
     DiskState,
     Layer,
     ReplicationState,
@@ -47,21 +49,24 @@ def test_every_state_is_entered_and_left(states: type[Enum], table: tuple[Row, .
     assert {row.target for row in table} == set(states)
 
 
-@every_table
-def test_an_event_leads_to_one_place(states: type[Enum], table: tuple[Row, ...]) -> None:
+every_drawn_table = pytest.mark.parametrize("table", MACHINES.values(), ids=MACHINES)
+
+
+@every_drawn_table
+def test_an_event_leads_to_one_place(table: tuple[Row, ...]) -> None:
     twice = [key for key, count in Counter((row.source, row.event) for row in table).items() if count > 1]
     assert not twice
 
 
-@every_table
-def test_rows_name_what_exists(states: type[Enum], table: tuple[Row, ...]) -> None:
+@every_drawn_table
+def test_rows_name_what_exists(table: tuple[Row, ...]) -> None:
     for row in table:
         assert set(row.rules) <= set(RULES), row.event
         assert {layer_spec_by_name(name).name for name in row.layers} == set(row.layers), row.event
 
 
-@every_table
-def test_rows_are_whole(states: type[Enum], table: tuple[Row, ...]) -> None:
+@every_drawn_table
+def test_rows_are_whole(table: tuple[Row, ...]) -> None:
     """Who causes it, what is sent, and to whom agree."""
     for row in table:
         assert (row.by is TransitionTrigger.US) == (row.step is not None) == (row.on is not OnNodes.NOBODY), row.event
@@ -84,7 +89,6 @@ def test_a_live_machine_moves_by_the_rows_and_tells_by_its_callback(states, tabl
         assert told[1:] == (
             [] if before is after else [StateChanged("one", before, after, moves.get((before, after), UNEXPECTED))]
         )
-        assert machines.fired == (before is not after)
 
 
 def test_a_move_that_nobody_of_ours_made_is_explained_by_the_world():
@@ -149,7 +153,7 @@ def pairs() -> tuple[Pair, ...]:
             evolve(node, sides=(("r0", evolve(side, node=node.name)),))
             for node, side in zip(names, (one, other), strict=True)
         ]
-        pair = Pair.from_facts(ClusterFacts(tuple(nodes)), WANTED, RunLedger())
+        pair = worst_pair(ClusterFacts(tuple(nodes)), WANTED, RunLedger())
         found += [pair, evolve(pair, wanted=evolve(WANTED, skip_initial_sync=True))] if pair.is_connected else [pair]
     return tuple(found)
 
@@ -174,7 +178,7 @@ def test_of_the_rows_that_lead_on_one_holds(way: Direction) -> None:
 def test_the_pairs_show_every_state() -> None:
     """The test above has something to say about these states."""
     seen = {classify_pair(pair) for pair in pairs()}
-    seen |= {classify_pair(Pair.from_facts(each.facts, each.goal.resources[0], each.ledger)) for each in situations()}
+    seen |= {classify_pair(worst_pair(each.facts, each.goal.resources[0], each.ledger)) for each in situations()}
     assert seen == set(Resource)
 
 
@@ -198,7 +202,7 @@ def test_every_planned_row_lies_on_a_way(goal: Resource) -> None:
 @given(facts)
 def test_anything_that_is_seen_has_a_state(seen: ClusterFacts) -> None:
     if all(node.reachable for node in seen.nodes):
-        assert classify_pair(Pair.from_facts(seen, WANTED, RunLedger())) in Resource
+        assert classify_pair(worst_pair(seen, WANTED, RunLedger())) in Resource
 
 
 def test_the_last_class_always_fits() -> None:
@@ -246,7 +250,7 @@ def test_what_is_drawn_of_a_side_alone_is_what_it_does() -> None:
         for item in each.items
         if item.step and item.step.event.startswith("alone_")
     }
-    assert steps == {row.event: row.step for row in SINGLE_NODE_ROWS}
+    assert steps == {row.event: row.step for row in MACHINES["alone"]}
 
 
 def test_the_page_in_docs_is_drawn_from_the_tables() -> None:

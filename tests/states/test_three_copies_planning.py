@@ -9,6 +9,7 @@ import anyio
 import pytest
 
 from fixtures.looks import parse_node_facts
+from fixtures.rules import step_violation
 from orchestrator.config import load
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import refresh_resync_counters
@@ -20,9 +21,10 @@ from orchestrator.run.move_tracker import MoveTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, same_generation
-from states.model.goal import Action, Direction, GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step, Waiting
+from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step, Waiting
 from states.model.state_enums import (
     ConnectionState,
+    Direction,
     DiskContents,
     DiskState,
     Layer,
@@ -31,9 +33,9 @@ from states.model.state_enums import (
     ReplicationState,
     Role,
 )
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules.invariants import find_step_violation
 
 RECORDED = Path(__file__).parents[2] / "fixtures/captures/three-nodes"
 ONE, TWO, THREE = NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
@@ -247,7 +249,7 @@ def test_two_of_three_go_on(config):
     facts = idle(config)
     assert words(says(config, facts)) == ["promote nas01"]
     assert (
-        find_step_violation(
+        step_violation(
             facts, Step(Action.PROMOTE, ONE, "r0"), config.wanted_resource_state("r0"), config.build_goal(Direction.UP)
         )
         is None
@@ -273,7 +275,7 @@ def test_without_quorum_nobody_becomes_primary_beside_a_lost_node(config):
     facts = with_side(facts, TWO, quorum=False)
     assert isinstance(says(config, facts), Refused)
     assert (
-        find_step_violation(
+        step_violation(
             facts, Step(Action.PROMOTE, ONE, "r0"), config.wanted_resource_state("r0"), config.build_goal(Direction.UP)
         )
         is not None

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.looks import parse_node_facts
+from fixtures.rules import step_violation
 from fixtures.situations import situations
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config, load
@@ -17,27 +18,15 @@ from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis import diagnose
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_log import ConnectionLog
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import (
-    Action,
-    Decision,
-    Direction,
-    GoalReached,
-    ReadySteps,
-    RefusalKind,
-    Refused,
-    RunLedger,
-    Step,
-    Waiting,
-)
-from states.model.state_enums import ConnectionState, Node, Resource
+from states.model.goal import Decision, GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step, Waiting
+from states.model.state_enums import ConnectionState, Direction, Node, Resource
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules.invariants import find_step_violation
 
 RECORDED = Path(__file__).parents[2] / "fixtures/captures/tie-breaker"
 ONE, OTHER, THIRD = NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
@@ -125,7 +114,7 @@ def steps(decision: Decision) -> list[tuple[Action, str]]:
     ],
 )
 def test_the_pair_is_judged_without_its_tie_breaker(config: Config, state: str, found: Resource) -> None:
-    assert classify_pair(Pair.from_facts(seen(config, state), config.wanted_resource_state("r0"), RunLedger())) is found
+    assert classify_pair(worst_pair(seen(config, state), config.wanted_resource_state("r0"), RunLedger())) is found
 
 
 def test_a_healthy_one_needs_nothing(config: Config) -> None:
@@ -159,9 +148,7 @@ def test_the_survivor_of_a_lost_primary_takes_over(config: Config) -> None:
         said = says(config, without)
         assert not isinstance(said, ReadySteps) or Action.PROMOTE_ALONE not in {step.do for step in said.steps}
         step = Step(Action.PROMOTE_ALONE, OTHER, "r0")
-        refused = find_step_violation(
-            without, step, config.wanted_resource_state("r0"), config.build_goal(Direction.UP)
-        )
+        refused = step_violation(without, step, config.wanted_resource_state("r0"), config.build_goal(Direction.UP))
         assert refused is not None
         assert refused.rule == "alone-needs-fenced-peer"
 
@@ -313,7 +300,7 @@ def test_what_drbd_forgot_is_found_in_its_log(config: Config, log: str, kib: int
     assert kib_lost_from_bitmap(log) == kib
     facts = seen(config, "02-healthy")
     facts = facts.with_node(facts.node(ONE).with_side("r0", evolve(facts.node(ONE).side("r0"), forgotten=kib)))
-    pair = Pair.from_facts(facts, config.wanted_resource_state("r0"), RunLedger())
+    pair = worst_pair(facts, config.wanted_resource_state("r0"), RunLedger())
     assert classify_pair(pair) is (Resource.SUSPECT if kib else Resource.PRIMARY)
     assert ("orchestrate verify r0" in diagnose(pair, facts).advice_text) is bool(kib)
 

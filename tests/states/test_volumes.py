@@ -1,16 +1,25 @@
 """A resource with several volumes: each is read and judged by itself, and the worst one speaks for all."""
 
+from fixtures.rules import step_violation
 from fixtures.situations import LIKE, WANTED, pair
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers
-from states.model.goal import Action, Direction, Goal, RunLedger, Step
-from states.model.state_enums import ConnectionState, DiskContents, DiskState, Node, ReplicationState, Resource, Role
+from states.model.goal import Goal, RunLedger, Step
+from states.model.state_enums import (
+    ConnectionState,
+    Direction,
+    DiskContents,
+    DiskState,
+    Node,
+    ReplicationState,
+    Resource,
+    Role,
+)
+from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume, merge_volume_views
 from states.planning.plan import Plan, build_plan
-from states.rules.invariants import find_step_violation
 
 WELL = Side(
     "fs1",
@@ -104,7 +113,7 @@ def test_new_volumes_get_metadata_each_and_one_first_copy() -> None:
     for do in ("create-metadata", "attach"):
         assert {f"{do}:volume-{number}:r0:linux-nas0{node}" for number in (0, 1) for node in (1, 2)} <= set(steps)
     assert [step for step in steps if "primary" in step] == ["force-primary:r0:linux-nas01"]
-    assert classify_pair(Pair.from_facts(found.after, WANTED, RunLedger())) is Resource.DUAL_PRIMARY
+    assert classify_pair(worst_pair(found.after, WANTED, RunLedger())) is Resource.DUAL_PRIMARY
 
 
 def test_nothing_is_prepared_if_one_volume_is_refused() -> None:
@@ -116,7 +125,7 @@ def test_nothing_is_prepared_if_one_volume_is_refused() -> None:
 
 def test_a_volume_that_lost_its_disk_gets_it_back_alone() -> None:
     facts = one_side(with_second("healthy", "healthy"), "linux-nas02", 1, disk=DiskState.DISKLESS)
-    assert classify_pair(Pair.from_facts(facts, WANTED, RunLedger())) is Resource.DOWN
+    assert classify_pair(worst_pair(facts, WANTED, RunLedger())) is Resource.DOWN
     assert keys(build_plan(UP, facts))[0] == "attach:volume-1:r0:linux-nas02"
 
 
@@ -155,9 +164,9 @@ def apart() -> ClusterFacts:
 
 def test_a_split_brain_in_one_volume_is_one_of_the_resource() -> None:
     facts = one_side(one_side(apart(), "linux-nas01", 1, identifiers=NEWER), "linux-nas02", 1, identifiers=OTHER_WAY)
-    worst = Pair.from_facts(facts, WANTED, RunLedger())
+    worst = worst_pair(facts, WANTED, RunLedger())
     assert (classify_pair(worst), worst.sides[0].volume) == (Resource.SPLIT_BRAIN, 1)
-    violation = find_step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP)
+    violation = step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP)
     assert violation is not None
     assert violation.rule == "look-before-connect"
     assert build_plan(UP, facts).items == ()
@@ -168,7 +177,7 @@ def test_volumes_that_are_newer_on_different_sides_are_copied_in_both_directions
     facts = one_side(apart(), "linux-nas01", 1, identifiers=NEWER)
     facts = one_side(facts, "linux-nas01", 0, identifiers=Identifiers.parse(BASE))
     facts = one_side(facts, "linux-nas02", 0, identifiers=NEWER)
-    assert find_step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP) is None
+    assert step_violation(facts, Step(Action.CONNECT, "linux-nas01", "r0"), WANTED, UP) is None
     assert build_plan(UP, facts).refused is None
 
 
@@ -177,6 +186,6 @@ def test_a_primary_does_not_become_the_target_of_any_volume() -> None:
     for number in (0, 1):
         facts = one_side(facts, "linux-nas01", number, role=Role.PRIMARY)
     facts = one_side(facts, "linux-nas01", 0, identifiers=Identifiers.parse(BASE))
-    violation = find_step_violation(facts, Step(Action.CONNECT, "linux-nas02", "r0"), ONE_PRIMARY, UP)
+    violation = step_violation(facts, Step(Action.CONNECT, "linux-nas02", "r0"), ONE_PRIMARY, UP)
     assert violation is not None
     assert violation.rule == "look-before-connect"

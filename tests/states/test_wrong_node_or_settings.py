@@ -9,7 +9,8 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, Goal, GoalReached, Refused, RunLedger
+from states.model.goal import Goal, GoalReached, Refused, RunLedger
+from states.model.state_enums import Direction
 from states.planning.decide import decide
 
 ONE, OTHER = NAMES

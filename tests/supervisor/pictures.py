@@ -8,11 +8,11 @@ from typing import Any
 from attrs import evolve
 
 from orchestrator.config import Config
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, RunLedger
+from states.model.goal import RunLedger
+from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from tests.support.stack_cluster import FENCED, facts_of, loaded
 
@@ -39,7 +39,7 @@ def picture(config: Config, facts: ClusterFacts | None = None, **changes: Any) -
     facts = facts or facts_of(config)
     goal = config.build_goal(Direction.UP)
     machines = [
-        StateMachineStatus(one.name, classify_pair(Pair.from_facts(facts, one, RunLedger())), START - 60)
+        StateMachineStatus(one.name, classify_pair(worst_pair(facts, one, RunLedger())), START - 60)
         for one in goal.resources
     ]
     machines += [StateMachineStatus(node.name, node.state, START - 60) for node in facts.nodes]

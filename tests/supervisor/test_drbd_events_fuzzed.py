@@ -21,8 +21,7 @@ from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.follow.follower_messages import ProcDrbdLine, parse_follower_line
 from orchestrator.run.fact_store import FactStore
 from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
-from states.machines.resource import HEALTHY, classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import HEALTHY, classify_pair, worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
 from states.model.state_enums import Layer
@@ -167,7 +166,7 @@ def check(lines: list[tuple[str, str]]) -> None:
         if isinstance(said, DrbdEventReceived | ProcDrbdLine):
             pushed.apply_line(said)
         bystander.hear(name, line)
-        state = classify_pair(Pair.from_facts(pushed.store.facts, WANTED, RunLedger()))
+        state = classify_pair(worst_pair(pushed.store.facts, WANTED, RunLedger()))
         assert bystander.healthy or state not in HEALTHY, (state, bystander.words)
     assert [one.layers for one in pushed.store.facts.nodes] == layers, "no layer moves by what is pushed"
     assert all(fact.state is Layer.UP for one in layers for fact in one)

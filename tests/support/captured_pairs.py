@@ -12,6 +12,7 @@ from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.drbd.events2 import parse_events2_snapshot
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
+from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Settings, Side
 from states.model.generation_identifiers import Identifiers
@@ -40,7 +41,7 @@ def together(
             about.with_side("r0", evolve(side, node=name, filed=filed, metadata=MetadataState.VALID, size=524236))
         )
     facts = ClusterFacts(tuple(found))
-    return Pair.from_facts(facts, WANTED, RunLedger()), facts
+    return worst_pair(facts, WANTED, RunLedger()), facts
 
 
 def logged(side: Side, log: str) -> Side:

@@ -10,8 +10,8 @@ from attrs import evolve
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
 from states.model.facts import ClusterFacts, LayerFact, OperationClaimFact
-from states.model.goal import Direction, Goal
-from states.model.state_enums import Layer, Node, Role
+from states.model.goal import Goal
+from states.model.state_enums import Direction, Layer, Node, Role
 
 ONE, OTHER = NAMES
 

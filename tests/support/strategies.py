@@ -9,14 +9,16 @@ from attrs import evolve
 from hypothesis import Phase, note, settings
 from hypothesis import strategies as st
 
+from fixtures.rules import key_from_text
 from fixtures.situations import ATTACHED, BLANK, DOWN, HEALTHY, NAMES, NET, WANTED, node
 from fixtures.situations.write import facts_text
 from states.model.connection_log import DisconnectReason
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts, OperationClaimFact, Side
 from states.model.generation_identifiers import FLAGS_84, JUST_CREATED, Identifiers
-from states.model.goal import Direction, Goal, RunLedger, WantedResource
+from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.state_enums import (
     ConnectionState,
+    Direction,
     DiskContents,
     DiskState,
     Layer,
@@ -137,8 +139,8 @@ KEYS = tuple(
 )
 ledgers = st.builds(
     RunLedger,
-    sent=st.lists(st.tuples(st.sampled_from(KEYS), st.just(100.0)), max_size=2).map(tuple),
-    in_flight=st.frozensets(st.sampled_from(KEYS), max_size=1),
+    sent=st.lists(st.tuples(st.sampled_from(KEYS).map(key_from_text), st.just(100.0)), max_size=2).map(tuple),
+    in_flight=st.frozensets(st.sampled_from(KEYS).map(key_from_text), max_size=1),
     stalled=st.sampled_from((frozenset(), frozenset({"r0"}))),
     chosen=st.sampled_from(((), (("r0", NAMES[1]),), (("r0", "gone"),))),
 )

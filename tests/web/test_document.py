@@ -17,13 +17,12 @@ from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBo
 from orchestrator.web.cluster_json import cluster_list_row, cluster_page_sections, command_with_config_path
 from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
 from orchestrator.web.state_diagram_layout import state_diagrams_json
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.machines.state_tracker import TABLES
 from states.model.alarm import Severity
 from states.model.facts import ClusterFacts
-from states.model.goal import Direction, RunLedger, RunState
-from states.model.state_enums import Layer, Role
+from states.model.goal import RunLedger, RunState
+from states.model.state_enums import Direction, Layer, Role
 from states.watch.alarms import cluster_alarms
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from tests.supervisor.pictures import picture
@@ -37,7 +36,7 @@ def shown(situation: Situation) -> PublishedPicture:
     """The situation as a supervisor would put it on the board."""
     goal, facts = situation.goal, situation.facts
     machines = tuple(
-        StateMachineStatus(one.name, classify_pair(Pair.from_facts(facts, one, RunLedger())), 100.0)
+        StateMachineStatus(one.name, classify_pair(worst_pair(facts, one, RunLedger())), 100.0)
         for one in goal.resources
     )
     alarms = cluster_alarms(RunState(goal, facts), frozenset(), frozenset())

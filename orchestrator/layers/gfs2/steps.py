@@ -6,7 +6,7 @@ from orchestrator.config import Config
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.layers.expected import ExpectedVolume
 from orchestrator.layers.subject import Call, LayerStep
-from states.model.goal import Action
+from states.model.step_kinds import Action
 
 MIN_ADDED_JOURNAL_MIB = 32
 """MiB. For a smaller journal gfs2_jadd says "bad journal size", although mkfs.gfs2 accepts 8."""

@@ -11,8 +11,8 @@ from orchestrator.layers.expected import ExpectedService
 from orchestrator.layers.service.parse import HUNG_SECONDS
 from orchestrator.layers.subject import Call, ExpectedStack, LayerStep
 from orchestrator.text.shell_scripts import read_scripts
-from states.model.goal import Action
 from states.model.profiles import NEARLY_FULL_PERCENT
+from states.model.step_kinds import Action
 
 WATCH_SCRIPT = read_scripts("layers/service/look_mount.sh")
 NONE = "-"

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import anyio
 
-from states.machines.resource_pair import Pair
+from states.machines.resource import worst_pair
 from states.model.alarm import Alarm
 from states.model.goal import RunLedger
 from states.watch.cluster_snapshot import ClusterSnapshot
@@ -23,7 +23,7 @@ class ResyncStallAlarms:
     def on_picture(self, picture: ClusterSnapshot) -> None:
         """See Listener."""
         now: float = anyio.current_time()
-        pairs = [Pair.from_facts(picture.facts, wanted, RunLedger()) for wanted in picture.goal.resources]
+        pairs = [worst_pair(picture.facts, wanted, RunLedger()) for wanted in picture.goal.resources]
         self._stalls = self._stalls.with_current_symptoms(pairs, dict(picture.progress), now)
         said = (
             self._stalls.stuck_resync_alarm(pair, picture.facts, now)

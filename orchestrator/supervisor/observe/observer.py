@@ -53,8 +53,7 @@ from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
 from orchestrator.supervisor.observe.move_history import MoveHistory
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
-from states.machines.resource import classify_pair
-from states.machines.resource_pair import Pair
+from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger
@@ -258,7 +257,7 @@ class Observer:
 
     def _resource_state(self, resource: str) -> Resource:
         wanted = next(one for one in self.goal.resources if one.name == resource)
-        return classify_pair(Pair.from_facts(self.facts, wanted, self.ledger))
+        return classify_pair(worst_pair(self.facts, wanted, self.ledger))
 
     def _update_state_machines(self, group: TaskGroup) -> None:
         moves = self.counts[counter_names.MOVES]

@@ -11,8 +11,9 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.text.output_sections import OutputSections
 from states.advice.layer_findings import working_layer_findings
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Action, Direction, Step
-from states.model.state_enums import Layer, Node
+from states.model.goal import Step
+from states.model.state_enums import Direction, Layer, Node
+from states.model.step_kinds import Action
 from tests.layers.service.test_service import ONE
 from tests.support.stack_cluster import SERVICE, facts_of, loaded
 

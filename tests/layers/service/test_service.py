@@ -21,18 +21,9 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.text.output_sections import OutputSections
 from states.advice.serving_summary import ServingState, summarize_serving
 from states.model.facts import LayerFact, NodeFacts
-from states.model.goal import (
-    Action,
-    Direction,
-    GoalReached,
-    ReadySteps,
-    RefusalKind,
-    Refused,
-    RunLedger,
-    RunState,
-    Step,
-)
-from states.model.state_enums import ConnectionState, Layer, Node, Role
+from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, RunState, Step
+from states.model.state_enums import ConnectionState, Direction, Layer, Node, Role
+from states.model.step_kinds import Action
 from states.planning.stack_layers import decide_stack
 from states.watch.repair_limits import RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair

@@ -1,0 +1,82 @@
+"""Every step bears a row and passes one gate, and `transitions` is what refuses it there."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+from transitions.core import Condition
+
+from fixtures.situations import NAMES, situations
+from states.machines import failover
+from states.machines.all_tables import MACHINE_OF_ROW
+from states.model.goal import ReadySteps, Refused, RunLedger, RunState, Step, Waiting
+from states.model.step_kinds import Action
+from states.planning.decide import decide
+from states.planning.gate import admit_steps, refuse_if_rule_violated
+from states.planning.plan import build_plan
+
+CASES = {each.name: each for each in situations()}
+
+
+def run_of(name, **ledger):
+    case = CASES[name]
+    return RunState(case.goal, case.facts, evolve(case.ledger, **ledger))
+
+
+def first_step(name):
+    case = CASES[name]
+    return decide(case.goal, case.facts, case.ledger).steps[0]
+
+
+def test_every_kind_of_step_has_a_row():
+    assert {row.step for row in MACHINE_OF_ROW} - {None} == set(Action)
+
+
+def test_every_step_of_every_plan_bears_a_row_of_its_kind():
+    plans = (build_plan(each.goal, each.facts, each.ledger) for each in CASES.values())
+    steps = [item.step for plan in plans for item in plan.items if item.step is not None]
+    assert len(steps) > 1000
+    assert [step.key for step in steps if step.row not in MACHINE_OF_ROW or step.row.step is not step.do] == []
+
+
+@pytest.mark.parametrize("row", [None, failover.TAKE_OVER, evolve(failover.FENCE_LOST)], ids=["none", "other", "copy"])
+def test_a_step_without_its_row_is_an_error(row):
+    """The gate, the executor and the search all ask here. So no plan, simulation or run gets such a step through."""
+    run = run_of("attached")
+    with pytest.raises(ValueError, match="bears no row"):
+        refuse_if_rule_violated(run, run.goal.resources[0], Step(Action.FENCE_PEER, NAMES[0], "r0", row=row))
+
+
+def test_the_gate_asks_under_way_before_failed():
+    step = first_step("attached")
+    failed = {"failed": ((step.key, "exit 1"),)}
+    answers = [
+        admit_steps(run, run.goal.resources[0], (step,))
+        for run in (
+            run_of("attached"),
+            run_of("attached", **failed),
+            run_of("attached", in_flight={step.key}, **failed),
+        )
+    ]
+    assert [type(answer) for answer in answers] == [ReadySteps, Refused, Waiting]
+    assert answers[1].evidence == "exit 1"
+
+
+def test_the_executor_asks_the_rules_that_only_the_row_has():
+    case = CASES["drift"]
+    asked = decide(evolve(case.goal, apply_config=True), case.facts, RunLedger())
+    step = next(step for step in asked.steps if step.event == "replace")
+    assert refuse_if_rule_violated(run_of("drift"), case.goal.resources[0], step).rule == "config-drift"
+
+
+def refusals():
+    plans = {name: build_plan(each.goal, each.facts, each.ledger) for name, each in CASES.items()}
+    return {name: plan.refused.rule for name, plan in plans.items() if plan.refused is not None}
+
+
+def test_if_transitions_allows_everything_unsafe_steps_are_planned(monkeypatch):
+    before = refusals()
+    monkeypatch.setattr(Condition, "check", lambda *_: True)
+    after = refusals()
+    lost = {rule for name, rule in before.items() if name not in after}
+    assert lost >= {"no-create-md", "look-before-connect", "dual-primary-gate", "fencing-configured", "nobody-asked"}
