@@ -27,7 +27,10 @@ def by_name():
     return {start.name: start for start in starts()}
 
 
-@pytest.mark.parametrize("name", list(by_name())[::EVERY])
+EDGE_CASES = [f"situation by hand/{name}" for name in ("no-fencing", "outdated-both", "protocol-a-and-two-primaries")]
+
+
+@pytest.mark.parametrize("name", dict.fromkeys([*list(by_name())[::EVERY], *EDGE_CASES]))
 def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
     walk = by_name()[name].walk(0)
     assert walk.end is not End.FAILED, "\n".join((walk.why, *walk.steps))
