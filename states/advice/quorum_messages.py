@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from states.machines.quorum import IO_ERROR, is_primary_without_quorum, tie_breaker_is_primary
 from states.model.facts import ClusterFacts, Side
 from states.model.goal import WantedResource
-from states.model.state_enums import ConnectionState
+from states.model.state_enums import ConnectionState, DiskState
 
 
 def describe_tie_breaker_links(facts: ClusterFacts, wanted: WantedResource) -> str:
@@ -33,11 +33,14 @@ def quorum_warnings(facts: ClusterFacts, wanted: WantedResource) -> Iterator[str
         peers = [name for name in (*wanted.nodes, third) if name not in ("", side.node)]
         if is_primary_without_quorum(side):
             then = "its reads and writes fail" if side.on_no_quorum == IO_ERROR else "its reads and writes wait"
+            if side.connected and not side.attached and side.peer_disk is not DiskState.UP_TO_DATE:
+                yield f"{wanted.name}: {side.node} has no quorum, because no node has its disk attached: {then}"
+                continue
             yield (
                 f"{wanted.name}: {side.node} has no quorum, because it does not reach {' or '.join(peers)}: {then}. "
                 "It goes on by itself when the network is repaired, unless another node has taken over"
             )
-        elif side.on_no_quorum and not all(one.quorum for one in side.each):
+        elif side.on_no_quorum and not side.connected and not all(one.quorum for one in side.each):
             others = " or ".join(name for name in wanted.nodes if name != side.node)
             yield (
                 f"{wanted.name}: {side.node} has no quorum, so it cannot become Primary until it is connected to "

@@ -124,7 +124,7 @@ def _update_persisting_alarm(
 def next_alert_time(
     standing: tuple[ActiveAlarm, ...], repeat: float = 0.0, settle: float = CLEAR_DELAY_SECONDS
 ) -> float | None:
-    """When `turn` has to be asked again though no new picture came; None: never."""
+    """When `update_alarms_and_alerts` has to be asked again though no new picture came; None: never."""
     ends = [one.gone + settle for one in standing if one.gone is not None]
     again = [one.told + repeat for one in standing if one.gone is None and repeat > 0]
     corrections = [one.next_correction_time for one in standing if one.gone is None and one.outdated]

@@ -77,7 +77,7 @@ def _describe_service_outage(goal: Goal, facts: ClusterFacts, service: ServiceSt
 
 
 def is_outage_alarm(alarm: Alarm) -> bool:
-    """True for an alarm of `outages`."""
+    """True for an alarm of `outage_alarms`."""
     return alarm.name == NOT_SERVED and alarm.what.startswith(OUTAGE_TEXT_PREFIX)
 
 

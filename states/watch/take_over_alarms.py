@@ -10,6 +10,7 @@ from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.planning.drift_remarks import missing_safeguard_remarks
 from states.rules.node_reachability import evidence_node_is_running
 from states.watch.outage_alarms import is_outage_alarm
 
@@ -27,7 +28,8 @@ def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] 
     if len(lost) != 1 or len(left) != 1 or evidence_node_is_running(facts, lost[0]):
         return None
     agent_failed = any(one.said for one in facts.node(left[0]).fencing)
-    return None if agent_failed else (lost[0], left[0])
+    unguarded = any(any(missing_safeguard_remarks(facts, wanted)) for wanted in goal.resources)
+    return None if agent_failed or unguarded else (lost[0], left[0])
 
 
 def soften_alarms_during_take_over(alarms: tuple[Alarm, ...], lost: str, left: str) -> tuple[Alarm, ...]:

@@ -3,7 +3,11 @@ write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first
 	paths='' folders=''
 	while [ $# -ge 3 ]; do
 		paths="$paths $1"
-		case " $folders " in *" ${1%/*} "*) ;; *) folders="$folders ${1%/*}"; [ -d "${1%/*}" ] || mkdir -p "${1%/*}" ;; esac
+		case " $folders " in *" ${1%/*} "*) ;; *)
+			folder=${1%/*} # a new folder is on disk only when the one above it is, too
+			until folders="$folders ${folder:-/}" && [ -d "${folder:-/}" ]; do folder=${folder%/*}; done
+			[ -d "${1%/*}" ] || mkdir -p "${1%/*}" ;;
+		esac
 		[ ! -e "$1.new" ] || rm -f "$1.new" # of a run that was killed, with a mode of its own
 		(case $2 in 0644) umask 022 ;; *) umask 077 ;; esac; printf '%s' "$3" >"$1.new") || { unwritten "$1" $paths; return 1; }
 		case $2 in 0600 | 0644) ;; *) chmod "$2" "$1.new" || return ;; esac
