@@ -33,9 +33,8 @@ def extract(archive: Path, path: str | None, everything: bool, to: Path | None, 
     saved = saved_files_in(archive)
     if path is not None:
         written = extract_one_file(saved_files_holding_path(saved, path), path, to)
-        click.echo(
-            json.dumps({"to": str(written), "names": 1}) if as_json else os.fsencode(written)
-        )  # a name may be in any encoding
+        # a name may be in any encoding
+        click.echo(json.dumps({"to": str(written), "names": 1}) if as_json else os.fsencode(written))
     elif to is None:
         raise click.UsageError("--all also needs --to FOLDER")
     else:

@@ -135,9 +135,8 @@ def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: b
     The next node is stopped only when the one before is up again and its data are UpToDate."""
     config = read_config(obj)
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        outcome = run_to_goal(
-            config, config.build_goal(Direction.UP), journal, screen
-        )  # a node is stopped only if the other one can serve alone
+        # a node is stopped only if the other one can serve alone
+        outcome = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
         sent = outcome[2]
         for node in (*config.storage_nodes, *config.quorum_only_nodes):
             sent += _move_services_off_node(config, node, outcome[1], journal, screen)

@@ -56,9 +56,8 @@ class ExpectedResource:
     tie: str = ""  # the node without a disk that votes; on that node itself: its own name
     more: tuple[str, ...] = ()  # the addresses of further nodes that have to be let in
     as_found: bool = False  # others defined it
-    places: tuple[
-        VolumePlacement, ...
-    ] = ()  # its volumes, if there are several or the only one is not as `minor` and `disk` say
+    # its volumes, if there are several or the only one is not as `minor` and `disk` say
+    places: tuple[VolumePlacement, ...] = ()
 
     @property
     def labelled_volumes(self) -> tuple[tuple[str, VolumePlacement], ...]:

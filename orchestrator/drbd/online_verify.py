@@ -46,9 +46,8 @@ def kib_left_to_verify(text: str, minor: int, size: int, volume: int = 0) -> int
     if line is not None:
         counted = re.search(r"verified: *[\d.]+% \((\d+)/\d+\)([KM])", line[0])
         return size if counted is None else int(counted[1]) * {"K": 1, "M": 1024}[counted[2]]
-    runs = re.search(
-        rf"^ *(?:volume:{volume} )?replication:Verify[ST]\b.*", text, re.MULTILINE
-    )  # a single volume has no number
+    # a single volume has no number
+    runs = re.search(rf"^ *(?:volume:{volume} )?replication:Verify[ST]\b.*", text, re.MULTILINE)
     if runs is None:
         return None
     done = re.search(r"done:([\d.]+)", runs[0])

@@ -18,9 +18,8 @@ def resources_not_in_config(
         for minor in re.findall(r"drbd([0-9]{1,9})$", sections.get("devices") or "", re.MULTILINE)
         if int(minor) not in minors
     ]
-    if not others or re.match(
-        r"version: 8\.[0-3]\.", sections.get("proc-drbd") or ""
-    ):  # up to 8.3, a device stays after `down`
+    # up to 8.3, a device stays after `down`
+    if not others or re.match(r"version: 8\.[0-3]\.", sections.get("proc-drbd") or ""):
         return ()
     names = {
         volume.minor: one.name

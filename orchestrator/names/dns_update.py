@@ -109,9 +109,8 @@ class DnsUpdateBackEnd:
         try:
             answer = dns.message.from_wire(wire, keyring=message.keyring, request_mac=message.mac)
         except dns.exception.DNSException as error:
-            if (
-                type(error) not in TSIG_ERRORS and len(wire) >= HEADER_BYTES and wire[3] & 15
-            ):  # a refusal need not be signed to be believed
+            # a refusal need not be signed to be believed
+            if type(error) not in TSIG_ERRORS and len(wire) >= HEADER_BYTES and wire[3] & 15:
                 raise self._error_for_rcode(dns.rcode.Rcode(wire[3] & 15)) from error
             seen, remedy = TSIG_ERRORS.get(
                 type(error), (f"its answer cannot be read ({type(error).__name__}: {error})", "")

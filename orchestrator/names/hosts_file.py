@@ -47,9 +47,8 @@ class HostsFileBackEnd:
 
     def _read_lines(self) -> list[str]:
         try:
-            return (
-                self.path.read_text().removesuffix("\n").split("\n")
-            )  # not splitlines(): a form feed ends no line for whoever reads it
+            # not splitlines(): a form feed ends no line for whoever reads it
+            return self.path.read_text().removesuffix("\n").split("\n")
         except FileNotFoundError:
             return []
         except (OSError, UnicodeDecodeError) as error:

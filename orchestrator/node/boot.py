@@ -93,9 +93,8 @@ def _units_started_at_boot(text: str) -> tuple[BootUnit, ...]:
             if wanted in loaded and wanted not in pulled:
                 pulled[wanted] = name
                 todo.append(wanted)
-    started = {
-        name: set(loaded[name].get("After", ())) & pulled.keys() for name in pulled
-    }  # a unit that does not start orders nothing
+    # a unit that does not start orders nothing
+    started = {name: set(loaded[name].get("After", ())) & pulled.keys() for name in pulled}
     return tuple(BootUnit(name, by, _units_ordered_before(name, started)) for name, by in sorted(pulled.items()))
 
 

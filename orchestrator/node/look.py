@@ -59,9 +59,8 @@ def node_facts_from_sections(
         return NodeFacts(name, Node.UNREACHABLE, seen_at, "its answer was cut off")
     version = parse_drbd_version(sections.get("proc-drbd") or "")
     read = {one.resource: read_resource_definition(name, sections, one, drbd_generation(version)) for one in expected}
-    drbd = (
-        drbd_prerequisite_facts(sections, expected, read) if expected else ()
-    )  # a node without storage has none of it
+    # a node without storage has none of it
+    drbd = drbd_prerequisite_facts(sections, expected, read) if expected else ()
     layers = drbd + (read_stack_layer_facts(sections, stack) if stack is not None else ())
     seen = [(one, (one.resource, read_resource_state(name, sections, one, read[one.resource]))) for one in expected]
     return NodeFacts(

@@ -90,9 +90,8 @@ def _find_resource_in_pacemaker(sections: OutputSections, ours: ConfiguredResour
     uses: dict[str, tuple[str, ...]] = {}  # resources that use the DRBD device, and what each of them is inside of
     has: dict[str, tuple[str, ...]] = {}  # resources that are the DRBD resource itself
     paused, opens = set(), set()
-    always = SET.sub(
-        lambda found: "" if "<rule" in found[0] else found[0], text
-    )  # a rule can end a maintenance at any time
+    # a rule can end a maintenance at any time
+    always = SET.sub(lambda found: "" if "<rule" in found[0] else found[0], text)
     for ends, tag, words, empty in (one for one in TAG.findall(always) if one[1] not in NO_RESOURCE):
         if ends:
             del inside[-1:]

@@ -299,9 +299,8 @@ class NodeScriptRunner:
         places = drbd.tie_breaker_shell_variables(self.config, node) + drbd.external_metadata_variable(
             self.config, node
         )
-        dropped = not self.config.service and any(
-            step.do is Action.RETIRE for step, _ in steps
-        )  # the last service was taken out
+        # the last service was taken out
+        dropped = not self.config.service and any(step.do is Action.RETIRE for step, _ in steps)
         more = (*SERVICE_PROFILE.look_scripts, *SERVICE_PROFILE.act_scripts) if dropped else ()
         lines = [
             *map(strip_shell_comments, more),
@@ -418,9 +417,8 @@ def _explain_incomplete_reply(outcome: CommandExited) -> str:
     words = decode_and_sanitize(outcome.stderr).strip().splitlines()
     if words and "sudo: " in words[-1]:
         return f"it answers, and sudo there refuses ({words[-1]}). To find out why, log in there and type: sudo true"
-    if (
-        outcome.code == 125 and words and re.search("invalid option -- '?k", words[-1])
-    ):  # timeout's own, before it starts anything
+    # timeout's own, before it starts anything
+    if outcome.code == 125 and words and re.search("invalid option -- '?k", words[-1]):
         return f"its coreutils are older than 8.5 ({words[-1]}): it needs legacy = true"
     return f"its answer was cut off (exit {outcome.code}{': ' + words[-1] if words else ''})"
 

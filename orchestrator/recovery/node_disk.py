@@ -242,9 +242,8 @@ class NodeDisk:
         for key, (volume, one) in enumerate(self.mounted.items()):
             try:
                 packed = await self._fetch_packed_listing(f"tree{key}", volume or one.where, one.where)
-                walk = await to_thread.run_sync(
-                    parse_file_listing, packed, one.kind, one.place
-                )  # takes seconds, and the lease has to be renewed
+                # takes seconds, and the lease has to be renewed
+                walk = await to_thread.run_sync(parse_file_listing, packed, one.kind, one.place)
             except CannotInspectError as why:
                 self.unmapped.append(str(why))
                 continue

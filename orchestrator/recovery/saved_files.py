@@ -157,11 +157,12 @@ def _names_to_save(site: NodeDisk, found: FileReport) -> list[tuple[str, FileCha
         )
     if missing := {one.volume for one in found.changes_to_save()} - site.mounted.keys():
         raise CannotInspectError("; ".join(site.unmapped) or f"{', '.join(sorted(missing))} is not there any more")
+    # tar has no sockets
     named = (
         (f"{site.volume_folder_name(one.volume)}/{one.path}".rstrip("/"), one)
         for one in found.changes_to_save()
         if one.file_type != "s"
-    )  # tar has no sockets
+    )
     return sorted(named, key=lambda pair: pair[0])
 
 
@@ -212,9 +213,8 @@ def _hash_tar_members(tar: Path) -> dict[str, str]:
                 if (other := member.linkname.removeprefix("./")) in found:  # else it is another name of a symbolic link
                     found[name] = found[other]
             elif member.isreg() and (source := members.extractfile(member)) is not None:
-                found[name] = hashlib.file_digest(
-                    cast("io.BufferedReader", source), "sha256"
-                ).hexdigest()  # typed as IO, but is a reader
+                # typed as IO, but is a reader
+                found[name] = hashlib.file_digest(cast("io.BufferedReader", source), "sha256").hexdigest()
     return found
 
 

@@ -64,9 +64,8 @@ class VictimSaver:
         consent = next(one for one in self.consents if one.resource == step.resource)
         volumes = volume_numbers(self.config, consent.resource, consent.victim)
         for volume in volumes:
-            left = VictimAndSurvivor(
-                step.resource, consent.victim, consent.survivor, volume
-            )  # by a run that was killed
+            # by a run that was killed
+            left = VictimAndSurvivor(step.resource, consent.victim, consent.survivor, volume)
             await remove_disk_views(self.remote, left)
         if self.waived:
             return f"{NOT_SAVED}{self.waived}"

@@ -44,9 +44,8 @@ async def withdraw_victim(
             if (record := facts.node(node).recovery_record(wanted.name)) is not None
         }
         victims = frozenset(named.values())
-        paused = sorted(
-            _paused_pacemaker_resources(facts, wanted), key=lambda one: one[0] not in victims
-        )  # first the side that may be down
+        # first the side that may be down
+        paused = sorted(_paused_pacemaker_resources(facts, wanted), key=lambda one: one[0] not in victims)
         steps = [Step.from_row(RESUME_ON_WITHDRAW, node, wanted.name, says=called) for node, called in paused]
         steps += [Step.from_row(FORGET_ON_WITHDRAW, node, wanted.name) for node in named]
         for step in steps:

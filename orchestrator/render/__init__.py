@@ -110,9 +110,8 @@ def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, 
     for name in config.resource:
         _print_resource_problems(config, facts, name, out, why=why)
     for remark in all_drift_remarks(goal, facts):
-        until = (
-            f"; {remark.advice}" if remark.kind is DriftKind.RESOURCE else ""
-        )  # `up` does not do that, so it is not the next step
+        # `up` does not do that, so it is not the next step
+        until = f"; {remark.advice}" if remark.kind is DriftKind.RESOURCE else ""
         print_wrapped(out, f"{remark.words}{until}", "bold red" if remark.kind is DriftKind.GUARD else "yellow")
     for node in facts.nodes if stack is not None else ():
         for fencing in node.fencing:

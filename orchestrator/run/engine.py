@@ -123,9 +123,8 @@ class Engine:
         """Take the goal's resources there. The lease is given back on every way out. `why`: records that come before
         the run's own."""
         begun = {"run": self.run_id, "kind": "run", "goal": self.goal.direction.value, "holder": self.holder}
-        self.journal.write(
-            *why, begun, sync=not self.goal.unasked
-        )  # a repair's first intent takes this to the disk with it
+        # a repair's first intent takes this to the disk with it
+        self.journal.write(*why, begun, sync=not self.goal.unasked)
         try:
             await self._take_lease_and_look()
             reached = await self._run_in_task_group()
@@ -175,22 +174,19 @@ class Engine:
             send.send_nowait(line)  # there is room for any number: a burst arrives whole
 
         streams = DrbdEventStreams(self.remote, group, enqueue_event)
-        group.start_soon(
-            self._tenure.renew_forever, group
-        )  # a poll waits for a node that hangs, and the other one's lease must not run out
+        # a poll waits for a node that hangs, and the other one's lease must not run out
+        group.start_soon(self._tenure.renew_forever, group)
         while True:
             streams.start_following(self._sight.nodes_with_event_stream)
             decision = self._decide_with_deadline()
             self._narrator.update_state_machines(self.facts, self.ledger)
-            self.ledger = self._narrator.ledger_with_identifiers(
-                self.ledger
-            )  # who is lost later may have gone on alone before
+            # who is lost later may have gone on alone before
+            self.ledger = self._narrator.ledger_with_identifiers(self.ledger)
             if isinstance(decision, ReadySteps | GoalReached):
                 decision = await self._mark_nodes_up_or_down(decision)
             decision = self._prefer_recording_steps(decision)
-            if (
-                isinstance(decision, GoalReached) and not self.ledger.in_flight
-            ):  # else what came of the last step would never be known
+            # else what came of the last step would never be known
+            if isinstance(decision, GoalReached) and not self.ledger.in_flight:
                 return decision
             if self.goal.unasked and not self.ledger.in_flight and (ended := self._end_repair_early(decision)):
                 return ended
@@ -293,9 +289,8 @@ class Engine:
                     steps = tuple(step for step in batch if step.execution_lane == lane)
                     self._mark_steps_in_flight(steps)
                     group.start_soon(self._send_batch, steps, send)
-                if (
-                    not batch
-                ):  # the other node has nothing to do: let it be read meanwhile, if something of it is unknown
+                # the other node has nothing to do: let it be read meanwhile, if something of it is unknown
+                if not batch:
                     self._look_if_idle_and_unknown(node, group, send)
         if isinstance(decision, FreshFactsNeeded):
             for node in decision.nodes:

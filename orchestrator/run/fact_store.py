@@ -44,9 +44,8 @@ class FactStore:
     firewalls: dict[str, str] = field(factory=dict)
     authkey: str = field(default="", repr=False)  # the cluster's, as any node has it: a secret, so it is no fact
     _recent: dict[str, list[tuple[float, DrbdEventReceived]]] = field(factory=dict)
-    _began: dict[str, tuple[str, float]] = field(
-        factory=dict
-    )  # of each node's newest look: boot id, and its uptime then, seconds
+    # of each node's newest look: boot id, and its uptime then, seconds
+    _began: dict[str, tuple[str, float]] = field(factory=dict)
 
     @property
     def facts(self) -> ClusterFacts:
@@ -84,9 +83,8 @@ class FactStore:
 
     def record_event(self, line: DrbdEventReceived, after: Side | None = None) -> None:
         """One pushed line. `after`: the side it makes, where that is known already."""
-        if (
-            line.event is None
-        ):  # the stream broke: what it said before is no help in reading a look, nor a ground to act on
+        # the stream broke: what it said before is no help in reading a look, nor a ground to act on
+        if line.event is None:
             self._recent[line.node] = []
             self.record_node(evolve(self.facts.node(line.node), fresh=False, seen_at=-math.inf))
             return

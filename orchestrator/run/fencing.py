@@ -167,9 +167,8 @@ async def acknowledge_node_off(remote: NodeScriptRunner, facts: ClusterFacts, vi
         )
     told = []
     for node in facts.nodes:
-        if (
-            node.reachable and node.name in remote.config.storage_nodes
-        ):  # nothing waits for fencing on a node without storage
+        # nothing waits for fencing on a node without storage
+        if node.reachable and node.name in remote.config.storage_nodes:
             code, said = await _run_fence_script(
                 remote, node.name, "--ack", victim, remote.config.node_loss_seconds + 45
             )

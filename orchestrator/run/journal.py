@@ -352,9 +352,8 @@ class Journal:
         if self._file_size() < self._full:
             return
         with suppress(OSError, JournalError):
-            if (
-                self._lock_current_file(fcntl.LOCK_EX) and self._file_size() >= self._full
-            ):  # no other run has done it meanwhile
+            # no other run has done it meanwhile
+            if self._lock_current_file(fcntl.LOCK_EX) and self._file_size() >= self._full:
                 copies = b"".join(
                     _encode_line({**one, COPIED_KEY: True})
                     for one in records_to_carry_over(read_records(self.path), self._clock() - KEEP_STEPS_SECONDS)

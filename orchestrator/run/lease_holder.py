@@ -72,9 +72,8 @@ class LeaseHolder:
                 group.start_soon(self._try_acquire_on_node, name, answers, complete)
             for name in asked[:1]:  # its command leaves at once, theirs while it is under way
                 await self._try_acquire_on_node(name, answers, complete)
-        if any(
-            answer.held for answer in answers.values()
-        ):  # two runs that hold one node each must not wait for each other
+        # two runs that hold one node each must not wait for each other
+        if any(answer.held for answer in answers.values()):
             await self._release_acquired(answers)
             for answer in answers.values() if is_supervisor_holder(self.holder) else ():
                 if answer.held is None or not self.is_dead(answer.held.holder):
@@ -191,9 +190,8 @@ class LeaseHolder:
             return True
         wants = TAKEN_DOWN if goal.direction is Direction.DOWN else ""
         about = goal.only or frozenset(self.remote.config.node_names)
-        failed: dict[
-            str, str
-        ] = {}  # an error raised in a task would end the run as a group of errors, which reads as a bug
+        # an error raised in a task would end the run as a group of errors, which reads as a bug
+        failed: dict[str, str] = {}
         names = {
             node.name
             for node in facts.nodes

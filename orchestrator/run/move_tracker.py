@@ -120,9 +120,10 @@ class MoveTracker:
                 linked = side.connected or any(
                     one.connection is ConnectionState.CONNECTED and not one.client for one in side.links
                 )
+                # so it may write
                 alone = (
                     node.reachable and side.role is Role.PRIMARY and not linked and not is_primary_without_quorum(side)
-                )  # so it may write
+                )
                 for one in side.each:
                     unread = alone and (not node.fresh or node.generation is DrbdGeneration.V9)
                     label = f"{wanted.name}/{one.volume}" if side.volumes else wanted.name

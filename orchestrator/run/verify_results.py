@@ -31,10 +31,11 @@ class VerifyResultReader:
         with self.path.open("rb") as file:
             now = os.fstat(file.fileno())
             if now.st_ino != self._inode or now.st_size < self._offset:
+                # a run has put the journal aside, or somebody has moved it away
                 self._inode, self._offset = (
                     now.st_ino,
                     0,
-                )  # a run has put the journal aside, or somebody has moved it away
+                )
             file.seek(self._offset)
             for line in file:
                 if not line.endswith(b"\n"):

@@ -152,9 +152,8 @@ class SshConnection:
             if outcome is not None:
                 return outcome
             async with self._slots:
-                outcome = await self._try_reusable_shell(
-                    command
-                )  # while this one waited for a place, it may have become idle
+                # while this one waited for a place, it may have become idle
+                outcome = await self._try_reusable_shell(command)
                 if outcome is not None:
                     return outcome
                 for wait in (*SESSION_RETRY_SECONDS, None):
@@ -171,9 +170,8 @@ class SshConnection:
     async def _run_in_own_session(self, command: Command) -> Outcome | None:
         if not self.is_usable:
             return None
-        whole = wrap_to_end_with_stdin(
-            command.shell_command_line()
-        )  # sshd gives the login shell its line as one argument
+        # sshd gives the login shell its line as one argument
+        whole = wrap_to_end_with_stdin(command.shell_command_line())
         if exceeds_argument_limit(whole if self._root is None else self._root.wrap_command(whole)):
             command = command.with_script_on_stdin()
         limit = command.limit + 5 + self._timing.answer  # `timeout -k 5` ends it on the node first
@@ -209,9 +207,8 @@ class SshConnection:
     ) -> CommandNotSent | OutcomeUnknown | None:
         """Open a channel and send `line`. None when it went out, or when the link is dead and nothing went out: the
         session knows which."""
-        far = (
-            line if self._root is None else self._root.wrap_command(line)
-        )  # whatever ends the line has to be root, too
+        # whatever ends the line has to be root, too
+        far = line if self._root is None else self._root.wrap_command(line)
         try:
             await self._connection.create_session(lambda: session, far, encoding=None)
         except asyncssh.ChannelOpenError as error:
@@ -267,9 +264,8 @@ class SshConnection:
 
     def new_byte_session(self, command: Command, most: int) -> ByteStreamSession:
         """What `start_byte_stream` and `stop_stream` take."""
-        return ByteStreamSession(
-            most, command.limit + 5 + self._timing.answer
-        )  # `timeout -k 5` ends it on the node first
+        # `timeout -k 5` ends it on the node first
+        return ByteStreamSession(most, command.limit + 5 + self._timing.answer)
 
     async def start_byte_stream(
         self, command: Command, session: ByteStreamSession

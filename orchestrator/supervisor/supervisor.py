@@ -266,9 +266,8 @@ class Supervisor:
                 self._request_look_throttled()
         elif before:
             self.history = self.history if is_supervisor_holder(before) else self.history.reset_after_manual_work()
-            self._ended_at = (
-                anyio.current_time()
-            )  # what was seen while it was at work is no ground for an alarm, either
+            # what was seen while it was at work is no ground for an alarm, either
+            self._ended_at = anyio.current_time()
             self.observer.request_look()
 
     def _may_alarm_be_premature(self, facts: ClusterFacts) -> bool:
@@ -376,9 +375,8 @@ class Supervisor:
         )
         if alarm.key in self.alarms and anyio.current_time() - self._tried_to_write >= JOURNAL_RETRY_SECONDS:
             self._tried_to_write = anyio.current_time()
-            self._journal_alarm_change(
-                "raised", alarm
-            )  # a healthy cluster writes nothing else that would show that there is room again
+            # a healthy cluster writes nothing else that would show that there is room again
+            self._journal_alarm_change("raised", alarm)
         return (alarm,) if self.journal.trouble else ()
 
     def _alarms_not_yet_disproved(self, picture: ClusterSnapshot, seen: set[str], waits: set[str]) -> list[Alarm]:

@@ -108,9 +108,8 @@ class UnwatchedReporter:
                 alarms.setdefault(self._ensure_sender_running(config, group), []).append(one.alarm)
         for config in configs:
             memory = self._alert_state_path(config)
-            if memory in self._senders or (
-                memory not in self._known and memory.exists()
-            ):  # an earlier process has alerts to clear
+            # an earlier process has alerts to clear
+            if memory in self._senders or (memory not in self._known and memory.exists()):
                 self._ensure_sender_running(config, group)
             self._known.add(memory)
         for memory, sender in self._senders.items():

@@ -38,9 +38,8 @@ def split_brains_to_json(shown: PublishedPicture, now: WallAndMonotonicTime) -> 
     picture = shown.picture
     found = []
     serving = {node["name"] for node in nodes_to_json(shown) if node["serving"]}
-    names = tuple(
-        one.name for one in picture.goal.resources if not (one.nodes_if_more_than_two and one.as_found)
-    )  # the others are only looked at
+    # the others are only looked at
+    names = tuple(one.name for one in picture.goal.resources if not (one.nodes_if_more_than_two and one.as_found))
     for about in assess_resources(picture.goal, picture.facts, names, shown.config.nodes_with_fence_agent):
         if about.split and about.known:
             here = [
@@ -61,9 +60,8 @@ def _split_brain_to_json(
     about: SplitBrainAssessment, picture: ClusterSnapshot, at: Callable[[float], float], whole: Callable[[str], str]
 ) -> Document:
     nodes = tuple(side.node for side in about.sides)
-    idle = [
-        side.node for side in about.sides if side.role != Role.PRIMARY.value
-    ]  # a Primary may have written since it was seen
+    # a Primary may have written since it was seen
+    idle = [side.node for side in about.sides if side.role != Role.PRIMARY.value]
     return {
         "resource": about.resource,
         "since": _last_disconnect_time(picture.facts, about.resource, nodes, at)

@@ -93,9 +93,8 @@ def _layer_to_json(picture: ClusterSnapshot, node: NodeFacts, name: str) -> Docu
     """`lowest`: if it is not up, the reason is not below it."""
     fact, stack = node.layer(name), stack_with_services_placed(picture.goal, picture.facts)
     placed = next((one for one in stack.layers if one.name == name), None)
-    shared = (
-        placed is not None and placed.spec.once
-    )  # a standby cannot read the file system that the other node has mounted
+    # a standby cannot read the file system that the other node has mounted
+    shared = placed is not None and placed.spec.once
     fact = effective_layer_fact(stack, picture.facts, placed, node.name) if placed is not None and shared else fact
     wrong = fact.state is not Layer.UP
     lowest = wrong and (placed is None or is_lowest_faulty_layer(picture.goal, stack, picture.facts, placed, node))

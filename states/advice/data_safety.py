@@ -1,4 +1,5 @@
-"""Is the data safe? Which nodes hold its newest version, in one sentence, as `served` says whether files are served.
+"""Is the data safe? Which nodes hold its newest version, in one sentence, as `summarize_serving` says whether files are
+served.
 
 What could not be seen is never called a good copy.
 """

@@ -31,7 +31,7 @@ UNSUPERVISED_TAKE_OVER_TEXTS = {
 
 
 def lost_node_fencing_method(goal: Goal) -> str:
-    """The key of TAKE_OVER for this cluster."""
+    """The key of TAKE_OVER_TEXTS for this cluster."""
     if goal.stack is not None and goal.stack.fencing == "agent":
         return "agent"
     return "quorum" if all(one.tie_breaker and one.on_no_quorum == IO_ERROR for one in goal.resources) else "manual"

@@ -2,8 +2,8 @@
 
 The first row that applies answers; the name is what the kernel logs as `by rule=NAME`. Source of the facts: 9.2.18,
 9.3.3 `drbd_receiver.c` (uuid comparison) and `drbd_main.c` (finished resyncs); captures of both. Both ends speak DRBD 9
-(protocol 119 or later): the rows that exist for a peer running 8.4 are in ELSEWHERE, with the others that two nodes
-never meet.
+(protocol 119 or later): the rows that exist for a peer running 8.4 are in UNMODELLED_KERNEL_RULES, with the others that
+two nodes never meet.
 """
 
 from __future__ import annotations

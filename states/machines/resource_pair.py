@@ -44,7 +44,7 @@ class Pair:
     @property
     def state_cache(self) -> dict[bool, Resource]:
         """The state of this pair, by whether its resync has stalled, once it was worked out
-        (`states.machines.resource.classify`)."""
+        (`states.machines.resource.classify_pair`)."""
         return self._meeting.classified
 
     @property
@@ -187,7 +187,7 @@ CRASH_OVERCOUNT_NOTE = " (too high after a crash)"
 
 
 def crash_overcount_note(side: Side) -> str:
-    """TOO_HIGH, or "" where the amount is as exact as DRBD counts."""
+    """CRASH_OVERCOUNT_NOTE, or "" where the amount is as exact as DRBD counts."""
     return CRASH_OVERCOUNT_NOTE if side.out_of_sync and crashed_as_primary(side) else ""
 
 

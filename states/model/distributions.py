@@ -100,8 +100,8 @@ MEMBERSHIP_SERVICES = frozenset({"cman", "corosync", "openais", "dlm", "rgmanage
 
 @frozen
 class Distribution:
-    """Whose names a node's packages and units have. `column`: its column above. `release`: its row in RELEASES, if
-    there is one."""
+    """Whose names a node's packages and units have. `column`: its column above. `release`: its row in
+    PACKAGES_BY_RELEASE, if there is one."""
 
     column: int
     release: str = ""

@@ -38,7 +38,7 @@ Settings = tuple[tuple[str, str], ...]
 class DrbdGeneration(Enum):
     """Families of DRBD that differ in commands, identifiers and handshake."""
 
-    __hash__ = object.__hash__  # as in `Word`
+    __hash__ = object.__hash__  # as in `ToolOutputEnum`
 
     V83 = "8.3"
     V84 = "8.4"
@@ -101,11 +101,11 @@ class Side:
     place. `links`: the connection to each peer, if there are several; `peer`: the one that the fields above are about,
     else "".
     `volume`: the number of the volume that the fields of a disk are about. `volumes`: the side of each, if there are
-    several; the side itself is then about the worst (`joined`). `metadata_on`: the device that has its metadata, if
-    that is not the disk. `quorum`: False if DRBD wants it and this side does not have it. `on_no_quorum`: what then
-    becomes of writes, "" if DRBD does not ask for a quorum. `tie`: the connection to a third node that votes, None if
-    it has none. `forgotten`: KiB that may differ although DRBD marks them no more. `bitmaps`: the bitmap identifier for
-    each of several peers, read from a disk that DRBD does not have.
+    several; the side itself is then about the worst (`merge_volume_sides`). `metadata_on`: the device that has its
+    metadata, if that is not the disk. `quorum`: False if DRBD wants it and this side does not have it. `on_no_quorum`:
+    what then becomes of writes, "" if DRBD does not ask for a quorum. `tie`: the connection to a third node that votes,
+    None if it has none. `forgotten`: KiB that may differ although DRBD marks them no more. `bitmaps`: the bitmap
+    identifier for each of several peers, read from a disk that DRBD does not have.
     """
 
     node: str
@@ -275,7 +275,7 @@ class LayerFact:
 
 @frozen
 class OperationClaimFact:
-    """A DESTRUCTIVE operation claimed on a node. `running`: its shell is alive in this boot; `code` None: no
+    """A destructive operation claimed on a node. `running`: its shell is alive in this boot; `code` None: no
     outcome."""
 
     op_id: str
@@ -329,7 +329,7 @@ class SidesByResource(PairsByName[Side]):
         return any(side.links for _, side in self)
 
     def with_item(self, item: tuple[str, Side]) -> Self:
-        """See Named."""
+        """See TupleByName."""
         new = super().with_item(item)
         new.has_several_peers = self.has_several_peers or bool(item[1].links)
         return new

@@ -106,7 +106,7 @@ class Identifiers:
 
 SERVED_ALONE_IDENTIFIERS = Identifiers(SERVED_ALONE, 0, (0, 0), frozenset())
 CAUGHT_UP_IDENTIFIERS = Identifiers(JUST_CREATED, 0, (0, 0), frozenset())
-"""Takes the place of ALONE once its peer has caught up, until its identifiers are read."""
+"""Takes the place of SERVED_ALONE_IDENTIFIERS once its peer has caught up, until its identifiers are read."""
 
 
 def same_generation(one: int, other: int) -> bool:

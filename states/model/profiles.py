@@ -79,7 +79,7 @@ MODERN: tuple[LayerSpec, ...] = (
     LayerSpec("grown",     ("mount", "extended"), "grow the file system", "its volume has room that it does not use", volume=True, data=True, joint=True, grows=True, deadline=300.0),
 )
 # fmt: on
-"""What carries the shares. What serves them follows: one of SERVERS, all needing the mounts."""
+"""What carries the shares. What serves them follows: one of SAMBA_LAYERS, all needing the mounts."""
 
 # fmt: off
 SAMBA_LAYERS: dict[str, tuple[LayerSpec, ...]] = {

@@ -13,7 +13,7 @@ PROGRAM = "orchestrate"
 class ManualTaskKind(Enum):
     """Kinds of work that no command of ours can do."""
 
-    __hash__ = object.__hash__  # as in `Word`
+    __hash__ = object.__hash__  # as in `ToolOutputEnum`
 
     SWITCH_OFF = "switch-off"
     SWITCH_ON = "switch-on"
@@ -88,7 +88,7 @@ RUN_AGAIN_TEXT = "run the same command again"
 
 
 def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:
-    """Advice of `then_again` with the command that is to be repeated. Any other advice stays as it is."""
+    """Advice of `task_then_retry_advice` with the command that is to be repeated. Any other advice stays as it is."""
     return (
         evolve(advice, reason="", command=command)
         if command and advice.reason == f"then {RUN_AGAIN_TEXT}" and not advice.command

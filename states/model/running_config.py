@@ -28,8 +28,8 @@ class SettingDifference:
 
 @frozen
 class KernelSettings:
-    """The settings of a resource in one kernel. `guards`: the value of each of GUARDS that the kernel shows.
-    `voteless`: peers whose vote it does not count (`tiebreaker no`)."""
+    """The settings of a resource in one kernel. `guards`: the value of each of WRITE_GUARD_SETTINGS that the kernel
+    shows. `voteless`: peers whose vote it does not count (`tiebreaker no`)."""
 
     guards: tuple[tuple[str, str], ...] = ()
     differences: tuple[SettingDifference, ...] = ()

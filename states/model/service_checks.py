@@ -252,7 +252,7 @@ def facts_with_failed_checks(goal: Goal, facts: ClusterFacts, failing: Iterable[
 
 def why_lost_node_serves_nobody(facts: ClusterFacts, node: str, service: str) -> str:
     """Why no client is served by a node that cannot be looked at; "" if nothing shows that. The facts are those of
-    `with_checks`."""
+    `facts_with_failed_checks`."""
     seen = facts.node(node)
     fact = seen.layer(f"address {service}")
     return fact.detail if not seen.reachable and isinstance(fact, LayerWithFailedCheck) else ""

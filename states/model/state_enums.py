@@ -46,7 +46,7 @@ class DiskState(ToolOutputEnum):
 
     @classmethod
     def parse_or_unknown(cls, text: str) -> Self:
-        """As `Word.read`; DRBD itself says `DUnknown` for a peer's disk it cannot see."""
+        """As `ToolOutputEnum.parse_or_unknown`; DRBD itself says `DUnknown` for a peer's disk it cannot see."""
         return cls("Unknown") if text == "DUnknown" else super().parse_or_unknown(text)
 
 

@@ -54,8 +54,8 @@ def _node_facts_per_volume(node: NodeFacts, resource: str, numbers: tuple[int, .
 
 
 def merge_volume_views(views: tuple[ClusterFacts, ...], resource: str) -> ClusterFacts:
-    """The facts again that `by_volume` has taken apart, after something has changed in them. The nodes' own are those
-    of the first."""
+    """The facts again that `facts_per_volume` has taken apart, after something has changed in them. The nodes' own are
+    those of the first."""
     if len(views) == 1:
         return views[0]
     return ClusterFacts(

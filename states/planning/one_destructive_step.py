@@ -1,4 +1,4 @@
-"""Rule one-destructive-in-flight: a node carries out one DESTRUCTIVE step at a time, ours or one that an earlier run
+"""Rule one-destructive-in-flight: a node carries out one destructive step at a time, ours or one that an earlier run
 left."""
 
 from __future__ import annotations

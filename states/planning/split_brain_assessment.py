@@ -173,7 +173,7 @@ def _node_matching_third_copy(facts: ClusterFacts, link: WantedResource, third: 
 
 
 def assess_without_victim_plans(goal: Goal, facts: ClusterFacts, resource: str) -> SplitBrainAssessment:
-    """As `assess`, without the choices: each of them takes a whole plan."""
+    """As `assess_split_brain`, without the choices: each of them takes a whole plan."""
     if goal.stack is None:  # else one stack stands on all resources
         goal = goal_for_single_resource(goal, facts, resource)
     pair = _pair_for_resource(goal, facts, resource)

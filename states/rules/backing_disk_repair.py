@@ -75,7 +75,7 @@ LOSSLESS_VERDICTS = (HandshakeVerdict.IN_SYNC, HandshakeVerdict.BITMAP_SYNC, Han
 
 
 def untrusted_disk_message(label: str, side: Side) -> tuple[str, str]:
-    """`touched_disk` in words."""
+    """`untrusted_disk_advice` in words."""
     seen, advice = untrusted_disk_advice(label, side)
     return seen, str(advice)
 

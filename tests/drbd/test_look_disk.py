@@ -150,9 +150,8 @@ def test_a_disk_that_was_mounted_in_several_places_is_noted(
 @pytest.mark.parametrize("other", [":nas02", ""], ids=["with a tie-breaker", "two nodes"])
 def test_every_resource_is_asked_for_the_identifiers_of_the_same_peer(tmp_path: Path, other: str) -> None:
     """DRBD 9. A look at one disk must not change which connection the next resource is asked about."""
-    (tmp_path / "vdb" / "holders" / "drbd7").mkdir(
-        parents=True
-    )  # cluster.toml has another minor than the pair that runs
+    # cluster.toml has another minor than the pair that runs
+    (tmp_path / "vdb" / "holders" / "drbd7").mkdir(parents=True)
     (tmp_path / "proc-drbd").write_text("version: 9.2.18 (api:2/proto:86-122)\n")
     script = (
         SCRIPT.replace("/sys/class/block", str(tmp_path))

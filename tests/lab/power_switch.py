@@ -44,9 +44,8 @@ def power_switch(lab: Lab) -> Iterator[list[str]]:
     asked: list[str] = []
     with relay.open_socket(lab.layout.relay_socket, 5) as door:
         door.settimeout(None)
-        door.setsockopt(
-            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
-        )  # connections of an earlier test may not be forgotten yet
+        # connections of an earlier test may not be forgotten yet
+        door.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         door.bind((HOST, PORT))
         door.listen()
 

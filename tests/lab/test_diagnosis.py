@@ -62,9 +62,8 @@ def test_what_keeps_two_good_sides_apart(pair: Cluster) -> None:
     pair.sh(N1, "drbdadm connect r0")
     pair.until(lambda: connected(pair), "connected again")
 
-    pair.sh(
-        N2, f"drbdadm disconnect r0; {CUT}; drbdadm connect r0"
-    )  # in this order: a disconnect waits for the peer's answer
+    # in this order: a disconnect waits for the peer's answer
+    pair.sh(N2, f"drbdadm disconnect r0; {CUT}; drbdadm connect r0")
     pair.until(lambda: apart(pair), "both Connecting")
     is_seen(pair, "port blocked", f"the firewall of {N2}")
     pair.sh(N2, "iptables-legacy -F")

@@ -163,9 +163,8 @@ def test_a_volume_group_on_the_backing_disk(cluster: Cluster) -> None:
     cluster.sh(N2, "dmsetup remove grabbed")
     assert "no-lvm-under-drbd" in said.err
     assert "dm-0" in said.err
-    touched = cluster.up(
-        code=3
-    )  # it is gone, and what it did is not known: that side is not UpToDate, whatever DRBD says
+    # it is gone, and what it did is not known: that side is not UpToDate, whatever DRBD says
+    touched = cluster.up(code=3)
     assert "backing-touched" in touched.err
     cluster.sh(N2, "echo kept >/var/lib/orchestrate/touched/r0")
     cluster.up()

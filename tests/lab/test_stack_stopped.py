@@ -25,13 +25,11 @@ def test_down_goes_strictly_backwards(serving: StackCluster) -> None:
     for record in serving.records():
         if record["kind"] == "intent":
             assert set(needs[record["key"]]) <= done, f"{record['key']} went before what stood on it"
-        if record["kind"] == "outcome" or record.get("key", "").startswith(
-            "demote:"
-        ):  # the kernel tells of it before drbdadm ends
+        # the kernel tells of it before drbdadm ends
+        if record["kind"] == "outcome" or record.get("key", "").startswith("demote:"):
             done.add(record["key"])
-        if (
-            record["kind"] == "moved" and record["to"] == "Down" and " on " in record["resource"]
-        ):  # another lane's look saw it first
+        # another lane's look saw it first
+        if record["kind"] == "moved" and record["to"] == "Down" and " on " in record["resource"]:
             layer, _, node = record["resource"].rpartition(" on ")
             done.add(f"stop-layer:{layer.replace(' ', '-')}:{node}")
     assert set(needs) <= done

@@ -55,9 +55,8 @@ def test_three_votes_and_two_copies(nodes: StackCluster) -> None:
     assert "Expected votes:   3" in said, said
     assert "Total votes:      3" in said, said
     assert "2Node" not in said, said
-    assert (
-        nodes.sh(N3, "ls /etc/drbd.d/*.res 2>/dev/null; grep cs: /proc/drbd 2>/dev/null; :") == ""
-    )  # its module may be loaded
+    # its module may be loaded
+    assert nodes.sh(N3, "ls /etc/drbd.d/*.res 2>/dev/null; grep cs: /proc/drbd 2>/dev/null; :") == ""
     assert nodes.run("status").code == 0
     assert N3 not in "".join(line for line in nodes.run("check").out.splitlines() if "PROBLEM" in line.upper())
 

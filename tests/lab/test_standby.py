@@ -47,9 +47,8 @@ def test_an_unmounted_share_and_a_supervisor_that_vanishes_with_the_serving_node
         pair.until(lambda: pair.serves() == [N1] and pair.idle(), "it is mounted again")
         with standby(pair, "second") as (_, second_log), writing(pair.lab) as writer:
             pair.until(lambda: "standing_by" in second_log(), "the second one stands by")
-            first.send_signal(
-                signal.SIGSTOP
-            )  # its connections stay open and silent, as those of a machine without power
+            # its connections stay open and silent, as those of a machine without power
+            first.send_signal(signal.SIGSTOP)
             began = time.monotonic()
             pair.lab.power_off(N1)
             pair.until(lambda: "taking_over" in second_log(), "the second one takes over")

@@ -67,9 +67,8 @@ class Three(Cluster):
 
     def split(self) -> None:
         """The first node has written alone, and the second one together with the third."""
-        self.do(
-            N1, "mkfs.ext4 -q -E nodiscard /dev/drbd1 4M"
-        )  # else all of a victim is saved, whatever the bitmaps say
+        # else all of a victim is saved, whatever the bitmaps say
+        self.do(N1, "mkfs.ext4 -q -E nodiscard /dev/drbd1 4M")
         self.force_alone(N1)
         self.write(N1, 2, "minority")
         self.until(lambda: all(self.peers(node)[N1] != "Connected" for node in (N2, N3)), "the others have lost it")

@@ -147,10 +147,11 @@ def test_a_node_in_maintenance_is_not_switched_off_for_having_no_lock_manager(co
     seen = three(config)
     seen = seen.with_node(evolve(seen.node(OTHER), maintenance="new firmware"))
     start = Step(Action.START_LAYER, ONE, "", "dlm")
+    # it runs there, and has joined or is to be fenced
     assert layer_step_argv(start, StepContext(config, seen, "")) == [
         "start_dlm",
         "3",
-    ]  # it runs there, and has joined or is to be fenced
+    ]
     assert layer_step_argv(start, StepContext(config, with_layer(seen, "dlm", Layer.DOWN), "")) == [
         "start_dlm",
         "2",

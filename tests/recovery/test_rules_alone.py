@@ -84,9 +84,8 @@ def test_the_rules_import_nothing_from_the_planner():
 
 # -- DRBD 9 marks every running Primary as 8.4 marks one that crashed --------------------------------------------------
 
-RUNNING_9 = (
-    "{}:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:1:1:0:0:0:0:0:0:0:1"  # flags as recorded on 9.2.18
-)
+# flags as recorded on 9.2.18
+RUNNING_9 = "{}:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:1:1:0:0:0:0:0:0:0:1"
 
 
 def on_nine(changed):

@@ -68,9 +68,8 @@ STEP_OF = {
 def searched(name: str) -> Search:
     """A few thousand states, adversity and people included."""
     start = start_named(name)
-    calm = (
-        start.direction is Direction.DOWN or start.world.recovery is not None
-    )  # else thousands of states come before the first step
+    # else thousands of states come before the first step
+    calm = start.direction is Direction.DOWN or start.world.recovery is not None
     search = Search(evolve(start, adversities=0 if calm else 2, human=1), 2500)
     search.run()
     return search

@@ -83,9 +83,8 @@ def test_with_every_rule_there_is_none(name: str) -> None:
 
 def test_every_rule_of_the_stack_has_a_mutant() -> None:
     taken = {rule for mutant in STACK_MUTANTS for rule in mutant.layer_rules}
-    unnoticed = {
-        "refuse_under_other_manager"
-    }  # two programs that start the same layer do no harm that this search knows
+    # two programs that start the same layer do no harm that this search knows
+    unnoticed = {"refuse_under_other_manager"}
     assert taken | unnoticed == {check_name(rule) for rule in LAYER_RULES}
 
 

@@ -36,10 +36,11 @@ def test_up_leaves_a_boot_that_starts_nothing_of_ours() -> None:
     assert [unit.name for unit in quiet.units if unit.name.endswith(".service")] == []
     assert [line.mounts_at_boot for line in quiet.fstab] == [False]
     assert (quiet.backing, quiet.unread) == ((), ())
+    # a shared group without its locks is not shown
     assert (loud.backing, loud.unread) == (
         (),
         (("r0", "disk /dev/vda3"),),
-    )  # a shared group without its locks is not shown
+    )
     assert [(unit.name, unit.pulled_by) for unit in loud.units if unit.pulled_by] == [
         ("smbd.service", "multi-user.target")
     ]

@@ -202,9 +202,8 @@ def test_the_stream_says_what_a_look_would(generation: DrbdGeneration, seed: int
                     evolve(each, connection=missing.get(each.connection, each.connection)) for each in (side, fresh)
                 )
                 if generation is DrbdGeneration.V84 and fresh.connection is ConnectionState.STAND_ALONE:
-                    fresh = evolve(
-                        fresh, peer_disk=side.peer_disk
-                    )  # /proc/drbd remembers a bad one, events2 has no peer device
+                    # /proc/drbd remembers a bad one, events2 has no peer device
+                    fresh = evolve(fresh, peer_disk=side.peer_disk)
                 if generation is DrbdGeneration.V84 and not fresh.configured:
                     continue  # /proc/drbd has no line yet where events2 already names the resource
                 assert {name: getattr(side, name) for name in ON_THE_WAY} == {

@@ -79,9 +79,8 @@ async def test_a_node_loses_its_power_and_comes_back(tmp_path: Path, new_bind: A
     chosen = logged(said, "names")
     assert [line["nodes"] for line in chosen] == [[ONE, TWO], [ONE], [ONE, TWO]]
     assert "cannot be seen" in chosen[1]["out"][TWO]
-    assert (
-        0 <= stamp(logged(said, "names_published")[1]) - seen < 1.0
-    )  # from the failure being seen to the server's answer
+    # from the failure being seen to the server's answer
+    assert 0 <= stamp(logged(said, "names_published")[1]) - seen < 1.0
 
 
 def stamp(line: dict[str, Any]) -> float:

@@ -109,10 +109,11 @@ def test_a_node_that_loses_its_power_and_comes_back() -> None:
         scene.stack.cut(1)
         await anyio.sleep(60)
         assert watched.story(OTHER) == ["Unreachable", "Fencing", "Fenced"]
+        # until the other is given up
         assert [state for state in watched.story("r0") if state != "Unknown"] == [
             "Frozen",
             "Degraded",
-        ]  # until the other is given up
+        ]
         assert watched.state(f"samba on {OTHER}") is Layer.UNKNOWN
         assert watched.state(f"samba on {ONE}") is Layer.UP
         looks = watched.observer.counts["looks"]
@@ -261,11 +262,12 @@ def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
             await anyio.sleep(90)
             scene.stack.services.end(0, "smbd")
             await anyio.sleep(90)
+            # None: no look has got through yet
             assert watched.state(f"samba on {ONE}") in (
                 Layer.DOWN,
                 Layer.UNKNOWN,
                 None,
-            )  # None: no look has got through yet
+            )
             watched.transport.odds = {}
             await anyio.sleep(60)
             assert watched.state(f"samba on {ONE}") is Layer.DOWN

@@ -82,9 +82,8 @@ def test_without_the_archive_the_victims_changes_are_gone(tmp_path: Path, monkey
     assert ended("recover-both-wrote", tmp_path).end.code == 3, "the rule alone stops it"
     for name in MUTANTS:
         monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
-    monkeypatch.setattr(
-        recovery_rules, "refuse_discard_before_save", lambda _: None
-    )  # the survivor's connection asks it, too
+    # the survivor's connection asks it, too
+    monkeypatch.setattr(recovery_rules, "refuse_discard_before_save", lambda _: None)
     ran = ended("recover-both-wrote", tmp_path / "again")
     assert ran.harms
     assert "what only side 1 had is gone" in ran.harms[0]

@@ -134,9 +134,8 @@ async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
         volume = nodes.world.drbd.volumes[0]
         for index, machine in enumerate(nodes.world.machines):
             ours = machine.files.read(RES)
-            machine.files.write(
-                RES, ours.replace("\t\tfencing resource-and-stonith;\n", "")
-            )  # somebody serves from one node alone
+            # somebody serves from one node alone
+            machine.files.write(RES, ours.replace("\t\tfencing resource-and-stonith;\n", ""))
             assert await nodes.type(index, "drbdadm attach r0 && drbdadm primary r0") == 0
             nodes.world.write(volume, index, 3 + index)
             assert await nodes.type(index, "drbdadm secondary r0 && drbdadm down r0") == 0
@@ -146,9 +145,8 @@ async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
         seen = await nodes.seen()
         assert seen["resources"]["r0"]["state"] == "SplitBrain"
         assert "it is SplitBrain" in await nodes.orchestrate("check", code=3)
-        await nodes.orchestrate(
-            "recover-splitbrain", "r0", "--victim", TWO, "-q", code=3
-        )  # nobody has seen yet what would be lost
+        # nobody has seen yet what would be lost
+        await nodes.orchestrate("recover-splitbrain", "r0", "--victim", TWO, "-q", code=3)
         assert [half.cells for half in volume.pair.halves] == before
         assert not any(half.connected for half in volume.pair.halves)
         (found,) = json.loads(await nodes.orchestrate("recover-splitbrain", "r0", "--plan", "--json", code=10))

@@ -102,9 +102,8 @@ def test_a_copy_that_takes_longer_than_the_stall_limit_is_not_stalled(tmp_path: 
 
 
 def test_a_long_run_is_resumed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        "fixtures.sim.__main__.bring_ups", lambda count: 1.0
-    )  # a figure, with which `totals` ends as well
+    # a figure, with which `totals` ends as well
+    monkeypatch.setattr("fixtures.sim.__main__.bring_ups", lambda count: 1.0)
     state = tmp_path / "state.json"
     for expected in (20, 40):
         done = CliRunner().invoke(

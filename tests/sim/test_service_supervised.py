@@ -53,9 +53,8 @@ async def until_answered(scene, index, limit):
 def test_a_power_cut_of_the_node_that_serves_is_followed_by_a_take_over(tmp_path, seed):
     async def act(scene, watchman):
         scene.stack.cut(0)
-        await until_answered(
-            scene, 1, 12
-        )  # 3 s until it is noticed, and the simulated switch, mount and units are slow
+        # 3 s until it is noticed, and the simulated switch, mount and units are slow
+        await until_answered(scene, 1, 12)
         assert watchman.sent()[:2] == [f"fence-peer:r0:{OTHER}", f"promote-alone:r0:{OTHER}"]
         scene.world.power_on(0)
         await sleep(90)

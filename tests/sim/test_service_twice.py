@@ -20,9 +20,8 @@ def test_the_first_node_takes_over_again(tmp_path, after):
         systemctl = busy.tools["systemctl"]
 
         async def slow(call):
-            await call.process.spend(
-                3
-            )  # so that no look ends between the resync and the fault, as on a node with clients
+            # so that no look ends between the resync and the fault, as on a node with clients
+            await call.process.spend(3)
             return await systemctl(call)
 
         busy.tools["systemctl"] = slow

@@ -334,6 +334,5 @@ def test_time_goes_by_in_tools_only(machine: Machine) -> None:
     script = "sleep 3; x=$(echo a | { read -r y; echo $y; }); timeout 5 sleep 9; code=$?; echo $x $code"
     assert drive(Shell(process, out=out.append).run(script)) == 0
     assert "".join(out) == "a 124\n"
-    assert sum(spent) == pytest.approx(
-        8 + 2 * machine.fork_cost
-    )  # sleep's and timeout's; that of the second sleep is in the 5 s
+    # sleep's and timeout's; that of the second sleep is in the 5 s
+    assert sum(spent) == pytest.approx(8 + 2 * machine.fork_cost)

@@ -125,6 +125,5 @@ def test_diverged_on_nine() -> None:
     seen = found(DrbdGeneration.V9, act)
     assert seen.kind is Cause.DIVERGED, seen
     assert seen.advice_text == "orchestrate up"
-    assert (
-        found(DrbdGeneration.V84, act).kind is Cause.SPLIT_BRAIN
-    )  # there the loss of the link alone makes new identifiers
+    # there the loss of the link alone makes new identifiers
+    assert found(DrbdGeneration.V84, act).kind is Cause.SPLIT_BRAIN

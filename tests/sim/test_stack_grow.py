@@ -107,9 +107,11 @@ def test_a_file_system_made_for_one_node_gets_a_journal_for_the_other(seed: int)
 def test_without_the_guards_a_node_writes_past_the_end_and_withdraws(monkeypatch: pytest.MonkeyPatch) -> None:
     """Both of them taken away: the wait in the decision, and the rule that is asked again before the step is sent."""
     monkeypatch.setattr("states.planning.stack_layers._StackPlanner._is_ready_on_all_nodes", lambda *_: True)
-    monkeypatch.setattr(
-        stack_rules, "LAYER_RULES", tuple(rule for rule in stack_rules.LAYER_RULES if rule.name != "all-see-the-size")
+    silenced = (
+        evolve(rule, check=lambda _: None) if rule.name == "all-see-the-size" else rule
+        for rule in stack_rules.LAYER_RULES
     )
+    monkeypatch.setattr(stack_rules, "LAYER_RULES", tuple(silenced))
     withdrawn: list[bool] = []
 
     async def act(scene: Scene) -> None:

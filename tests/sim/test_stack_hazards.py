@@ -193,9 +193,8 @@ def test_a_human_who_says_that_the_other_is_off_lets_it_go_on() -> None:
         await typed(scene, 0, "dlm_tool", "fence_ack", "2")
         await anyio.sleep(3)
         assert scene.world.machines[0].files.read("/sys/kernel/dlm/opt/recover_status") == "ff\n"
-        assert (
-            scene.world.machines[0].files.read("/sys/fs/gfs2/sim:opt/lock_module/block") == "1\n"
-        )  # the journal is behind a frozen DRBD
+        # the journal is behind a frozen DRBD
+        assert scene.world.machines[0].files.read("/sys/fs/gfs2/sim:opt/lock_module/block") == "1\n"
 
     play(4, act)
 

@@ -134,9 +134,8 @@ class Cell:
                     target = Target(NODE, LOCALHOST, relay.port, server.user)
                     nodes = SshTransport([target], Identity(server.known_hosts, server.client_key), timing)
                     cell = cls(folder, effect, server, relay, nodes, clock, held)
-                    cell._gate = os.open(
-                        folder / "gate", os.O_RDWR | os.O_NONBLOCK
-                    )  # so that no reader waits for a writer
+                    # so that no reader waits for a writer
+                    cell._gate = os.open(folder / "gate", os.O_RDWR | os.O_NONBLOCK)
                     opened.callback(os.close, cell._gate)
                     cell.trust()
                     async with nodes:

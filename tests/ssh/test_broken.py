@@ -39,10 +39,11 @@ async def test_connection_lost_while_running(
             group.start_soon(one)
             await until(mark.exists, "command started")
             server.signal_sessions(blow)
+        # a busy sshd may be killed before it has handed it on
         assert unknown(outcomes[0], TransportFailure.LOST).stdout in (
             b"begun\n",
             b"",
-        )  # a busy sshd may be killed before it has handed it on
+        )
         assert await nodes.run(sh("echo next", effect)) == NEXT
 
 

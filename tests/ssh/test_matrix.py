@@ -106,9 +106,8 @@ async def struck(cell: Cell, fault: Fault, moment: Moment) -> Sent:
             await cell.gone()
             assert cell.ends() == cell.starts()
             await until(lambda: cell.relay.held, "its answer is on the way")
-        assert (
-            not sent or fault.timing.keepalive < PATIENT.keepalive
-        )  # held answers are silence, to one who watches for it
+        # held answers are silence, to one who watches for it
+        assert not sent or fault.timing.keepalive < PATIENT.keepalive
         await fault.strike(cell, moment)
         if not fault.cuts:
             cell.relay.release()

@@ -147,9 +147,8 @@ async def test_the_same_as_in_sessions_of_their_own(new_sshd: NewSshd, far_shell
             assert sessions(server) - before == (len(SCRIPTS) if off else 1)
     for script, one, own in zip(SCRIPTS, *outcomes, strict=True):
         other = own
-        if effect is CommandEffect.READ and script.startswith(
-            "kill"
-        ):  # the shell that ties a READ adds a word of its own
+        # the shell that ties a READ adds a word of its own
+        if effect is CommandEffect.READ and script.startswith("kill"):
             assert isinstance(other, CommandExited)
             other = evolve(other, stderr=b"")
         assert as_code(one) == as_code(other), script[:100]

@@ -415,9 +415,8 @@ def test_every_kind_has_a_rule_a_sentence_and_a_case() -> None:
     cases = {kind for _, _, kind, _ in MADE.values()}
     for one in situations():
         cases |= {diagnose(worst_pair(one.facts, wanted, one.ledger), one.facts).kind for wanted in one.goal.resources}
-    assert (
-        set(EXPLAINER_BY_CAUSE) == set(Cause) == cases | {Cause.WRONG_SECRET, Cause.PORT_BLOCKED, *CASES}
-    )  # these have tests of their own
+    # these have tests of their own
+    assert set(EXPLAINER_BY_CAUSE) == set(Cause) == cases | {Cause.WRONG_SECRET, Cause.PORT_BLOCKED, *CASES}
     assert {cause for cause, _ in RULES} == set(Cause)
 
 

@@ -549,6 +549,7 @@ def test_a_discard_that_discards_nothing_needs_nobody(by: str, refused: bool) ->
 
 
 def test_every_rule_is_asked_about_here() -> None:
+    # goldens
     elsewhere = {
         "config-drift",
         HANGS,
@@ -557,7 +558,7 @@ def test_every_rule_is_asked_about_here() -> None:
         "same-device",
         "keep-definition",
         "one-node-file-system",
-    }  # goldens
+    }
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
     assert {name for name, *_ in PASSES} | elsewhere == set(RULES)
 

@@ -387,5 +387,6 @@ def test_without_the_rule_the_step_would_be_sent(monkeypatch: pytest.MonkeyPatch
     found = layer_step_violation(seen(config), what, goal)
     assert found is not None
     assert found.rule == rule
-    monkeypatch.setattr(stack_rules, "LAYER_RULES", tuple(each for each in LAYER_RULES if each.name != rule))
+    silenced = (evolve(each, check=lambda _: None) if each.name == rule else each for each in LAYER_RULES)
+    monkeypatch.setattr(stack_rules, "LAYER_RULES", tuple(silenced))
     assert layer_step_violation(seen(config), what, goal) is None

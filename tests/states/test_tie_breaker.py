@@ -138,9 +138,8 @@ def test_the_pair_serves_without_it_and_says_so(config: Config) -> None:
 def test_the_survivor_of_a_lost_primary_takes_over(config: Config) -> None:
     """DRBD's quorum stands in for fencing: who is cut off, or off, cannot write."""
     facts = seen(config, "03-primary-nas01-off-nas02-promoted")
-    side = evolve(
-        facts.node(OTHER).side("r0"), role=facts.node(THIRD).side("r0").role
-    )  # before somebody typed `drbdadm primary`
+    # before somebody typed `drbdadm primary`
+    side = evolve(facts.node(OTHER).side("r0"), role=facts.node(THIRD).side("r0").role)
     facts = facts.with_node(facts.node(OTHER).with_side("r0", side))
     assert steps(says(config, facts)) == [(Action.PROMOTE_ALONE, OTHER)]
     for less in (evolve(side, quorum=False), evolve(side, on_no_quorum=""), evolve(side, tie=None)):

@@ -78,9 +78,8 @@ def split84(name: str, part: str = "", filed: Settings = ()) -> tuple[Pair, Clus
     sides = {}
     for number, identifiers, proc in LINE.findall(text):
         log = re.search(rf"\[node{number} dmesg\]\n(.*?)(?=^  \[node|^###|\Z)", text, re.MULTILINE | re.DOTALL)
-        as_printed = proc.replace(" ns:", "\n ns:").replace(
-            "DUnknown r", "DUnknown   r"
-        )  # the capture squeezed it into one line
+        # the capture squeezed it into one line
+        as_printed = proc.replace(" ns:", "\n ns:").replace("DUnknown r", "DUnknown   r")
         side = logged(parse_proc_drbd(as_printed, 1, Side("")), log[1] if log else "")
         sides[number] = evolve(side, identifiers=Identifiers.parse(identifiers))
     return together((sides["1"], sides["2"]), filed=filed)

@@ -192,9 +192,8 @@ def test_many_clusters_are_a_line_each_and_the_sick_come_first(page: Opened) -> 
     page.browser.run("history.back()")
     page.browser.until("document.querySelectorAll('.row').length == 501")
     page.browser.open("about:blank")
-    page.browser.open(
-        page.url
-    )  # the way back shows what is known, and draws all of it again once the supervisor has answered
+    # the way back shows what is known, and draws all of it again once the supervisor has answered
+    page.browser.open(page.url)
     page.browser.until("document.querySelectorAll('.row').length == 501")
     watch_lines(page)
     page.put("customer-321", evolve(page.board.shown["customer-320"]))
@@ -213,9 +212,8 @@ def test_what_was_looked_for_still_stands_in_its_field_on_the_way_back(page: Ope
     page.browser.run("filter.value = 'nascluster'; filter.dispatchEvent(new Event('input'))")
     page.browser.until("document.querySelector('.clusters li[hidden]')?.textContent.includes('other')")
     page.browser.run("document.querySelector('.row').click()")
-    page.browser.until(
-        "!document.getElementById('filter') && !!document.querySelector('.name')"
-    )  # a row has the cluster's words, too
+    # a row has the cluster's words, too
+    page.browser.until("!document.getElementById('filter') && !!document.querySelector('.name')")
     page.browser.run("history.back()")
     page.browser.until("document.getElementById('filter') && document.querySelectorAll('.clusters .row').length == 2")
     assert page.browser.run("filter.value") == "nascluster"

@@ -137,9 +137,8 @@ def compare_definition(
             missing if hindrance is None else _definition_with_obstacle(Layer.DOWN, missing, hindrance)
         )
     mine = with_host_names_of(mine, ours)
-    written = (
-        _is_written_by_orchestrate(mine, told) and not as_found
-    )  # `init` has replaced the cluster.toml that it was written from
+    # `init` has replaced the cluster.toml that it was written from
+    written = _is_written_by_orchestrate(mine, told) and not as_found
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
     if ours.options.get(TWO_PRIMARIES) == "yes":
         named.add(("net", "protocol"))  # two Primaries need C
@@ -218,9 +217,8 @@ def _compare_existing_definition(
         *_option_changes(mine, ours, named, written=written),
         *(_device_and_address_changes(mine, ours, told.links) if written and not renumbered else ()),
     ]
-    if (
-        _volume_numbers_text(mine) != _volume_numbers_text(ours) and written
-    ):  # the whole file is ours, and a volume is more than an option
+    # the whole file is ours, and a volume is more than an option
+    if _volume_numbers_text(mine) != _volume_numbers_text(ours) and written:
         changes.append(OptionChange((), ("volume", "volumes"), _volume_numbers_text(mine), _volume_numbers_text(ours)))
     if not voters:
         changes.append(
@@ -322,9 +320,8 @@ def _advice_to_keep_definition(name: str, changes: list[OptionChange]) -> str:
 
 def _toml_line_to_keep_option(change: OptionChange) -> str:
     has = change.has or DEFAULTS.get(change.option, "")
-    if (
-        change.option == TWO_PRIMARIES
-    ):  # two Primaries are never advised: an ordinary file system would not survive them
+    # two Primaries are never advised: an ordinary file system would not survive them
+    if change.option == TWO_PRIMARIES:
         return "primaries = 1" if has == "no" else ""
     key = KEYS.get(change.option, "")
     if not key or change.where or change.option == SECRET:

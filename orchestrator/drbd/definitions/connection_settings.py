@@ -26,9 +26,8 @@ def parse_running_net_settings(text: str) -> Settings:
             )
     if "protocol" not in found:
         return ()
-    if (
-        re.search(r"^_this_host \{", text, re.MULTILINE) and "_remote_host {" in text
-    ):  # 8.3: what is a switch is there, or not
+    # 8.3: what is a switch is there, or not
+    if re.search(r"^_this_host \{", text, re.MULTILINE) and "_remote_host {" in text:
         found = SWITCHED_OFF | found
     return tuple(sorted(found.items()))
 

@@ -133,9 +133,8 @@ def with_host_names_of(found: DefinedResource, like: DefinedResource) -> Defined
     """The same with the nodes' names as `like` has them. Where it has their addresses only (`floating`), `ignored` does
     not count."""
     names = {host.address: host.name for host in like.hosts}
-    if (
-        len(like.hosts) == 2 and not found.ignored
-    ):  # of more peers, the kernel has the names as they are in the definition
+    # of more peers, the kernel has the names as they are in the definition
+    if len(like.hosts) == 2 and not found.ignored:
         names |= {
             host.name: one.name for host in found.hosts for one in like.hosts if is_same_host_name(host.name, one.name)
         }

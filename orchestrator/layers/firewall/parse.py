@@ -93,9 +93,8 @@ def _iptables_port_state(tool: str, rules: str, peer: str, port: int, protocol: 
         target = jump[1] if jump else ""
         if target == "ACCEPT" and _rule_accepts_peer(line, peer, port, protocol):
             return FirewallPortState(Layer.UP, f"{tool} lets {peer} in: {line}")
-        if target not in HARMLESS and _rule_may_match_peer(
-            line, peer, port, protocol
-        ):  # DROP, REJECT, or a chain that may do so
+        # DROP, REJECT, or a chain that may do so
+        if target not in HARMLESS and _rule_may_match_peer(line, peer, port, protocol):
             return FirewallPortState(Layer.DOWN, f"{tool} blocks {peer}: {line}", commands)
     if policy != "ACCEPT":
         return FirewallPortState(Layer.DOWN, f"{tool} blocks {peer}: the policy of INPUT is {policy}", commands)

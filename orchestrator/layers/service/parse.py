@@ -107,9 +107,8 @@ def _prerequisites_state(text: str, one: ExpectedService) -> StateAndDetail:
     if one.address and not re.search(r"^(address|interface) ", text, re.MULTILINE):
         what = f"there is no interface {one.interface}" if one.interface else "no interface is in its network"
         missing.append(f"{what}, so this node cannot have the address {one.address}")
-    if _value_after_keyword(text, "no-carrier") and not _value_after_keyword(
-        text, "address"
-    ):  # where the address is, that layer says it, and the others go on
+    # where the address is, that layer says it, and the others go on
+    if _value_after_keyword(text, "no-carrier") and not _value_after_keyword(text, "address"):
         missing.append(
             f"{_value_after_keyword(text, 'no-carrier')} has no carrier, so no client would reach {one.address} here"
         )

@@ -40,9 +40,8 @@ class NodeMessageQueues:
     """Queues by node. Putting never waits."""
 
     _queues: dict[str, deque[FollowerMessage | UnparsedDrbdLine]] = field(factory=dict)
-    _answers: deque[ObserverLookReturned | CountersReturned] = field(
-        factory=deque
-    )  # at most one of each kind for every node is under way
+    # at most one of each kind for every node is under way
+    _answers: deque[ObserverLookReturned | CountersReturned] = field(factory=deque)
     _news: anyio.Event = field(factory=anyio.Event)
 
     def put_line(self, said: FollowerMessage | UnparsedDrbdLine) -> bool:

@@ -128,9 +128,8 @@ class AlertChannel:
         self._send = send
         self._clock = clock
         self._log = log
-        self.heard: set[str] = (
-            set()
-        )  # alarms, by their ids, of which something may have been taken, and the end was not
+        # alarms, by their ids, of which something may have been taken, and the end was not
+        self.heard: set[str] = set()
         self._waiting: dict[str, Alert] = {}  # by the same
         self._dropped = 0
         self._number = 0
@@ -265,9 +264,8 @@ class AlertListener:
         for channel in channels:
             if channel not in self._new:
                 channel.heard |= {alert_id(channel.cluster, one) for one in self._standing}
-                ended = [
-                    one for one in waiting[channel.name] if one.phase is AlertPhase.CLEARED
-                ]  # of what was never heard no end waits
+                # of what was never heard no end waits
+                ended = [one for one in waiting[channel.name] if one.phase is AlertPhase.CLEARED]
                 channel.heard |= {alert_id(channel.cluster, one) for one in ended}
             channel.enqueue_alerts(waiting.get(channel.name, ()))
             channel.delivered = self._on_delivered

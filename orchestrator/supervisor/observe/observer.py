@@ -415,9 +415,8 @@ class Observer:
             self.counts[counter_names.LOGGED] += 1
             self._heard.store_line(message)
         if isinstance(message, KernelTroubleLogged) or message.what == UNREADABLE:
-            self._looks.request_look(
-                message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS
-            )  # it may say the same again and again
+            # it may say the same again and again
+            self._looks.request_look(message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS)
         else:
             self._store.record_node(self._ended_units.mark_ended_units_down(self.facts.node(message.node), message))
             self._looks.request_look(message.node, CHANGE_LOOK_DELAY_SECONDS)

@@ -68,9 +68,8 @@ def install(fence, section, answers="false"):
         if answers != "false"
         else ""
     )
-    return fence.program(
-        "fence_plug", PLUG.replace('echo "$plug', waits + 'echo "$plug')
-    )  # a real agent is slower than a ping
+    # a real agent is slower than a ping
+    return fence.program("fence_plug", PLUG.replace('echo "$plug', waits + 'echo "$plug'))
 
 
 def run(fence, *words):

@@ -314,9 +314,8 @@ def test_drbd_whose_agent_fails_waits_anew_once_the_switch_answers(fence: Fence)
     until(lambda: fence.calls() >= 2)
     (fence.root / "bin/fence_test.mended").touch()
     assert drbd.wait(20) == 7
-    assert (
-        naps.read_text().split().count("0.7") == 2
-    )  # both nodes may have their switches back at one moment: the delay counts from there
+    # both nodes may have their switches back at one moment: the delay counts from there
+    assert naps.read_text().split().count("0.7") == 2
 
 
 def sees(fence: Fence, cstate: str, case: str) -> None:
