@@ -158,7 +158,7 @@ growth: $(INSTALLED) ## how time and memory grow with resources, journal, files 
 rooms: $(INSTALLED) ## which folder of the code imports which others
 	$(PY) -m tests.project.test_rooms
 
-docs: $(INSTALLED) ## draw docs/machines.md and the tables of layers from the state tables, make the schema of cluster.toml
+docs: $(INSTALLED) ## write what docs/ has from the code: diagrams, layers, metrics, and the keys and schema of cluster.toml
 	$(PY) -m orchestrator.graph >docs/machines.md
 	$(PY) -m orchestrator.config.schema >docs/cluster.schema.json
 	$(PY) -m tests.project.test_docs

@@ -129,7 +129,7 @@ def _parse_page_entries(page: str, text: str) -> Iterator[ManualEntry]:
                 (_strip_markdown(heading),),
             )
         elif _is_table_body_row(lines, number):
-            first = split_table_row(line)[0]
+            first = _split_table_row(line)[0]
             names = (_strip_markdown(first), *_strip_markdown(first).split("; "), *re.findall(r"`([^`]+)`", first))
             yield ManualEntry(
                 ManualExcerpt(page, heading, _row_as_labelled_cells(lines, number)),
@@ -202,12 +202,12 @@ def _row_as_labelled_cells(lines: list[str], number: int) -> str:
     top = number
     while lines[top - 1].startswith("|"):
         top -= 1
-    names, cells = split_table_row(lines[top]), split_table_row(lines[number])
+    names, cells = _split_table_row(lines[top]), _split_table_row(lines[number])
     return "\n\n".join(
         f"**{name}**: {cell}" if name else cell for name, cell in zip(names, cells, strict=False) if cell
     )
 
 
-def split_table_row(line: str) -> list[str]:
+def _split_table_row(line: str) -> list[str]:
     """The cells of a table's row."""
     return [cell.strip() for cell in re.split(r"(?<!\\)\|", line.strip().strip("|"))]

@@ -48,29 +48,43 @@ AGENTS_WITHOUT_POWER_OFF = {
 
 @frozen
 class FenceDeviceSection:
-    """[node.NAME.fence.device.NAME]: a further BMC or power strip. All devices of one `level` have to switch the node
-    off. If one of them fails, the next level is tried."""
+    """[node.NAME.fence.device.NAME]: A [further agent](fencing.md#several-agents-for-one-node) for a node. All devices
+    of one level have to switch the node off. If one of them fails, the next level is tried. The agent of
+    `[node.NAME.fence]` is at level 1. Profile `rhcs` has no devices."""
 
     agent: str
+    """As in `[node.NAME.fence]`. Values: a program of fence-agents."""
     options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
+    """As in `[node.NAME.fence]`. Values: table: name to text."""
     level: int = 1
+    """Lower levels are tried first. Values: 1 to 9."""
     timeout: float = 0.0
+    """As in `[node.NAME.fence]`. Values: seconds, up to 300."""
 
 
 @frozen
 class FenceSection:
-    """[node.NAME.fence]: how this node is switched off. `agent`: a program of fence-agents, `options` as its man page
-    has them.
+    """[node.NAME.fence]: How this node is switched off. For automatic fencing, both nodes need this section. If only
+    one has it, its agent is used by `orchestrate fence` and `recover-splitbrain` only, and no node is switched off
+    automatically.
 
-    `method = "manual"`: a human does it and says so with `orchestrate fence-ack NAME`. `timeout`: seconds one try may
-    take; 0: as long as the agent's own time limits allow.
+    To choose and test [the agents](fencing.md): `orchestrate explain 'fence agents'`.
     """
 
     method: str = "agent"
+    """`manual`: the other node waits until you have switched this one off and typed `orchestrate fence-ack NAME`.
+    Values: `"agent"`, `"manual"`."""
     agent: str = ""
+    """The agent, such as `fence_ipmilan` or `fence_virsh`. Required with `method = "agent"`, unless the node has
+    [devices](#nodenamefencedevicename). Values: a program of fence-agents."""
     options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
+    """The agent's STDIN PARAMETERS, as in its man page. Never shown; stored on the nodes in
+    `/etc/orchestrate/fence/NAME`, mode 0600. Values: table: name to text."""
     action: str = "off"
+    """`reboot` brings the node back without you. Values: `"off"`, `"reboot"`."""
     timeout: float = 0.0
+    """Limit for one try. 0: the agent's own limits (`delay`, `login_timeout`, `shell_timeout`, `power_timeout`,
+    `power_wait`), from its metadata and `options`, plus 10 s. Values: seconds, up to 300."""
     device: dict[str, FenceDeviceSection] = field(factory=dict)
 
     @property

@@ -1,6 +1,7 @@
 """cluster.toml as frozen values. Everything is checked before any connection is made.
 
 Raises ConfigError with one line: file, key, what was expected. Every key has a safe default or is required.
+The docstrings of sections and keys are the manual (`key_descriptions`): after a change, run `make docs`.
 """
 
 from __future__ import annotations
@@ -49,13 +50,19 @@ TOKEN_COEFFICIENT_MS = 650
 
 @frozen
 class ClusterSection:
-    """[cluster]: `accept_no_fencing` allows two Primaries without fencing, with a warning at every `up`. `profile`: of
-    the stack."""
+    """[cluster]: The cluster as a whole."""
 
     name: str
+    """The cluster's name, different for each cluster that you manage from one machine. Values: letters a to z, digits,
+    `_ . -`."""
     profile: str = "modern"
+    """`rhcs`: [cman, clvmd, rgmanager](rhcs.md) of Fedora 14 and RHEL 6. Values: `"modern"`, `"rhcs"`."""
     accept_no_fencing: bool = False
+    """Allow two Primaries without fencing, with a warning at every `up`. A lost link then becomes a split brain.
+    Required for two Primaries without a `[filesystem.NAME]`. Values: boolean."""
     journal: str = ""
+    """The journal file. Empty: `$XDG_STATE_HOME/orchestrate/NAME/journal.jsonl`; without that variable, below
+    `~/.local/state`. Values: path."""
 
     @property
     def uses_cman(self) -> bool:
@@ -65,89 +72,152 @@ class ClusterSection:
 
 @frozen
 class SshSection:
-    """[ssh]: how nodes are reached. Times in seconds. `legacy` allows the algorithms of sshd 5.3. `sudo`: `user`
-    becomes root by it."""
+    """[ssh]: How the nodes are reached: see [SSH and sudo](ssh.md). If `ssh root@NODE` works without a password, you
+    can leave this section out. If you do not write `user`, `key`, `known_hosts`, `proxy_command` or `agent`,
+    [ssh's own configuration](ssh.md#sshs-own-configuration) decides, then the default."""
 
     user: str = "root"
+    """The user that logs in. Another user needs [`sudo`](ssh.md#a-user-who-is-not-root). Values: text."""
     key: str = ""
+    """Private key file. Empty: the keys that `ssh` uses: those of the agent, then `~/.ssh/id_*`. Values: path."""
     known_hosts: str = "~/.ssh/known_hosts"
+    """The nodes' host keys. To add one, log in by hand: `ssh root@NODE`. Values: path."""
     proxy_command: str = ""
+    """Reaches sshd through a bastion: `"ssh -W %h:%p bastion"`. Values: shell command."""
     connect_timeout: float = 10.0
+    """Limit for the TCP connection or the proxy command. Values: seconds."""
     keepalive: float = 5.0
+    """How often a silent connection is tested. Values: seconds."""
     agent: bool = False
+    """`true`: with `key`, also use the other keys of the SSH agent at `$SSH_AUTH_SOCK`. If you write `false`, no agent
+    is used. Values: boolean."""
     legacy: bool = False
+    """Also offer the SHA-1 and CBC algorithms that the sshd of RHEL 5 and 6 needs. Values: boolean."""
     sudo: bool = False
+    """`true`: always use `sudo`. If you write `false`: never. Without this key, `sudo` is used if the user needs it and
+    may use it. Values: boolean."""
 
 
 @frozen
 class NodeSection:
-    """[node.NAME]: NAME is what `uname -n` says there. `replication_address` is where DRBD listens, and corosync.
-
-    `storage = false`: a third node that only votes, in corosync if there is a [filesystem.NAME], else in DRBD's quorum.
-    `legacy`: as in [ssh], for this node alone.
-    """
+    """[node.NAME]: `NAME` is what `uname -n` prints on the node. The first node is promoted first and is the source of
+    the first sync. With a `[filesystem.NAME]`, it also survives if the two lose each other
+    ([`fence_delay`](#corosync))."""
 
     address: str
+    """The address for SSH. It can be a `Host` of `~/.ssh/config`; DRBD then needs a `replication_address`. Values: name
+    or address."""
     replication_address: str = ""
+    """The address for DRBD and corosync. Empty: the same as `address`. Values: address."""
     port: int = 22
+    """The port of sshd. Values: TCP port."""
     legacy: bool = False
+    """As in `[ssh]`, for this node only. Values: boolean."""
     storage: bool = True
+    """`false`: the node [only votes](tie-breaker.md#a-third-node-that-votes). Three nodes with storage have
+    [three copies](three-copies.md). Values: boolean."""
     fence: FenceSection | None = None
 
 
 @frozen
 class ResyncSection:
-    """[resource.NAME.resync]: `c_plan_ahead` in 0.1 s (0: fixed `rate`); rates per second, K, M or G bytes.
+    """[resource.NAME.resync]: How fast DRBD resyncs. Its own dynamic rate starts at some 200 KiB/s, so these defaults
+    are higher, and fit a LAN.
 
-    DRBD's own dynamic rate starts at some 200 KiB/s (measured): the defaults here let a LAN be used.
+    K, M and G are KiB, MiB and GiB. Without a letter, DRBD counts KiB for the rates, and sectors of 512 bytes for
+    `c_fill_target`.
     """
 
     c_plan_ahead: int = 20
+    """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0.1 s, 0 to 300."""
     rate: str = "100M"
+    """`resync-rate`: the fixed rate, or the controller's first. Values: per second, 1K to 4G."""
     c_max_rate: str = "700M"
+    """The highest rate. Values: per second, 250K to 4G."""
     c_min_rate: str = "10M"
+    """The rate while applications write. Values: per second, 0 to 4G."""
     c_fill_target: str = "1M"
+    """How much may be in flight. Values: 0 to 512M."""
     max_buffers: int = 8000
+    """Buffers of the receiving node. Values: pages, 32 to 131072."""
 
 
 @frozen
 class VolumeSection:
-    """[resource.NAME.volume.N]: a further volume, from 1 up. `meta_disk`: "/dev/vg0/md" or "/dev/sdc[0]", if the
-    metadata is not on the disk itself."""
+    """[resource.NAME.volume.N]: A further volume of the resource, with N from 1 up: `[resource.r0.volume.1]`. All
+    volumes connect, become Primary and go down together.
+
+    `orchestrate` creates metadata only at the end of a disk. For another place, type `orchestrate up`, which writes
+    DRBD's configuration and refuses the rest. Then type `drbdadm create-md NAME/N` on both nodes (the first volume is
+    0), and `up` again.
+    """
 
     minor: int
+    """N of `/dev/drbdN`; different for each volume. Values: number."""
     disk: str = ""
+    """The backing device on both nodes. Values: path below /dev."""
     disks: dict[str, str] = Factory(dict)
+    """The backing device of a node on which it differs from `disk`. Values: table: node to path."""
     meta_disk: str = ""
+    """As in `[resource.NAME]`. Values: path below /dev."""
 
 
 @frozen
 class ResourceSection:
-    """[resource.NAME]: `disk` for all nodes or `disks` by node; `primaries` 0, 1 or 2; deadlines in seconds. `disk`,
-    `disks`, `minor` and `meta_disk` are those of volume 0. `quorum`: "" is "majority" with three nodes, else "off"."""
+    """[resource.NAME]: A DRBD resource. `disk`, `disks`, `minor` and `meta_disk` are those of its volume 0. For a
+    resource that [runs already](adopting.md), the section may be empty."""
 
     disk: str = ""
+    """The backing device on both nodes. Values: path below /dev."""
     disks: dict[str, str] = Factory(dict)
+    """The backing device of a node on which it differs from `disk`. Values: table: node to path."""
     minor: int = 0
+    """N of `/dev/drbdN`; different for each resource. Values: number."""
     port: int = 7789
+    """The port for replication; different for each resource. Values: TCP port."""
     primaries: int = 2
+    """How many nodes `up` makes Primary. 2 needs protocol C, and either a `[filesystem.NAME]` with fencing or
+    `accept_no_fencing`. Values: 0, 1, 2."""
     protocol: str = "C"
+    """As in drbd.conf(5). Values: `"A"`, `"B"`, `"C"`."""
     skip_initial_sync: bool = False
+    """Skip the first copy. `up` first reads both disks to the end: they have to be all zeros. Values: boolean."""
     shared_secret: str = field(default="", repr=False)
+    """DRBD's password between the nodes (cram-hmac-alg sha1), which `up` writes on both. Never shown or logged.
+    Values: up to 63 bytes (DRBD 8.4: 64)."""
     verify_alg: str = ""
+    """The checksum that [`orchestrate verify`](commands.md#verify) requires. `"crc32c"` is fast. Values: as in
+    drbd.conf(5), up to 63 characters."""
     after_sb_0pri: str = "disconnect"
+    """What DRBD does after a split brain if no node is Primary. Values: a policy of drbd.conf(5), except those that
+    name one side (`discard-local`)."""
     after_sb_1pri: str = "disconnect"
+    """What DRBD does after a split brain if one node is Primary. Values: a policy of drbd.conf(5)."""
     after_sb_2pri: str = "disconnect"
+    """What DRBD does after a split brain if both nodes are Primary. Values: a policy of drbd.conf(5)."""
     accept_auto_discard: bool = False
+    """Required by any `after_sb_` policy except `disconnect`, because DRBD then discards data without asking.
+    Values: boolean."""
     connect_deadline: float = 60.0
+    """How long `up` waits for the nodes to connect. Values: seconds."""
     stall_after: float = 60.0
+    """A resync without progress for so long is SyncStalled. Values: seconds."""
     manage_firewall: bool = True
+    """Open the [firewall](firewalls.md) for the other node. Values: boolean."""
     ping_timeout: int = 5
+    """DRBD's `ping-timeout`. With fencing or a tie-breaker, `up` raises it to
+    [at least 20](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: 0.1 s."""
     resync: ResyncSection = Factory(ResyncSection)
     meta_disk: str = ""
+    """Where the metadata is, if not at the end of the disk: `"/dev/vg0/md"`, or with an index `"/dev/sdc[0]"`.
+    Values: path below /dev."""
     volume: dict[str, VolumeSection] = Factory(dict)
     quorum: str = ""
+    """DRBD 9: only the majority of the nodes writes. Empty: `"majority"` with a
+    [tie-breaker](tie-breaker.md#a-third-node-that-votes) or [three copies](three-copies.md), else `"off"`.
+    Values: `"majority"`, `"off"`."""
     on_no_quorum: str = "io-error"
+    """DRBD 9: what becomes of writes [without quorum](tie-breaker.md#quorum). Values: `"io-error"`, `"suspend-io"`."""
 
 
 @frozen

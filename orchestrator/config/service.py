@@ -22,22 +22,37 @@ FILE_SYSTEMS = ("ext4", "xfs", "btrfs")
 
 @frozen
 class ServiceSection:
-    """[service.NAME]: what moves with the Primary role of one resource. `type`: the file system that is made on a blank
-    disk; what is there is used as it is. `prefer`: where it starts if it runs nowhere. `vg`: a volume group on DRBD's
-    device; `lv`: its volume to mount. `address_first`: the units listen on the address, so it has to be there before
-    they start."""
+    """[service.NAME]: What [one node serves](services.md), and the other one takes over. `NAME` has at most 30
+    characters: letters, digits, `_`, `-`. For its resource, the default of `primaries` is 1. Each service needs a
+    resource of its own, and `mount` or `units`."""
 
     resource: str
+    """The service runs where this resource is Primary. Values: a [resource.NAME]."""
     mount: str = ""
+    """Where its file system is mounted. Delete its line from `/etc/fstab`. Values: absolute path."""
     address: str = ""
+    """The address that moves with the service. The neighbours are told. Values: address/prefix, IPv4 or IPv6."""
     units: list[str] = Factory(list)
+    """Started in this order, stopped in reverse. Without an ending, `.service` is meant.
+    [Some names differ](layers.md#packages-and-units-of-each-distribution) between distributions. Values: systemd
+    units."""
     prefer: str = ""
+    """Where it starts if it runs nowhere. Empty: the first node. Values: node name."""
     options: str = ""
+    """As in mount(8). Values: mount options."""
     type: str = "ext4"
+    """The file system that `up` makes on a blank disk. One that is there is used as it is.
+    Values: `"ext4"`, `"xfs"`, `"btrfs"`."""
     interface: str = ""
+    """The interface for the address. Empty: the one whose network it is in. Values: network interface."""
     vg: str = ""
+    """A group that lies [on DRBD's device](services.md#lvm-above-drbd). All its volumes are active where the service
+    runs. Values: volume group."""
     lv: str = ""
+    """The volume of `vg` that is mounted on `mount`. Values: logical volume."""
     address_first: bool = False
+    """Add the address before the units start, for [programs that listen on it](services.md#the-address).
+    Values: boolean."""
     check: CheckSection = Factory(CheckSection)
 
     def device_to_mount(self, minor: int) -> str:

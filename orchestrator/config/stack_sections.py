@@ -55,62 +55,89 @@ CLUSTERINGS = ("plain", "ctdb", "none")
 
 @frozen
 class CorosyncSection:
-    """[corosync]: times in milliseconds. `fence_delay`: seconds the other nodes wait before they shoot the first of the
-    file."""
+    """[corosync]: The membership of a cluster with a `[filesystem.NAME]`."""
 
     token: int = 3000
+    """A node that is silent for 2.2 times as long is fenced. Raise it if
+    [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: milliseconds, 300 to 60000."""
     port: int = 5405
+    """The port of corosync on the replication addresses. Values: UDP port."""
     fence_delay: float = 10.0
+    """How long the other nodes wait before they fence the first one with storage, unless its power switch says that it
+    is off. Values: seconds, 0 to 60."""
 
 
 @frozen
 class FilesystemSection:
-    """[filesystem.NAME]: a GFS2 on a logical volume of a shared volume group on one DRBD resource.
-
-    `size`: of the volume, as 20G or 100%FREE; it grows when the former does. `journal`: MiB for each node's journal, 8
-    or more.
-    """
+    """[filesystem.NAME]: A GFS2 on a logical volume, in a shared volume group, on a DRBD resource. `NAME` has at most
+    30 characters: small letters, digits, `_`. The cluster's name may then have at most 32: letters, digits, `_`, `-`.
+    Do not change either name later, because GFS2 stores both."""
 
     resource: str
+    """The resource below it. Each resource has at most one file system. Values: a [resource.NAME]."""
     mount: str
+    """Where it is mounted. `up` makes the folder if necessary, [protects it](layers.md#the-mount-point-of-a-gfs2), and
+    adds a `noauto` line to `/etc/fstab`. Values: absolute path."""
     vg: str = ""
+    """Volume group. Empty: `vg_NAME`. Values: name, up to 59 characters."""
     lv: str = ""
+    """Logical volume. Empty: `NAME`. Values: name; not one that LVM reserves (`snapshot...`, `pvmove...`,
+    `..._mlog`)."""
     size: str = "100%FREE"
+    """The size of the volume. A size in M, G or T can be [raised later](growing.md). Values: such as `"20G"` or
+    `"50%VG"`."""
     options: str = "noatime"
+    """As in mount(8) and gfs2(5). Values: mount options."""
     journal: int = 32
+    """The size of each node's journal, when the file system is made. Values: MiB, 8 to 1024."""
 
 
 @frozen
 class ShareSection:
-    """[share.NAME]: what Samba serves: a folder of a file system. `options`: more lines for smb.conf."""
+    """[share.NAME]: A folder of a file system that Samba serves as `NAME`."""
 
     filesystem: str
+    """The file system that has the folder. Values: a [filesystem.NAME]."""
     path: str = ""
+    """A folder that you make. Empty: the whole file system. Values: path inside it."""
     options: dict[str, str] = field(factory=dict)
+    """More lines of smb.conf(5). Unless they forbid it, every user whom Samba lets in can write. Values: table: option
+    to text."""
 
 
 @frozen
 class SambaSection:
-    """[samba]: `clustering`: "ctdb" shares locks between the nodes' smbd; "plain" does not, and says so; "none": no
-    Samba.
+    """[samba]: The Samba that serves each `[share.NAME]`.
 
-    `serve_on`: nodes that run smbd; empty: all that have the file systems. One node only is safe without ctdb.
+    With `ctdb`, each share needs Samba's module `fileid`, so that a file has the same lock on both nodes. Whenever `up`
+    starts smbd, it adds the module to all shares, also to those in your smb.conf, through
+    `/etc/samba/orchestrate.modules.conf`. `orchestrate check` names the shares that lack it.
     """
 
     clustering: str = "plain"
+    """`ctdb`: the nodes' smbd share their locks; you write ctdb's own files (`/etc/ctdb/nodes`, recovery lock).
+    `plain`: [they do not](hazards.md#two-plain-smbd-on-one-gfs2). `none`: no Samba.
+    Values: `"plain"`, `"ctdb"`, `"none"`."""
     serve_on: list[str] = field(factory=list)
+    """The nodes that run smbd. Empty: both, which is safe only with `ctdb`. With `plain`, name one. Values: node
+    names."""
     smb_conf: str = "/etc/samba/smb.conf"
+    """Your own file. `up` adds `include = /etc/samba/orchestrate.conf` at its end, and keeps the old file as `.before`.
+    Values: path on the nodes."""
 
 
 @frozen
 class NfsSection:
-    """[nfs]: `node`: the node that runs the NFS server; "" for none. Its exports are in /etc/exports there.
+    """[nfs]: An NFS server on the file systems.
 
-    One node only: with GFS2 below, two servers do not know each other's locks and clients (Red Hat's documentation of
-    GFS2).
+    Write the exports yourself, in `/etc/exports` of that node. GFS2 needs a number:
+    `/srv/data 192.0.2.0/24(rw,fsid=1)`. Do not write the same files through NFS and Samba, because they do not share
+    their locks either.
     """
 
     node: str = ""
+    """The only node that runs the NFS server, because two on one GFS2 do not share their locks and clients. Empty:
+    none. Values: node name."""
 
 
 def lvm_size_in_bytes(size: str) -> int | None:

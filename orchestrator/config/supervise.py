@@ -23,76 +23,106 @@ ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-
 
 @frozen
 class AlertsSection:
-    """[supervise.alerts]: `command` gets an alert as JSON on stdin; `webhook` is a URL it is posted to, signed with
-    what `webhook_secret_file` holds; `mail_to` goes through the machine's own sendmail. An alert that stays is told
-    again every `repeat` seconds (0: once)."""
+    """[supervise.alerts]: Where `supervise` sends its [alarms](alarms.md#how-they-are-sent). You can set several
+    ways."""
 
     command: tuple[str, ...] = ()
+    """A program that gets the alerts as [JSON](alarms.md#the-document) on stdin. Values: words."""
     webhook: str = field(default="", repr=False)  # its path is often a password
+    """Gets the same JSON by POST. The URL is never shown, because its path is often a password. Values: URL."""
     webhook_secret_file: str = ""
+    """The secret that [signs each POST](alarms.md#the-webhooks-signature). Empty: unsigned. Values: path."""
     mail_to: tuple[str, ...] = ()
+    """Sent with the machine's own sendmail. Values: mail addresses."""
     mail_from: str = "orchestrate"
+    """The sender. Values: mail address."""
     repeat: float = 14400.0
+    """How often an alarm that stays is sent again. 0: once only. Values: seconds."""
 
 
 @frozen
 class NamesSection:
-    """[supervise.names]: one name whose addresses are those of the healthy nodes.
-
-    `backend`: "dns" (RFC 2136 to `server`, `port`, signed with the TSIG key `key_name` from `key_file`), "exec"
-    (`command`, with the records as JSON on stdin), "hosts" (`file`), or "" for none. `addresses`: node to the address
-    clients use, where it is not `[node.X] address`. A node whose one-minute load per core is above `load_high` (0:
-    never) or that has more than `sessions_high` SMB sessions is left out until it is below the `_low` ones.
-    `keep_last`: the last one stays, healthy or not.
-    """
+    """[supervise.names]: A [DNS name](names.md) that leads to the nodes that serve. A key that is marked dns, exec or
+    hosts is for that `backend`."""
 
     backend: str = ""
+    """Where the name is published. Empty: nowhere. Values: `"dns"`, `"exec"`, `"hosts"`."""
     name: str = ""
+    """The name that clients use. Values: name."""
     zone: str = ""
+    """dns: the zone of the name. Values: name."""
     server: str = ""
+    """dns: the zone's primary server. Values: name or address."""
     port: int = 53
+    """dns: the port of `server`. Values: TCP port."""
     key_name: str = ""
+    """dns: the name of the TSIG key, exactly as on the server. Empty: unsigned. Values: name."""
     key_file: str = ""
+    """dns: the key's secret, as `tsig-keygen` or `keymgr -t` wrote it, or the base64 alone. Read again for every
+    update. Values: path."""
     key_algorithm: str = "hmac-sha256"
+    """dns: the algorithm of the key. Values: `hmac-sha224`, `-sha256`, `-sha384`, `-sha512`, `-sha1`, `-md5`."""
     ttl: int = 10
+    """dns: how long clients may remember an answer. Values: seconds, 0 to 86400."""
     timeout: float = 2.0
+    """Limit for one attempt. Values: seconds, 0.1 to 60."""
     command: tuple[str, ...] = ()
+    """exec: runs in the folder of cluster.toml, with the records as JSON on stdin. Values: words."""
     file: str = ""
+    """hosts: `/etc/hosts`, or a file for dnsmasq's `addn-hosts`. Values: path."""
     addresses: dict[str, tuple[str, ...]] = Factory(dict)
+    """Where clients reach a node, IPv4 and IPv6. Without it, the node's `address`, which has to be an IP address.
+    Values: table: node to list of addresses."""
     load_high: float = 0.0
+    """A node above this load is left out. 0: never. Values: load average (1 min) for each core."""
     load_low: float = 0.0
+    """A node that is left out comes back below this load. Required with `load_high`. Values: load average (1 min) for
+    each core."""
     sessions_high: int = 0
+    """A node with more sessions is left out. 0: never. Values: SMB sessions."""
     sessions_low: int = 0
+    """A node that is left out comes back with fewer sessions than this. Required with `sessions_high`. Values: SMB
+    sessions."""
     keep_last: bool = True
+    """If no node serves, the last one stays published. `false`: the name then has no address. Values: boolean."""
 
 
 @frozen
 class PageSection:
-    """[supervise.page]: who may see the page from other machines. `token_file` holds the password that it asks for;
-    `certificate` and `key` are PEM files for TLS, on the whole port (`key` may be in `certificate`)."""
+    """[supervise.page]: Who may see the [page](supervise.md#the-page) from other machines. That needs `token_file`,
+    `certificate`, and another `listen` in `[supervise]`. The files are read for each request, so a renewed certificate
+    is used at once."""
 
     token_file: str = ""
+    """Holds the password that the page asks for, of at least 12 characters. Then it is asked for on this machine, too.
+    Values: path."""
     certificate: str = ""
+    """PEM file with the certificate for TLS. Then the whole port speaks TLS, also for `/metrics`. Values: path."""
     key: str = ""
+    """PEM file with the certificate's key. Empty: it is in `certificate`. Values: path."""
 
 
 @frozen
 class SuperviseSection:
-    """[supervise]: `policy` for everything, `resources` and `layers` by name where they differ.
-
-    `sweep`: how often a node's own follower compares what announces nothing. `look_every`: a full look, though nothing
-    has happened. `flaps` repairs of one thing within `flap_window` are enough: then it waits for a human. `listen`:
-    address:port of the page, /metrics, /healthz and /readyz ("" for none).
-    """
+    """[supervise]: What [`orchestrate supervise`](supervise.md) may do."""
 
     policy: str = "repair"
+    """`observe`: raise alarms, repair nothing. `off`: not even alarms. Values: `"repair"`, `"observe"`, `"off"`."""
     resources: dict[str, str] = Factory(dict)
+    """Where a resource differs from `policy`. Values: table: resource to policy."""
     layers: dict[str, str] = Factory(dict)
+    """Where a [layer](layers.md) differs: `samba`, `"mount data"`. Values: table: layer to policy."""
     sweep: float = 1.0
+    """How often a node compares its processes, mounts and locks. Values: seconds, 0.2 to 5."""
     look_every: float = 300.0
+    """How often each node is looked at in full, even if nothing has changed. Values: seconds, from 5."""
     flaps: int = 3
+    """After so many equal repairs within `flap_window`, it gives up and raises `flapping`. Values: number, from 1."""
     flap_window: float = 600.0
+    """The time within which `flaps` are counted. Values: seconds, from 1."""
     listen: str = "127.0.0.1:9943"
+    """Where the [page](supervise.md#the-page) and [metrics](metrics.md) are served. Empty: no port.
+    Values: address:port."""
     alerts: AlertsSection = Factory(AlertsSection)
     names: NamesSection = Factory(NamesSection)
     page: PageSection = Factory(PageSection)

@@ -1,22 +1,25 @@
 """The pages say what the program knows: keys, rules, commands, exit codes, and every place an error message points to.
 
-`python -m tests.project.test_docs` writes the tables of layers again (part of `make docs`).
+`python -m tests.project.test_docs` writes the tables of layers and of keys again (part of `make docs`).
 """
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
 import click
 import pytest
-from attrs import fields
+from attrs import NOTHING, fields, frozen
 
 from orchestrator import config
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
 from orchestrator.config import supervise as supervise_config
+from orchestrator.config.key_descriptions import describe_section
+from orchestrator.config.section_types import section_classes_by_heading
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.model import distributions
 from states.model.goal import RefusalKind
@@ -49,6 +52,7 @@ SECTIONS = {
     service_config.ServiceSection: "[service.NAME]",
 }
 SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
+LIST_OF_KEYS = re.compile(r"(^<!-- keys: .*? -->\n)(.*)", re.MULTILINE | re.DOTALL)
 TABLE_OF_NAMES = re.compile(r"(?<=^<!-- names -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
 TABLE_OF_LAYERS = re.compile(r"(?<=^<!-- layers -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
 
@@ -83,13 +87,49 @@ def default_words(value: object) -> str:
 @pytest.mark.parametrize("kind", SECTIONS, ids=lambda kind: kind.__name__)
 def test_every_key_is_described_with_its_default(kind: type) -> None:
     rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]+) \|", section("configuration.md", SECTIONS[kind]), re.MULTILINE))
-    sections = ("resync", "fence", "alerts", "names", "page", "volume", "check")  # of their own
+    sections = ("resync", "fence", "alerts", "names", "page", "volume", "check", "device")  # of their own
     known = [one for one in fields(kind) if one.name not in sections]
     assert list(rows) == [one.name for one in known]
     for one in known:
         simple = one.default is None or isinstance(one.default, str | int | float)
         if simple:
             assert rows[one.name].strip() == default_words(one.default), one.name
+
+
+def key_tables() -> str:
+    """Every section of cluster.toml with its keys, from the docstrings of the classes."""
+    lines = []
+    for one in map(describe_section, section_classes_by_heading().values()):
+        lines += ["", f"## {one.heading}", "", one.text, ""]
+        lines += ["| key | default | unit, values | meaning |", "|---|---|---|---|"]
+        for name, key in one.keys.items():
+            default = "required" if key.default is NOTHING else f"`{json.dumps(key.default)}`"
+            lines.append(f"| `{name}` | {default} | {key.values} | {key.meaning} |")
+    return "\n".join(lines) + "\n"
+
+
+def test_the_list_of_keys_is_the_docstrings() -> None:
+    ((_, listed),) = LIST_OF_KEYS.findall((DOCS / "configuration.md").read_text())
+    assert listed == key_tables(), "docs/configuration.md is old: make docs"
+
+
+def test_each_section_names_its_own_heading() -> None:
+    for heading, kind in section_classes_by_heading().items():
+        assert describe_section(kind).heading == heading.replace("volume.NAME", "volume.N")
+
+
+@frozen
+class HalfDescribedSection:
+    """[half]: A section for a test."""
+
+    described: int = 1
+    """How many. Values: number."""
+    forgotten: int = 2
+
+
+def test_a_key_without_a_description_is_named() -> None:
+    with pytest.raises(ValueError, match=r"HalfDescribedSection\.forgotten needs a docstring"):
+        describe_section(HalfDescribedSection)
 
 
 def test_the_examples_are_good_configurations(tmp_path: Path) -> None:
@@ -141,6 +181,11 @@ def test_every_link_leads_somewhere(page: Path) -> None:
         assert not anchor or anchor in anchors(there), target
 
 
+def test_the_index_lists_every_page() -> None:
+    listed = set(re.findall(r"\]\(([\w/-]+\.md)", (DOCS / "index.md").read_text()))
+    assert {page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md")} - listed == {"index.md"}
+
+
 def test_every_command_and_option_is_described() -> None:
     assert set(re.findall(r"^## ([a-z-]+)$", (DOCS / "commands.md").read_text(), re.MULTILINE)) == set(COMMANDS)
     for name in COMMANDS:
@@ -161,7 +206,7 @@ PAGES_OF_LAYERS = {"layers.md": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS), "rhcs.md"
 
 def layer_table(specs: tuple[LayerSpec, ...]) -> str:
     """Every layer above DRBD, from the data."""
-    rows = ["\n| layer | needs | to start it | to stop it | |\n|---|---|---|---|---|\n"]
+    rows = ["\n| layer | needs | to start it | to stop it | time limit | |\n|---|---|---|---|---|---|\n"]
     for one in specs:
         about = [
             ("each file system", one.volume),
@@ -179,6 +224,7 @@ def layer_table(specs: tuple[LayerSpec, ...]) -> str:
             ", ".join(one.needs) or "-",
             one.start or "-",
             one.stop or "stays",
+            f"{one.deadline:g} s",
             ", ".join(text for text, holds in about if holds),
         ]
         rows.append(f"| {' | '.join(cells)} |\n")
@@ -207,6 +253,18 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     assert [one for one in snippets if not any(one in path.read_text() for path in paths)] == []
 
 
+def test_the_files_for_a_kind_of_step_are_those_that_name_the_example() -> None:
+    walk = section("architecture.md", "Adding a kind of step")
+    listed = re.findall(r"^\d\. `([\w/.]+)`", walk, re.MULTILINE)
+    files = [
+        path for top in ("states", "orchestrator") for end in ("py", "sh") for path in (ROOT / top).rglob(f"*.{end}")
+    ]
+    naming = [path.relative_to(ROOT).as_posix() for path in files if "note_alone" in path.read_text().lower()]
+    assert sorted(listed) == sorted(naming)
+    assert len(listed) == 6
+    assert "**six files**" in walk
+
+
 def names_table() -> str:
     """What each distribution calls the packages and units, as the page shows it."""
     rows = [("to install them", *distributions.INSTALL_COMMANDS)]
@@ -228,5 +286,7 @@ if __name__ == "__main__":
     for name, specs in PAGES_OF_LAYERS.items():
         page = DOCS / name
         page.write_text(TABLE_OF_LAYERS.sub(layer_table(specs).replace("\\", r"\\"), page.read_text()))
+    keys = DOCS / "configuration.md"
+    keys.write_text(LIST_OF_KEYS.sub(lambda found: found[1] + key_tables(), keys.read_text()))
     layers = DOCS / "layers.md"
     layers.write_text(TABLE_OF_NAMES.sub(names_table(), layers.read_text()))
