@@ -322,13 +322,21 @@ def _classify_path_on_one_side(
                 if twin.path in here.by_path
                 else (FileChangeKind.RENAMED, here.node, twin.path)
             )
-        if mover is there:
+        if mover is there and not _may_have_changed_inode(entry, twin, here):
             return FileChangeKind.DELETED, there.node, ""
     if here.was_written(entry.path):
         return FileChangeKind.CREATED, here.node, ""
     if exact and entry.is_traceable_by_blocks and not may_be_there and not has_dirty_block(entry.blocks, here.marked):
         return FileChangeKind.DELETED, there.node, ""
     return FileChangeKind.ONLY, here.node, ""
+
+
+def _may_have_changed_inode(entry: FileEntry, twin: FileEntry, here: _IndexedTree) -> bool:
+    """Whether this side may have changed the file, too, before the other side's later change made that one look like
+    the only one. Where inodes share a block, only another mode or owner shows it."""
+    if entry.own is not None:
+        return entry.path in here.inode
+    return (entry.mode, entry.owner) != (twin.mode, twin.owner)
 
 
 def _side_that_renamed(

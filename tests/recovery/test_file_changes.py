@@ -7,7 +7,7 @@ import re
 import time
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.file_changes import (
@@ -47,6 +47,14 @@ def seen(*ops: tuple[int, str, str, str], exact: bool = True) -> dict[str, tuple
         (((0, "delete", "x/a", ""),), {"x/a": (FileChangeKind.DELETED, V, "")}),
         (((0, "delete", "a", ""), (1, "write", "a", "")), {"a": (FileChangeKind.CREATED, S, "")}),
         (((0, "rename", "a", "y/d"),), {"y/d": (FileChangeKind.RENAMED, V, "a")}),
+        (
+            ((0, "chmod", "a", ""), (1, "rename", "a", "d")),
+            {"a": (FileChangeKind.CREATED, V, ""), "d": (FileChangeKind.RENAMED, S, "a")},
+        ),
+        (
+            ((0, "rename", "a", "d"), (1, "rename", "a", "e")),
+            {"d": (FileChangeKind.CREATED, V, ""), "e": (FileChangeKind.RENAMED, S, "d")},
+        ),
         (((0, "folder", "x", "z"),), {f"z/{name}": (FileChangeKind.RENAMED, V, f"x/{name}") for name in "abc"}),
         (
             ((1, "folder", "x", "z"), (1, "write", "z/a", "")),
@@ -120,6 +128,19 @@ def test_a_file_that_one_side_renamed_and_the_other_one_changed_is_saved() -> No
         "", NodeFileTree(V, [renamed]), NodeFileTree(S, [changed], Extents(((50, 1),))), exact=True
     )
     assert [one.path for one in FileReport(V, S, found).changes_to_save()] == ["new"]
+
+
+@pytest.mark.parametrize(
+    ("mode", "owner", "saved"), [("600", "0:0", ["old"]), ("644", "7:7", ["old"]), ("644", "0:0", [])]
+)
+def test_a_mode_or_owner_is_saved_although_the_other_side_renamed_the_file_later(
+    mode: str, owner: str, saved: list[str]
+) -> None:
+    """On ext4 and XFS no block tells which side has changed them."""
+    mine = FileEntry("old", "f", 12, 5, 100, 200, mode, owner, blocks=((50, 2),))
+    renamed = FileEntry("new", "f", 12, 5, 100, 300, "644", "0:0", blocks=((50, 2),))
+    found = classify_file_changes("", NodeFileTree(V, [mine]), NodeFileTree(S, [renamed]), exact=True)
+    assert [one.path for one in FileReport(V, S, found).changes_to_save()] == saved
 
 
 def test_of_a_folder_that_was_renamed_the_names_are_enough() -> None:
@@ -202,6 +223,20 @@ def touched(side: Copy, path: str) -> bool:
 
 @STEADY
 @given(operations)
+@example(
+    [
+        (1, "folder", "x", "z"),
+        (0, "chmod", "x/a", "y/d"),
+        (0, "folder", "x", "x"),
+        (0, "write", "z/d", "y/d"),
+        (1, "write", "d", "x/d"),
+        (1, "create", "x/e", "x/e"),
+        (1, "chmod", "x/a", "x/e"),
+        (1, "chmod", "z/a", "x/b"),
+        (0, "create", "y/b", "a"),
+        (1, "create", "z/b", "x/d"),
+    ]
+)
 def test_nothing_of_the_victims_is_forgotten(ops: list[tuple[int, str, str, str]]) -> None:
     victim, survivor = apart(ops)
     report = FileReport(V, S, classify_file_changes("", victim.side(), survivor.side(), exact=True))
