@@ -9,6 +9,7 @@ from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, Situation, node, pair, read_facts, situations
 from fixtures.situations.check import RULES, SIDE, TOGETHER, impossible
+from fixtures.situations.third_node import expand_third_node
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Node
 
@@ -189,6 +190,12 @@ def test_each_resource_is_judged() -> None:
         tomllib.loads('like = "attached"\n[second]\nlike = "attached"\n[second.side.linux-nas02]\nholders = ["dm-0"]')
     )
     assert [(each.rule, each.where) for each in impossible(facts)] == [("one-holder", "r1 on linux-nas02")]
+
+
+def test_each_two_of_three_copies_are_judged() -> None:
+    said = 'third = "copy"\n[side.linux-nas03]\nto.linux-nas02 = {peer_role = "Primary"}'
+    found = impossible(read_facts(expand_third_node(tomllib.loads(said))))
+    assert [(each.rule, each.where) for each in found] == [("peer-role-agrees", "linux-nas02, linux-nas03")]
 
 
 def test_it_takes_a_pair() -> None:

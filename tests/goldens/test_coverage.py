@@ -6,14 +6,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum
 
+from attrs import evolve
+
 from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
+from states.machines import degraded, failover, tie_breaker
 from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
-from states.model.goal import FreshFactsNeeded, Waiting
+from states.model.goal import FreshFactsNeeded, ReadySteps, Waiting
 from states.model.state_enums import Direction, DiskContents, DiskState, Layer, Resource
 from states.model.step_kinds import Action
 from states.planning.decide import decide
@@ -34,7 +37,8 @@ ROWS_NEVER_TAKEN = {
     "take_down_unconfigured",
     "take_down_inconsistent",
 }
-RULES_NEVER_REFUSED = {"primary-first"}  # situations have two copies: see tests/recovery/test_three_copies.py
+FAILOVER_ROWS_NEVER_PLANNED = {failover.FENCE_STUCK}  # a plan does not expect that a fenced node stops answering
+RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/recovery/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
 STEPS_NEVER_PLANNED = {
     Action.VERIFY,
@@ -46,8 +50,6 @@ STEPS_NEVER_PLANNED = {
     Action.RECORD_SERVICE,
     Action.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
     Action.COPY_GROWTH,  # tests/drbd/test_adjust_steps.py
-    Action.TIE,
-    Action.UNTIE,  # of a third node: tests/states/test_tie_breaker.py
 }
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
@@ -100,6 +102,22 @@ def test_there_are_many() -> None:
 def test_every_planned_row_is_taken() -> None:
     taken = {event for each in ALL for event in events(each)}
     assert uncovered({row.event for row in PLANNED}, taken, "rows") == ROWS_NEVER_TAKEN
+
+
+def test_every_row_of_the_tie_breaker_the_failover_and_a_lone_side_is_in_a_plan() -> None:
+    """Steps are told by their rows, because two rows of the failover have one event."""
+    items = [item for each in ALL for item in planned(each).items]
+    taken = {item.step.row for item in items if item.step}
+    awaited = {item.waiting.event for item in items if item.waiting}
+    rows = (*tie_breaker.TABLE, *failover.TABLE, *degraded.TABLE)
+    assert {row for row in rows if row not in taken and row.event not in awaited} == FAILOVER_ROWS_NEVER_PLANNED
+
+
+def test_a_node_that_cannot_stop_is_fenced_if_an_agent_may_be_used() -> None:
+    (stuck,) = (each for each in ALL if each.name == "service-stop-failed")
+    answer = decide(evolve(stuck.goal, fences=True, degraded=True), stuck.facts, stuck.ledger)
+    assert isinstance(answer, ReadySteps)
+    assert [(step.row, step.says) for step in answer.steps if step.resource] == [(failover.FENCE_STUCK, NAMES[0])]
 
 
 def test_every_state_is_a_start_in_both_directions() -> None:

@@ -55,7 +55,8 @@ def expect(facts: ClusterFacts, item: PlanItem, situation: Situation) -> Cluster
         return facts_after_event(
             facts, Waiting(item.key.split(":")[0], "", None, "", (rest.split(" is ")[0],), layer), None
         )
-    return facts_after_event(facts, Waiting(item.key.split(":")[0], "", None, wanted.name, wanted.nodes), wanted)
+    assert item.waiting is not None
+    return facts_after_event(facts, item.waiting, wanted)
 
 
 LONG = 60

@@ -41,7 +41,7 @@ def shown(situation: Situation) -> PublishedPicture:
     )
     alarms = cluster_alarms(RunState(goal, facts), frozenset(), frozenset())
     picture = ClusterSnapshot("nas", 100.0, goal, facts, machines, alarms=alarms)
-    voters = goal.stack.voters if goal.stack is not None else ()
+    voters = {*(goal.stack.voters if goal.stack is not None else ()), *(one.tie_breaker for one in goal.resources)}
     config = Config(
         ClusterSection("nas"),
         {node.name: NodeSection("192.0.2.1", storage=node.name not in voters) for node in facts.nodes},
