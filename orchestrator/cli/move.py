@@ -105,11 +105,13 @@ def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: boo
     with open_journal_and_screen(obj, config, quiet=quiet, kind=DowntimeMeasuringScreen) as (journal, screen):
         assert isinstance(screen, DowntimeMeasuringScreen)  # noqa: S101 - narrows the type
         try:
-            _, _, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
+            reached, _, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
         except RefusedError as error:
             if screen.began is not None:  # else no stop was sent
                 _roll_back_failed_move(config, service, (here, there), error, journal, screen)
             raise
+    for warning in () if quiet else reached.warnings:
+        click.echo(f"warning: {warning}", err=True)
     pause = None if screen.began is None else round(screen.ended - screen.began, 1)
     if as_json:
         click.echo(json.dumps({"service": service, "node": there, "steps_sent": sent, "pause_seconds": pause}))

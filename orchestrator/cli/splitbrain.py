@@ -120,8 +120,9 @@ def archive_summary_lines(archive: Archive) -> Iterator[str]:
         f"  saved          {saved.block_count} blocks ({format_size(manifest.saved_bytes / 1024)}) in "
         f"{len(saved.runs)} runs"
     )
-    yield from _side_summary_lines("victim", manifest.victim, manifest.covers_whole_disk)
-    yield from _side_summary_lines("survivor", manifest.survivor, manifest.covers_whole_disk)
+    crashed = bool(manifest.victim.inflated or manifest.survivor.inflated)
+    yield from _side_summary_lines("victim", manifest.victim, manifest.covers_whole_disk, crashed)
+    yield from _side_summary_lines("survivor", manifest.survivor, manifest.covers_whole_disk, crashed)
     both = manifest.victim.extents & manifest.survivor.extents
     yield f"  both changed   {both.block_count} blocks"
     yield f"  image          {_image_restore_hint(archive)}"
@@ -146,11 +147,11 @@ def _image_restore_hint(archive: Archive) -> str:
     return "cannot be restored: made with --no-image"
 
 
-def _side_summary_lines(what: str, side: ChangedBlocks, whole: bool) -> Iterator[str]:
+def _side_summary_lines(what: str, side: ChangedBlocks, whole: bool, crashed: bool) -> Iterator[str]:
     """`whole`: all of the disk was saved. A bitmap that marks nothing or everything then proves nothing: a power cut
-    leaves both."""
+    leaves both. `crashed`: a side has lost its power."""
     guess = f"; after a crash: up to {format_size(side.inflated)} of it may be unchanged" if side.inflated else ""
-    if whole and (not side.extents or Extents.whole_device(side.size) <= side.extents):
+    if (whole and Extents.whole_device(side.size) <= side.extents) or (not side.extents and (whole or crashed)):
         yield f"  {what:<14} {side.node}: it is not known which blocks it changed"
     else:
         yield (

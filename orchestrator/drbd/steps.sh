@@ -170,7 +170,22 @@ demote() { # NAME MINOR: a look of ours or udev may just be reading the device; 
 # that were looked at: Diskless for a side that has lost its own, and uses the other one's
 promote() {
 	second=$3 own_disk=$4 peer_disk=$5
-	each is_whole "$@" && $adm primary "$1"
+	each is_whole "$@" && $adm primary "$1" && renew_activity_log "$1"
+}
+
+# NAME: beside a Primary, DRBD 9 keeps its activity log only in memory, and does not write it down when it is promoted (seen: 9.3.3).
+# After a power cut it would not copy what it has written to those extents since. A log of another size starts empty.
+renew_activity_log() {
+	[ $generation = 9 ] || return 0
+	$setup show --show-defaults "$1" | while read -r option value its_minor _; do
+		case $option in
+		device) log_of=${its_minor%;} ;;
+		al-extents)
+			extents=${value%;}
+			if [ "$extents" -gt 67 ]; then for_a_moment=$((extents - 1)); else for_a_moment=68; fi # 67 is the least
+			$setup disk-options "$log_of" --al-extents=$for_a_moment && $setup disk-options "$log_of" --al-extents="$extents" ;;
+		esac
+	done || printf 'the activity log of %s was not renewed\n' "$1" # it serves all the same
 }
 
 is_whole() { # NAME MINOR: connected and UpToDate on both sides at this moment. $second: no: the other side may not be Primary
@@ -236,6 +251,7 @@ promote_alone() { # NAME MINOR DISK IDENTIFIERS PEER: the peer is known to be of
 	$adm primary "$1"
 	promoted=$?
 	rm -f "/run/orchestrate/promoting.$1"
+	[ $promoted != 0 ] || renew_activity_log "$1"
 	[ $promoted != 0 ] || [ ! -e "/run/orchestrate/off.${5:-}" ] || note_alone "$1" "$2" "$3" || : # without the record it only asks more
 	return $promoted
 }

@@ -27,7 +27,7 @@ from states.model.generation_identifiers import JUST_CREATED, Identifiers, Metad
 from states.model.goal import RunLedger, Step, Waiting, WantedResource
 from states.model.link_views import facts_for_link, merge_link_view
 from states.model.profiles import LayerStack, layer_spec_by_name
-from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, ReplicationState, Role
+from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, ReplicationState, Role
 from states.model.step_kinds import Action
 from states.model.volume_views import facts_per_volume, map_volumes, merge_volume_views, volume_numbers
 from states.planning.running_settings import facts_after_settings_step
@@ -237,6 +237,10 @@ def facts_after_step(
     """The facts one step is expected to leave behind. `wanted`: the step's resource, None for the stack's own."""
     if step.record is not None:
         return facts_after_service_record(facts, step)
+    if step.do is Action.FENCE_PEER and facts.node(step.says).reachable:
+        return _after_running_node_is_fenced(
+            facts.with_node(_after_node_record_update(facts.node(step.node), step)), step
+        )
     if step.do in (Action.ADJUST, Action.LEAVE_ADDRESS, Action.NOTE_GUARDS, Action.COPY_GROWTH) and wanted is not None:
         return facts_after_settings_step(facts, step, wanted)
     return _apply_layer_or_drbd_step(facts, step, wanted, stack)
@@ -267,6 +271,7 @@ def _apply_layer_or_drbd_step(
                 node = node.with_layer(LayerFact(placed.name, Layer.DOWN, "as expected"))
     if step.do in (Action.RECORD_CONSENT, Action.RECORD_ARCHIVE, Action.FORGET, Action.FENCE_PEER):
         node = _after_node_record_update(node, step)
+
     if step.do in (Action.PAUSE_MANAGER, Action.RESUME_MANAGER):
         return ClusterFacts(tuple([_after_manager_pause_or_resume(one, step) for one in facts.nodes]))
     if step.do in (Action.TIE, Action.UNTIE):
@@ -393,10 +398,23 @@ def _after_manager_pause_or_resume(node: NodeFacts, step: Step) -> NodeFacts:
     )
 
 
+def _after_running_node_is_fenced(facts: ClusterFacts, step: Step) -> ClusterFacts:
+    """The victim is gone, and DRBD on the other node has seen the connection end."""
+    node, victim = facts.node(step.node), facts.node(step.says)
+    lost = ConnectionLog(parted_at=node.uptime, saw_parting=True)
+
+    def without_peer(side: Side) -> Side:
+        apart = evolve(side, connection=ConnectionState.CONNECTING, replication=ReplicationState.OFF, link=lost)
+        return evolve(apart, peer_role=Role.UNKNOWN, peer_disk=DiskState.UNKNOWN) if side.connected else side
+
+    node = evolve(node, sides=tuple([(name, map_volumes(side, without_peer)) for name, side in node.sides]))
+    return facts.with_node(node).with_node(NodeFacts(victim.name, Node.UNREACHABLE, victim.seen_at, "it was fenced"))
+
+
 def _after_node_record_update(node: NodeFacts, step: Step) -> NodeFacts:
     """What is written down on the node: of a recovery, or no longer; or that another one is off."""
     if step.do is Action.FENCE_PEER:
-        return evolve(node, off=(*node.off, step.says))
+        return evolve(node, off=tuple(dict.fromkeys((*node.off, step.says))))
     others = tuple(record for record in node.recoveries if record.consent.resource != step.resource)
     return evolve(
         node,

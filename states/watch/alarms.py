@@ -12,7 +12,7 @@ from states.advice.serving_summary import ServingState, summarize_serving
 from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
-from states.machines.quorum import IO_ERROR, has_quorum_without_peer, is_primary_without_quorum
+from states.machines.quorum import IO_ERROR, has_quorum_without_peer, is_primary_without_quorum, tie_breaker_is_primary
 from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, target_state_for_goal, worst_pair
 from states.machines.resource_pair import current_uuids_differ
 from states.model.alarm import Alarm, Severity
@@ -265,6 +265,8 @@ def _resource_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]
     name, severity, what = ALARM_BY_RESOURCE_STATE.get(state, NOT_SERVED)
     if state not in ALARM_BY_RESOURCE_STATE and pair.primary_sides:
         name, severity, what = "not-whole", WARNING, "is served, but one side is missing or has a fault"
+    elif state not in ALARM_BY_RESOURCE_STATE and tie_breaker_is_primary(facts, wanted):
+        name, severity, what = "not-whole", WARNING, f"is Primary on {wanted.tie_breaker}, which has no disk"
     sides = "; ".join(
         f"{side.node} {side.role.value}/{side.disk.value}, {side.connection.value}" for side in pair.sides
     )

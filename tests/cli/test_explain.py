@@ -122,7 +122,7 @@ def test_every_word_in_the_tables_of_status_is_explained() -> None:
         if not search_manual(word, read_manual_pages())
         or not search_manual(word, read_manual_pages())[0].text.startswith("**")
     }
-    assert unexplained == {"none"}  # the disk of a tie-breaker: docs/words.md does not have the word
+    assert unexplained == set()
 
 
 def test_every_sentence_that_a_page_quotes_is_found() -> None:

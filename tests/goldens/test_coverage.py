@@ -6,8 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum
 
-from attrs import evolve
-
 from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
 from states.diagnosis.stuck_refusals import WAY_OUT
@@ -16,7 +14,7 @@ from states.machines import degraded, failover, tie_breaker
 from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
-from states.model.goal import FreshFactsNeeded, ReadySteps, Waiting
+from states.model.goal import FreshFactsNeeded, Waiting
 from states.model.state_enums import Direction, DiskContents, DiskState, Layer, Resource
 from states.model.step_kinds import Action
 from states.planning.decide import decide
@@ -37,7 +35,6 @@ ROWS_NEVER_TAKEN = {
     "take_down_unconfigured",
     "take_down_inconsistent",
 }
-FAILOVER_ROWS_NEVER_PLANNED = {failover.FENCE_STUCK}  # a plan does not expect that a fenced node stops answering
 RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/recovery/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
 STEPS_NEVER_PLANNED = {
@@ -110,14 +107,7 @@ def test_every_row_of_the_tie_breaker_the_failover_and_a_lone_side_is_in_a_plan(
     taken = {item.step.row for item in items if item.step}
     awaited = {item.waiting.event for item in items if item.waiting}
     rows = (*tie_breaker.TABLE, *failover.TABLE, *degraded.TABLE)
-    assert {row for row in rows if row not in taken and row.event not in awaited} == FAILOVER_ROWS_NEVER_PLANNED
-
-
-def test_a_node_that_cannot_stop_is_fenced_if_an_agent_may_be_used() -> None:
-    (stuck,) = (each for each in ALL if each.name == "service-stop-failed")
-    answer = decide(evolve(stuck.goal, fences=True, degraded=True), stuck.facts, stuck.ledger)
-    assert isinstance(answer, ReadySteps)
-    assert [(step.row, step.says) for step in answer.steps if step.resource] == [(failover.FENCE_STUCK, NAMES[0])]
+    assert {row for row in rows if row not in taken and row.event not in awaited} == set()
 
 
 def test_every_state_is_a_start_in_both_directions() -> None:
