@@ -122,7 +122,9 @@ class MoveTracker:
                 )
                 # so it may write
                 alone = (
-                    node.reachable and side.role is Role.PRIMARY and not linked and not is_primary_without_quorum(side)
+                    node.reachable
+                    and side.role is Role.PRIMARY
+                    and not (linked or side.suspended or is_primary_without_quorum(side))
                 )
                 for one in side.each:
                     unread = alone and (not node.fresh or node.generation is DrbdGeneration.V9)

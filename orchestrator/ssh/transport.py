@@ -224,12 +224,15 @@ class SshTransport:
 
     async def _get_or_open_connection(self, node: _NodeConnections) -> SshConnection | CommandNotSent:
         """The node's connection. Commands that come while one is being opened share the result, a failure included."""
-        if node.usable_connection is not None:
-            return node.usable_connection
+        opened = node.usable_connection
+        if opened is not None:
+            return opened
+
         seen = node.attempts
         async with node.lock:
-            if node.usable_connection is not None:
-                return node.link
+            opened = node.usable_connection  # by another command, meanwhile
+            if opened is not None:
+                return opened
             if node.attempts != seen and node.failure is not None:
                 return node.failure
             await node.retire_current_connection()

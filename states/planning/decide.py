@@ -95,6 +95,8 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
     The stack goes on beside the resources, but nothing of it is prepared on the way to a refusal.
     """
     run = RunState(goal, facts, ledger)
+    if any(key.action is Action.NOTE_USE for key in ledger.in_flight):
+        return wait_for_answers()  # a refusal follows that record, and nothing is prepared on the way to a refusal
     notes = record_missing_safeguard_steps(run)
     if notes:
         return ReadySteps(notes)

@@ -156,7 +156,7 @@ def _add_next_step_advice(alarms: tuple[Alarm, ...], run: RunState) -> tuple[Ala
 
     known = all(node.fresh for node in run.facts.nodes if node.reachable)
     plain = evolve(run.goal, fences=False)  # as for `status`: the step is one that a person takes
-    advice = next_step(plain, run.facts, run.ledger) if known and any(map(needs_advice, alarms)) else None
+    advice: Advice | str | None = next_step(plain, run.facts, run.ledger) if known and any(map(needs_advice, alarms)) else None
     # on old facts nobody is told to fence: the lost node may be the only one with the newest data
     advice = advice if known else STATUS
     return tuple(

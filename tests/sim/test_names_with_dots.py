@@ -11,7 +11,7 @@ seeds.NAMES = ("fs1.example.com", "fs2.example.com")  # before anybody takes the
 from fixtures.sim.layers.stage import Scene, play
 
 async def act(scene: Scene) -> None:
-    print((await scene.up()).code, (await scene.down()).code, *scene.operator.world.config.names)
+    print((await scene.up()).code, (await scene.down()).code, *scene.operator.world.config.node_names)
 
 print(play(0, act).unknown())
 """

@@ -57,13 +57,13 @@ def test_an_outvoted_node_is_fenced_although_it_answers_pings(tmp_path):
 
 def test_a_node_without_quorum_is_left_in_one_step_and_nothing_is_started_there(tmp_path):
     async def act(scene, watchman):
-        batches, act = [], watchman.supervisor.remote.act
+        batches, act = [], watchman.supervisor.remote.run_steps
 
         async def counted(node, steps, *more):
             batches.append([step.key for step, _ in steps if node == ONE])
             return await act(node, steps, *more)
 
-        watchman.supervisor.remote.act = counted
+        watchman.supervisor.remote.run_steps = counted
         replication(scene, works=False)
         while scene.world.drbd.volumes[0].half(0).quorum:
             await sleep(0.05)
@@ -130,7 +130,7 @@ def test_a_user_of_the_mount_does_not_stop_a_take_over(tmp_path, kind):
 def test_the_service_moves_if_the_other_node_could_serve(tmp_path, fault):
     async def act(scene, watchman):
         fault(scene.stack)
-        watchman.supervisor.observer.look()
+        watchman.supervisor.observer.request_look()
         await until_answered(scene, 1, 120)
 
     supervised(tmp_path, act)
@@ -140,7 +140,7 @@ def test_a_mount_that_gave_up_is_mounted_anew_if_the_service_cannot_move(tmp_pat
     async def act(scene, watchman):
         scene.stack.unplugged.add(1)
         scene.stack.gave_up.add(0)
-        watchman.supervisor.observer.look()
+        watchman.supervisor.observer.request_look()
         await sleep(40)
         assert (scene.stack.answering, scene.stack.gave_up) == ([0], set())
 

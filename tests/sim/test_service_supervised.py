@@ -381,7 +381,7 @@ def test_nobody_is_switched_off_for_a_node_that_cannot_serve(tmp_path):
             return await systemctl(call)
 
         machine.tools["systemctl"] = lacking
-        watchman.supervisor.observer.look()
+        watchman.supervisor.observer.request_look()
         await sleep(10)
         scene.stack.alone.add(0)
         for works in (False, True):

@@ -342,7 +342,7 @@ def test_a_listeners_bug_is_kept_whole_and_supervision_goes_on(tmp_path: Path) -
             await anyio.sleep(20)
             group.cancel_scope.cancel()
         assert whole(following)
-        for bug, part in ((KeyError, "picture"), (IndexError, "run")):
+        for bug, part in ((KeyError, "on_picture"), (IndexError, "run")):
             error = next(error for _, error in following.said if isinstance(error, bug))
             assert traceback.extract_tb(error.__traceback__)[-1].name == part
 

@@ -120,7 +120,7 @@ class Elsewhere:
     def __init__(self, nodes: SshTransport, place: Place) -> None:
         self._nodes = nodes
         self._place = place
-        self.run, self.pull, self.aclose = nodes.run, nodes.stream_bytes, nodes.aclose
+        self.run, self.stream_bytes, self.aclose = nodes.run, nodes.stream_bytes, nodes.aclose
 
     def stream_lines(self, command: Command) -> AbstractAsyncContextManager[SshLineStream]:
         """See Transport."""
