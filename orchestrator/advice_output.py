@@ -42,14 +42,14 @@ GIVEN_CONFIG_PATH: ContextVar[Path | None] = ContextVar("typed_file", default=No
 _COMMAND = re.compile(rf"(?<![\w/.-]){PROGRAM} (?=(?:{'|'.join(COMMANDS_WITH_CONFIG)})(?![\w-])(?! -c ))")
 
 
-def add_config_option(text: str, path: Path | None) -> str:
+def add_config_flag_to_commands(text: str, path: Path | None) -> str:
     """The text with `-c FILE` in each of our commands. None leaves it as it is."""
     return text if path is None else _COMMAND.sub(lambda _: f"{PROGRAM} -c {shlex.quote(str(path))} ", text)
 
 
-def add_current_config_option(text: str) -> str:
+def add_current_config_flag(text: str) -> str:
     """The text with the file that the running command was given."""
-    return add_config_option(text, GIVEN_CONFIG_PATH.get())
+    return add_config_flag_to_commands(text, GIVEN_CONFIG_PATH.get())
 
 
 def advice_argv_for_scripts(advice: Advice, path: Path | None) -> list[str]:
@@ -66,7 +66,7 @@ def advice_to_json(advice: Advice | None, path: Path | None) -> dict[str, object
         return None
     task = advice.first
     return {
-        "text": add_config_option(str(advice), path and path.absolute()),
+        "text": add_config_flag_to_commands(str(advice), path and path.absolute()),
         "task": None if task is None else {"kind": task.kind.value, "words": task.words, "node": task.node or None},
         "machine": advice.machine or None,
         "argv": advice_argv_for_scripts(advice, path) or None,
@@ -81,6 +81,6 @@ def finding_to_json(found: Finding, path: Path | None) -> dict[str, object]:
     return {
         **plain,
         "weight": found.weight.value,
-        "remedy": add_config_option(found.remedy, path),
+        "remedy": add_config_flag_to_commands(found.remedy, path),
         "advice": advice_to_json(found.advice, path),
     }

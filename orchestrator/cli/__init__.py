@@ -18,7 +18,7 @@ from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
 from orchestrator import __version__
-from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_option
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.errors import ConfigError, OrchestrateError
 from orchestrator.text.wrap_text import wrap_to_width
@@ -321,7 +321,7 @@ def _print_json_error_if_asked(refusal: ErrorReport) -> int:
 
 
 def _print_to_stderr(text: str) -> None:
-    text = f"orchestrate: {add_current_config_option(text)}"
+    text = f"orchestrate: {add_current_config_flag(text)}"
     click.echo(
         wrap_to_width(text, shutil.get_terminal_size().columns)
         if sys.stderr is not None and sys.stderr.isatty()

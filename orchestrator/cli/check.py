@@ -22,7 +22,7 @@ from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import print_findings, print_supervisor_and_next_step
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, PowerStatus, query_power_status, wrong_agent_advice
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.advice.boot_facts import BootFacts
 from states.advice.cluster_findings import collect_findings, exit_code_for_findings
 from states.advice.corosync_token import token_timeout_findings
@@ -71,7 +71,7 @@ async def _collect_findings(config: Config, test_fencing: bool) -> tuple[tuple[F
             *tested,
             *legacy_ssh_findings(config),
             *world_readable_findings(config),
-            *web_page_access_findings(config),
+            *status_page_access_findings(config),
             *await stray_dns_address_findings(config),
         )
         boots = await _read_boot_facts(remote, facts)
@@ -128,7 +128,7 @@ def world_readable_findings(config: Config) -> Iterator[Finding]:
             )
 
 
-def web_page_access_findings(config: Config) -> Iterator[Finding]:
+def status_page_access_findings(config: Config) -> Iterator[Finding]:
     """What keeps the supervisor's page from other machines, if it listens for them."""
     from orchestrator.supervisor.listeners.http_server import is_loopback
     from orchestrator.web import PageAccessGuard

@@ -42,7 +42,7 @@ def complete_explain_topics(ctx: click.Context, _: click.Parameter, incomplete: 
     """Pages, and the names that stand in backticks at the beginning of a table's row: rules, alarms, words."""
     import re
 
-    from orchestrator.manual_search import read_manual_pages
+    from orchestrator.documentation_search import read_manual_pages
 
     known = read_manual_pages()
     names = {name for text in known.values() for name in re.findall(r"^\| `([a-z][\w-]+)`", text, re.MULTILINE)}

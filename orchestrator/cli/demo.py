@@ -106,7 +106,7 @@ def _run_demo_in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bo
             return str(error)
         try:
             if service:
-                _move_service_under_writes(ctx, lab)
+                _move_service_while_writing(ctx, lab)
             else:
                 _run_plan_up_status(ctx, lab.config_path)
                 _check_smb_round_trip(lab)
@@ -192,7 +192,7 @@ def _run_move_command(ctx: click.Context, config: Path) -> None:
     ctx.invoke(move, service=name)
 
 
-def _move_service_under_writes(ctx: click.Context, lab: Lab) -> None:
+def _move_service_while_writing(ctx: click.Context, lab: Lab) -> None:
     """Start a service on one node, and move it while a client writes. Raises StepFailedError if a line is lost."""
     from fixtures.lab import notes
 

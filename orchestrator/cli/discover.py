@@ -8,11 +8,11 @@ import anyio
 
 from orchestrator.cli.common import make_transport
 from orchestrator.config import Config
-from orchestrator.drbd.adopt.complete_config import peer_hosts_of
+from orchestrator.drbd.adopt.fill_config_from_nodes import peer_hosts_of
 from orchestrator.drbd.adopt.generate_config import (
     SshDestination,
     config_from_surveys,
-    resolve_node_names,
+    node_names_from_surveys,
     ssh_only_config,
 )
 from orchestrator.drbd.adopt.run_surveys import SurveyResults, no_node_answers_refusal, survey_nodes
@@ -37,7 +37,7 @@ async def discover_cluster(
             answers.silent |= more.silent
     if not answers.surveys:
         raise RefusedError(no_node_answers_refusal(answers))
-    names = resolve_node_names(typed, answers.surveys, answers.silent)
+    names = node_names_from_surveys(typed, answers.surveys, answers.silent)
     _require_usable_nodes(typed, names, answers)
     config, left = config_from_surveys({name: typed[text] for text, name in names.items()}, answers.surveys.values())
     if not config.resource:
@@ -51,7 +51,7 @@ async def _survey_nodes(typed: Mapping[str, SshDestination], *, wait: bool) -> S
         return await survey_nodes(
             transport,
             tuple(typed),
-            lambda answers: not wait and len(resolve_node_names(typed, answers.surveys)) == len(typed) > 1,
+            lambda answers: not wait and len(node_names_from_surveys(typed, answers.surveys)) == len(typed) > 1,
         )
     finally:
         with anyio.CancelScope(shield=True), anyio.move_on_after(5):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 from attrs import evolve, frozen
 
-from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_option, advice_to_json
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag, advice_to_json
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.model.remedy import Advice, as_advice, with_command_to_repeat
@@ -46,7 +46,7 @@ class ErrorReport:
             "rule": self.rule or None,
             "what": self.what,
             "seen": self.seen or None,
-            "type_next": add_current_config_option(self.type_next) or None,
+            "type_next": add_current_config_flag(self.type_next) or None,
             "exit_code": self.exit_code,
             "advice": advice_to_json(advice, GIVEN_CONFIG_PATH.get()),
         }

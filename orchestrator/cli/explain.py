@@ -15,8 +15,14 @@ from rich.markdown import Markdown
 from rich.text import Text
 
 from orchestrator.cli import completers
+from orchestrator.documentation_search import (
+    ManualExcerpt,
+    page_titles,
+    read_manual_pages,
+    search_manual,
+    unfold_tables,
+)
 from orchestrator.errors import ConfigError
-from orchestrator.manual_search import ManualExcerpt, page_titles, read_manual_pages, search_manual, unfold_tables
 from orchestrator.text.did_you_mean import did_you_mean_hint
 
 LINK_TO_A_PAGE = re.compile(r"\[([^\]]+)\]\((?!https?:)[^)]*\)")

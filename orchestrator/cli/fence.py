@@ -8,7 +8,7 @@ from pathlib import Path
 import anyio
 import click
 
-from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_option, advice_to_json
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag, advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     confirm_or_abort,
@@ -81,7 +81,7 @@ def _print_result(document: dict[str, object], words: str, advice: Advice | None
             json.dumps({**document, "advice": advice_to_json(advice, GIVEN_CONFIG_PATH.get() or Path("cluster.toml"))})
         )
     else:
-        click.echo(add_current_config_option(words if advice is None else f"{words}\nnext: {advice}"))
+        click.echo(add_current_config_flag(words if advice is None else f"{words}\nnext: {advice}"))
 
 
 def _read_config_for_fencing(obj: dict[str, Path | None], node: str) -> Config:

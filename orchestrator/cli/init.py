@@ -10,7 +10,7 @@ import anyio
 import click
 from attrs import evolve
 
-from orchestrator.advice_output import add_current_config_option
+from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
 from orchestrator.cli.discover import discover_cluster
 from orchestrator.cli.status import status_to_json
@@ -67,7 +67,7 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
         click.echo(json.dumps(document, indent=2))
         return 0
     print_cluster_state(config, facts, sys.stdout)
-    click.echo(add_current_config_option(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
+    click.echo(add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
     return 0
 
 

@@ -148,7 +148,7 @@ def show_migration(config: Config, facts: ClusterFacts | None, *, as_json: bool,
         return 0
     site = migration_site_from_config(config)
     found = plan_migration(site)
-    found = evolve(found, notes=(*found.notes, *_notes_on_unseen_nodes(facts)))
+    found = evolve(found, notes=(*found.notes, *_notes_on_unreachable_nodes(facts)))
     if as_json:
         click.echo(json.dumps(migration_to_json(found, site), indent=2), stream)
     else:
@@ -163,7 +163,7 @@ def show_migration(config: Config, facts: ClusterFacts | None, *, as_json: bool,
     return 10
 
 
-def _notes_on_unseen_nodes(facts: ClusterFacts | None) -> list[str]:
+def _notes_on_unreachable_nodes(facts: ClusterFacts | None) -> list[str]:
     """Notes on nodes that were not seen. A move may begin only if both sides are UpToDate."""
     if facts is None:
         return ["No node was looked at. Step 1 does that."]

@@ -20,7 +20,7 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
 from states.machines.layer_state import node_to_run_service
 from states.model.goal import Refused, Step
-from states.model.service_checks import single_node_layers
+from states.model.service_checks import layers_moving_with_service
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
@@ -48,7 +48,7 @@ class DowntimeMeasuringScreen(ProgressScreen):
 
 def _node_running_service(config: Config, service: str) -> str:
     """The node on which a fresh look shows all of the service Up; "" if there is none."""
-    layers = single_node_layers(goal_for_service_move(config, service), config.service[service].resource)
+    layers = layers_moving_with_service(goal_for_service_move(config, service), config.service[service].resource)
     nodes = anyio.run(connect_and_look_at_nodes, config).nodes
     return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
 

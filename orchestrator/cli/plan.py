@@ -15,7 +15,7 @@ from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes,
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
 from orchestrator.config import Config
-from orchestrator.drbd.definitions.obstacles import resource_file_path
+from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
 from orchestrator.render import print_plan
 from states.advice.rhcs_migration import TARGET_PROFILES

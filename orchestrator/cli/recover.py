@@ -58,7 +58,7 @@ from states.planning.split_brain_assessment import (
     goal_for_single_resource,
     is_recovery_complete,
 )
-from states.rules.config import refuse_unsupported_definition
+from states.rules.config_safety_rules import refuse_unsupported_definition
 from states.rules.split_brain_recovery import hung_layer_names
 
 
@@ -144,7 +144,9 @@ def recover_splitbrain(
         )
         late = reports.write_missing_reports(goal, facts, found)
         found = tuple(one for one in found if one.resource not in late)
-        said = OperatorChoice(f"{getpass.getuser()} at this machine", victim, shown, _last_shown_tokens(journal, found))
+        said = OperatorChoice(
+            f"{getpass.getuser()} at this machine", victim, shown, _last_shown_consent_tokens(journal, found)
+        )
         try:
             consents = decide_consents(goal, facts, found, said, one=not every)
         except RefusedError:  # the nodes are not looked at in the same moment: the sides may have connected in between
@@ -212,7 +214,7 @@ def _withdraw_victim_choices(
     return 0
 
 
-def _last_shown_tokens(journal: Journal, found: tuple[SplitBrainAssessment, ...]) -> dict[str, str]:
+def _last_shown_consent_tokens(journal: Journal, found: tuple[SplitBrainAssessment, ...]) -> dict[str, str]:
     """The token that --plan showed last on this machine, for each resource and its two nodes."""
     thirds = {one.resource: one.third for one in found}
     return {

@@ -56,7 +56,7 @@ def show(archive: Path, as_json: bool, verify: bool) -> int:
     if verify:
         with progress_bars() as told:
             for one in archives:
-                one.verify(partial(_report_verify_progress, told, one.manifest))
+                one.verify(partial(_report_archive_check_progress, told, one.manifest))
     if as_json:
         documents = [{**json.loads(one.manifest.to_json()), "verified_now": verify} for one in archives]
         found = documents[0] if several is None else {**several.manifest_json(), "volumes": documents}
@@ -73,7 +73,7 @@ def show(archive: Path, as_json: bool, verify: bool) -> int:
     return 0
 
 
-def _report_verify_progress(told: Callable[[str, int, int], None], manifest: Manifest, done: int) -> None:
+def _report_archive_check_progress(told: Callable[[str, int, int], None], manifest: Manifest, done: int) -> None:
     told(f"checking the archive of {manifest.resource}", done, manifest.saved_bytes)
 
 

@@ -13,7 +13,12 @@ import anyio
 import click
 from attrs import evolve
 
-from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_option, add_current_config_option, advice_to_json
+from orchestrator.advice_output import (
+    GIVEN_CONFIG_PATH,
+    add_config_flag_to_commands,
+    add_current_config_flag,
+    advice_to_json,
+)
 from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, read_config
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
@@ -21,15 +26,15 @@ from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.run.verify_results import VerifyResultReader
 from states.advice.service_status import service_statuses
 from states.advice.serving_summary import summarize_serving
-from states.advice.three_copies import diagnose_worst_link, pairs_worst_first
+from states.advice.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.diagnosis import Cause
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.goal import RunLedger, WantedResource
+from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import describe_supervisor_status
-from states.model.volume_views import facts_per_volume, volume_numbers
 from states.planning.drift_remarks import all_drift_remarks
 from states.planning.next_step_advice import next_step
 from states.rules.online_verify import VerifyResult
@@ -62,7 +67,7 @@ def status(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, w
         print_cluster_state(config, facts, sys.stdout, why=why)
         for name in config.resource:
             if name in verifications.last and is_verify_result_current(verifications.last[name], config, facts):
-                click.echo(add_current_config_option(format_last_verify(verifications.last[name])))
+                click.echo(add_current_config_flag(format_last_verify(verifications.last[name])))
         print_next_step(_next_step_advice(config, facts, nodes), sys.stdout)
     return 0 if all(node.reachable for node in facts.nodes) else 6
 
@@ -85,7 +90,7 @@ def _next_step_advice(config: Config, facts: ClusterFacts, nodes: tuple[str, ...
         return advice
     if advice.command[:2] == STATUS:
         return evolve(advice, command=(*advice.command, *nodes))
-    if add_config_option(str(advice), config.path) == str(advice) and "cluster.toml" not in str(advice):
+    if add_config_flag_to_commands(str(advice), config.path) == str(advice) and "cluster.toml" not in str(advice):
         return advice
     file = GIVEN_CONFIG_PATH.get() or Path("cluster.toml")
     free = next(
@@ -102,7 +107,7 @@ def is_verify_result_current(found: VerifyResult, config: Config, facts: Cluster
     """Blocks that differed always do. "The same" holds only for two copies that are connected and in sync now."""
     return (
         bool(found.blocks)
-        or diagnose_worst_link(facts, config.wanted_resource_state(found.resource)).kind is Cause.HEALTHY
+        or diagnose_worst_node_pair(facts, config.wanted_resource_state(found.resource)).kind is Cause.HEALTHY
     )
 
 
@@ -178,7 +183,7 @@ def status_to_json(
     for name in config.resource:
         wanted = config.wanted_resource_state(name)
         pair, *others = pairs_worst_first(facts, wanted)
-        found = diagnose_worst_link(facts, wanted)
+        found = diagnose_worst_node_pair(facts, wanted)
         last = verified.get(name)
         manager = find_resource_manager(facts, name)
         volumes = {"volumes": _volumes_to_json(facts, wanted)} if volume_numbers(facts, name) else {}
@@ -190,7 +195,7 @@ def status_to_json(
             "diagnosis": {
                 "kind": found.kind.value,
                 "summary": found.summary,
-                "type_next": add_current_config_option(found.advice_text) or None,
+                "type_next": add_current_config_flag(found.advice_text) or None,
                 "evidence": list(found.evidence),
             },
             "sides": {node: _side_to_json(facts.node(node).side(name)) for node in wanted.nodes},

@@ -11,7 +11,7 @@ from pathlib import Path
 import anyio
 import click
 
-from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_option, advice_to_json
+from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_flag_to_commands, advice_to_json
 from orchestrator.cli.common import (
     complete_config_from_nodes,
     connect_to_nodes,
@@ -121,11 +121,14 @@ def _dry_run_all_clusters(paths: tuple[Path, ...], *, as_json: bool) -> int:
     found = [(config, verdicts[config.path]) for config in configs.values() if config.path in verdicts]
     if not as_json:
         for config, verdict in found:
-            _print_verdict(config.cluster.name, verdict, None if config.path == Path("cluster.toml") else config.path)
+            _print_dry_run_result(
+                config.cluster.name, verdict, None if config.path == Path("cluster.toml") else config.path
+            )
     elif found:
         click.echo(
             json.dumps(
-                [verdict_to_json(config.cluster.name, verdict, config.path) for config, verdict in found], indent=2
+                [dry_run_result_to_json(config.cluster.name, verdict, config.path) for config, verdict in found],
+                indent=2,
             )
         )
     if errors and not found:
@@ -136,7 +139,7 @@ def _dry_run_all_clusters(paths: tuple[Path, ...], *, as_json: bool) -> int:
     return errors[0].code if errors else max(codes)
 
 
-def verdict_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> dict[str, object]:
+def dry_run_result_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> dict[str, object]:
     """What --check found, for scripts. `file`: the cluster.toml that commands name."""
     alarms = [
         {
@@ -145,7 +148,7 @@ def verdict_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None
             "severity": one.severity.value,
             "what": one.what,
             "seen": one.evidence or None,
-            "type_next": add_config_option(one.remedy, file) or None,
+            "type_next": add_config_flag_to_commands(one.remedy, file) or None,
             "advice": advice_to_json(one.advice, file),
         }
         for one in verdict.alarms
@@ -153,7 +156,7 @@ def verdict_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None
     return {"cluster": cluster, "alarms": alarms, "repair": verdict.repair.why if verdict.repair is not None else None}
 
 
-def _print_verdict(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> None:
+def _print_dry_run_result(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> None:
     """Print what --check found."""
     from orchestrator.render import make_console, print_wrapped
 
@@ -161,7 +164,7 @@ def _print_verdict(cluster: str, verdict: SupervisorDecision, file: Path | None 
     GIVEN_CONFIG_PATH.set(file)  # of several clusters, each has its own
     print_wrapped(out, f"cluster {cluster}")
     for alarm in verdict.alarms:
-        print_wrapped(out, add_config_option(format_alarm(alarm), file))
+        print_wrapped(out, add_config_flag_to_commands(format_alarm(alarm), file))
     if verdict.repair is not None:
         print_wrapped(out, f"A supervisor would repair this now: {verdict.repair.why}")
     else:

@@ -40,7 +40,7 @@ from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
-from states.planning.unfinished import describe_unfinished_work
+from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.rules.stale_copy import RISK_FLAG
 from states.rules.stale_copy import RULE as UNSURE
 

@@ -65,13 +65,13 @@ def verify(obj: dict[str, Path | None], resource: str, bad: str | None, as_json:
         require_storage_node(config, bad)
         apart = not _require_repairable_pair(config, resource, bad).is_connected
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        begun = _interrupted_repair_blocks(journal.past, resource, bad) if bad is not None and apart else {}
+        begun = _extents_of_interrupted_repair(journal.past, resource, bad) if bad is not None and apart else {}
         if bad is not None and begun:
             found = _save_and_resync_bad_blocks(config, resource, bad, begun, journal, screen)
         else:
             found = anyio.run(_run_online_verify, config, resource, journal, screen)
             if bad is not None and found.compared.blocks:
-                found = _record_and_repair_blocks(config, found, bad, journal, screen)
+                found = _journal_and_repair_bad_extents(config, found, bad, journal, screen)
     if as_json:
         click.echo(json.dumps(verify_result_to_json(found)))
     elif not quiet:
@@ -94,7 +94,7 @@ async def _run_online_verify(config: Config, resource: str, journal: Journal, sc
             )
 
 
-def _record_and_repair_blocks(
+def _journal_and_repair_bad_extents(
     config: Config, found: VerifyOutcome, bad: str, journal: Journal, screen: ProgressScreen
 ) -> VerifyOutcome:
     """Write down which blocks of the bad side differ, then replace them."""
@@ -118,7 +118,7 @@ def _record_and_repair_blocks(
     )
 
 
-def _interrupted_repair_blocks(past: Iterable[Record], resource: str, bad: str) -> dict[int, Extents]:
+def _extents_of_interrupted_repair(past: Iterable[Record], resource: str, bad: str) -> dict[int, Extents]:
     """The blocks of each volume that an earlier run was about to replace on `bad`. Empty if it compared both sides
     afterwards."""
     kinds = ("repairing", "verified")

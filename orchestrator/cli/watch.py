@@ -68,7 +68,7 @@ async def _watch_in_terminal(config: Config, shown: WatchDisplay, once: bool) ->
     async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
         observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
         group.start_soon(
-            observer.run, lambda picture: shown.set_latest_picture(picture_with_alarms(picture, observer.ledger))
+            observer.run, lambda picture: shown.set_latest_picture(snapshot_with_alarms(picture, observer.ledger))
         )
         group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         if once:
@@ -97,7 +97,7 @@ async def _serve_web_page(config: Config) -> None:
         _, port = await group.start(pages.run)
         click.echo(f"The page is at http://localhost:{port}/ until you press Ctrl-C.")
         observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
-        await observer.run(lambda picture: metrics.on_picture(picture_with_alarms(picture, observer.ledger)))
+        await observer.run(lambda picture: metrics.on_picture(snapshot_with_alarms(picture, observer.ledger)))
 
 
 async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
@@ -107,7 +107,7 @@ async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
             scope.cancel()
 
 
-def picture_with_alarms(picture: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
+def snapshot_with_alarms(picture: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
     """The picture with the alarms that a supervisor would raise. None has to be running."""
     facts = facts_with_maintenance(picture)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)

@@ -9,7 +9,7 @@ from orchestrator.config.sections import (
     ResyncSection,
     SshSection,
     VolumeSection,
-    net_settings,
+    drbd_net_settings,
     replication_address,
 )
 
@@ -21,7 +21,7 @@ __all__ = [
     "ResyncSection",
     "SshSection",
     "VolumeSection",
+    "drbd_net_settings",
     "load",
-    "net_settings",
     "replication_address",
 ]

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from orchestrator.config.sections import ResourceSection, ResyncSection, net_settings
+from orchestrator.config.sections import ResourceSection, ResyncSection, drbd_net_settings
 from states.model.connection_settings import discarding_policies
 
 NUMBERS: dict[str, tuple[int, int]] = {
@@ -101,7 +101,7 @@ def _split_brain_policy_problems(section: ResourceSection) -> list[str]:
             )
         elif value not in good:
             found.append(f"{key}: {value!r} is no policy of drbd.conf(5) for it; write one of {', '.join(good)}")
-    discards = sorted(discarding_policies(net_settings(section)))
+    discards = sorted(discarding_policies(drbd_net_settings(section)))
     if discards and not section.accept_auto_discard:
         key, value = discards[0]
         found.append(

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 from orchestrator.config.decode_and_normalize import read_config_text
 from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
 from orchestrator.config.key_locations import KeyLocator
-from orchestrator.config.other_spellings import normalize_node_name_case, split_off_user_and_port
+from orchestrator.config.normalize_addresses_and_names import normalize_node_name_case, split_off_user_and_port
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
 from orchestrator.config.sections import Config
 from orchestrator.config.stack_sections import FenceSection

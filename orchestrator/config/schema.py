@@ -15,7 +15,7 @@ from attrs import NOTHING, AttrsInstance, fields, has
 from orchestrator.config.key_descriptions import KeyDescription, describe_section
 from orchestrator.config.section_types import named_section_class, section_key_types
 from orchestrator.config.sections import Config, VolumeSection
-from orchestrator.manual_search import LINK
+from orchestrator.documentation_search import LINK
 
 TYPES = {bool: "boolean", int: "integer", float: "number", str: "string"}
 WORDS = re.compile(r'(`"[^"`]*"`(, )?)+')

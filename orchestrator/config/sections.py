@@ -36,7 +36,7 @@ from states.model.profiles import (
     FileSystemSpec,
     LayerStack,
     PlacedLayer,
-    place_layers,
+    assign_layers_to_nodes,
 )
 from states.model.running_config import ServiceRecord
 from states.model.state_enums import Direction
@@ -369,7 +369,7 @@ class Config:
             only,
             degraded,
             cluster=self.cluster.name,
-            named=services_with_parts(self),
+            named=service_records_from_config(self),
         )
 
     @property
@@ -426,7 +426,7 @@ class Config:
         served_on = {"samba": tuple(self.samba.serve_on), "nfs": (self.nfs.node,)}
         layers = tuple(
             evolve(one, nodes=served_on.get(one.name) or one.nodes)
-            for one in place_layers(specs, volumes, self.storage_nodes, self.quorum_only_nodes)
+            for one in assign_layers_to_nodes(specs, volumes, self.storage_nodes, self.quorum_only_nodes)
         )
         return LayerStack(
             layers,
@@ -456,7 +456,7 @@ class Config:
             preferred_node_first(self.storage_nodes, first),
             section.primaries,
             section.skip_initial_sync,
-            net_settings(section),
+            drbd_net_settings(section),
             fencing="resource-and-stonith" if self.fencing_mode != "none" and self.filesystem else "dont-care",
             accept_no_fencing=self.cluster.accept_no_fencing,
             accept_auto_discard=section.accept_auto_discard,
@@ -490,7 +490,7 @@ def preferred_node_first(storage: tuple[str, ...], first: str) -> tuple[str, ...
     return tuple(sorted(storage, key=lambda name: name != first))
 
 
-def net_settings(section: ResourceSection) -> tuple[tuple[str, str], ...]:
+def drbd_net_settings(section: ResourceSection) -> tuple[tuple[str, str], ...]:
     """The connection settings the section asks for, in DRBD's spelling."""
     pairs = {
         "protocol": section.protocol,
@@ -512,7 +512,7 @@ def replication_address(config: Config, node: str) -> str:
     return section.replication_address or section.address
 
 
-def services_with_parts(config: Config) -> tuple[ServiceRecord, ...]:
+def service_records_from_config(config: Config) -> tuple[ServiceRecord, ...]:
     """Each service with its parts."""
     return tuple(
         ServiceRecord(
@@ -542,7 +542,7 @@ def service_layer_stack(config: Config, *, made: bool = False) -> LayerStack:
     are file systems, and no node has to be asked whether its disk is blank."""
     layers = [PlacedLayer(FENCE_FILES_LAYER.name, FENCE_FILES_LAYER, (), config.storage_nodes)]
     for name, section in config.service.items():
-        layers += place_layers(
+        layers += assign_layers_to_nodes(
             service_layer_specs(section, made=made),
             (FileSystemSpec(name, section.resource, config.storage_nodes[:2]),),
             config.storage_nodes,

@@ -232,7 +232,7 @@ def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> 
     return found
 
 
-def client_address_problems(names: NamesSection, nodes: dict[str, str]) -> list[str]:
+def dns_client_address_problems(names: NamesSection, nodes: dict[str, str]) -> list[str]:
     """What is wrong with the addresses clients are sent to. `nodes`: those with storage, and where SSH reaches them."""
     if not names.backend:
         return []

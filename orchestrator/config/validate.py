@@ -15,7 +15,7 @@ from orchestrator.config.stack_sections import (
     rhcs_problems,
     stack_problems,
 )
-from orchestrator.config.supervise import client_address_problems, supervise_problems, unknown_layer_problems
+from orchestrator.config.supervise import dns_client_address_problems, supervise_problems, unknown_layer_problems
 from orchestrator.config.three_copies import three_copies_problems
 from orchestrator.config.validate_services import service_problems
 from orchestrator.config.validate_volumes import volume_problems
@@ -90,7 +90,7 @@ def find_config_problems(config: Config) -> list[str]:
             f"found {config.cluster.name!r}"
         )
     found += supervise_problems(config.supervise, config.node_names, tuple(config.resource))
-    found += client_address_problems(
+    found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
     )
     if config.supervise.layers and not found:

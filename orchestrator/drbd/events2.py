@@ -10,8 +10,8 @@ from attrs import field, frozen
 
 from states.model.facts import PeerLink, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
+from states.model.per_volume_facts import map_volumes
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
-from states.model.volume_views import map_volumes
 
 
 @frozen
@@ -248,23 +248,23 @@ def parse_events2_snapshot(text: str, side: Side, name: str, tie: str = "") -> S
     if tie and tie != side.node:
         link = _peer_link_from_events([event for event in events if event.get("conn-name") == tie], side, tie)
         return evolve(
-            _fold_events_of_disk_peers([event for event in events if event.get("conn-name") != tie], side), tie=link
+            _side_from_events_of_all_peers([event for event in events if event.get("conn-name") != tie], side), tie=link
         )
-    return _fold_events_of_disk_peers(events, side)
+    return _side_from_events_of_all_peers(events, side)
 
 
-def _fold_events_of_disk_peers(events: list[DrbdEvent], side: Side) -> Side:
+def _side_from_events_of_all_peers(events: list[DrbdEvent], side: Side) -> Side:
     peers = dict.fromkeys(event.get("conn-name") for event in events if event.kind == "connection")
     if len(peers) < 2:
-        return _fold_events(events, as_unconfigured(side))
+        return _apply_events_in_order(events, as_unconfigured(side))
     links = tuple(
         sorted((_peer_link_from_events(events, side, peer or "") for peer in peers), key=lambda link: link.number)
     )
-    own = _fold_events([event for event in events if event.get("conn-name") is None], as_unconfigured(side))
+    own = _apply_events_in_order([event for event in events if event.get("conn-name") is None], as_unconfigured(side))
     return evolve(own, links=links).towards([next((link.peer for link in links if not link.client), links[0].peer)])
 
 
-def _fold_events(events: list[DrbdEvent], side: Side) -> Side:
+def _apply_events_in_order(events: list[DrbdEvent], side: Side) -> Side:
     for event in events:
         side = _READERS.get(event.kind, _ignore_event)(event, side)
     return side
@@ -272,7 +272,7 @@ def _fold_events(events: list[DrbdEvent], side: Side) -> Side:
 
 def _peer_link_from_events(events: list[DrbdEvent], side: Side, peer: str) -> PeerLink:
     about = [event for event in events if event.get("conn-name") == peer]
-    seen = _fold_events(about, as_unconfigured(side))
+    seen = _apply_events_in_order(about, as_unconfigured(side))
     number = next((event.get("peer-node-id") or "" for event in about), "")
     return PeerLink(
         peer,

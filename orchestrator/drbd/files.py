@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-from orchestrator.config import (
-    Config,
-    ResourceSection,
-    net_settings,
-    replication_address,  # noqa: F401  # people's own scripts import it from here
-)
+from orchestrator.config import Config, ResourceSection, drbd_net_settings
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.config.sections import service_of_resource
-from orchestrator.text.file_templates import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
+from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
 from states.model.facts import DrbdGeneration
 
 QUOTED = frozenset({"shared-secret"})
@@ -52,7 +47,7 @@ def render_resource_file(config: Config, name: str, generation: DrbdGeneration) 
 
 def _render_net_section(section: ResourceSection, generation: DrbdGeneration, *, fenced: bool, watched: bool) -> str:
     """`watched`: something follows from a peer's silence, so it is noticed soon, and not taken from a busy node's."""
-    settings = net_settings(section)
+    settings = drbd_net_settings(section)
     switches = ""
     if generation is DrbdGeneration.V83:
         settings = tuple((key, value) for key, value in settings if key not in FLAGS_83 | OUTSIDE_NET_83)

@@ -29,7 +29,7 @@ from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from orchestrator.drbd.stalled_resync import is_resync_stalled
 from orchestrator.layers.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import DrbdGeneration, LayerFact, NodeFacts, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.state_enums import NO_MODULE, ConnectionState, Layer
@@ -91,10 +91,10 @@ def drbd_prerequisite_facts(
         said = NO_MODULE if version in ("", "none") else f"the kernel module is not loaded ({version} is installed)"
     facts = {"module": LayerFact("module", Layer.UP if loaded else Layer.DOWN, said)}
     boot = sections.get("boot")
-    facts["boot"] = _boot_layer_fact(boot)
+    facts["boot"] = _start_at_boot_layer_fact(boot)
     for one in expected:
         defined = read[one.resource].defined
-        for fact in (LayerFact("config", defined.state, defined.detail), _port_layer_fact(sections, one)):
+        for fact in (LayerFact("config", defined.state, defined.detail), _firewall_port_layer_fact(sections, one)):
             worst = facts.get(fact.name)
             facts[fact.name] = fact if worst is None or worst.state is Layer.UP else worst
     return tuple(facts.values())
@@ -128,7 +128,7 @@ def read_resource_definition(
     )
 
 
-def _boot_layer_fact(text: str | None) -> LayerFact:
+def _start_at_boot_layer_fact(text: str | None) -> LayerFact:
     if text is None:
         return LayerFact("boot", Layer.UNKNOWN, "not seen")
     units = text.split()
@@ -139,7 +139,7 @@ def _boot_layer_fact(text: str | None) -> LayerFact:
     )
 
 
-def _port_layer_fact(sections: OutputSections, one: ExpectedResource) -> LayerFact:
+def _firewall_port_layer_fact(sections: OutputSections, one: ExpectedResource) -> LayerFact:
     port = replication_port_state(sections, one)
     return LayerFact("port", port.state, port.detail, commands=port.commands)
 
@@ -159,7 +159,7 @@ def replication_port_state(sections: OutputSections, one: ExpectedResource) -> F
 def read_resource_state(node: str, sections: OutputSections, one: ExpectedResource, read: DefinitionComparison) -> Side:
     """One resource on one node, with all its volumes."""
     return merge_volume_sides(
-        _share_role_and_connection(
+        _copy_role_to_missing_volumes(
             tuple(
                 [_read_volume_state(node, sections, one, read, label, place) for label, place in one.labelled_volumes]
             )
@@ -167,7 +167,7 @@ def read_resource_state(node: str, sections: OutputSections, one: ExpectedResour
     )
 
 
-def _share_role_and_connection(volumes: tuple[Side, ...]) -> tuple[Side, ...]:
+def _copy_role_to_missing_volumes(volumes: tuple[Side, ...]) -> tuple[Side, ...]:
     """A volume that the kernel does not have yet will use the connection and the role of the others at once."""
     known = next((one for one in volumes if one.configured), None)
     return (
@@ -327,6 +327,6 @@ def refresh_resync_counters(
         )
         if all(volume.configured is not None for volume in after):
             node = evolve(
-                node.with_side(one.resource, merge_volume_sides(_share_role_and_connection(after))), seen_at=seen_at
+                node.with_side(one.resource, merge_volume_sides(_copy_role_to_missing_volumes(after))), seen_at=seen_at
             )
     return node

@@ -11,12 +11,12 @@ from orchestrator.config import Config
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
 from orchestrator.config.sections import floating_ip_of_resource
 from orchestrator.drbd import adjust_steps
-from orchestrator.drbd.definitions.obstacles import resource_file_path
+from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.layers.firewall.parse import firewall_state_of_ports
 from orchestrator.layers.profiles import fence_file_arguments
 from orchestrator.layers.step_context import StepContext
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines.quorum import has_quorum_and_peer_io_fails
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import Side
@@ -64,7 +64,7 @@ def resource_step_argv(step: Step, sender: StepContext) -> list[str]:
         return adjust_steps.adjust_step_argv(step, sender)
     words = _single_volume_step_argv(step, sender)
     if len(sender.config.storage_nodes) > 2 and step.do.kind.per_connection:
-        return ["with_peers", " ".join(f":{peer}" for peer in _peers_to_check(step, sender)), *words]
+        return ["with_peers", " ".join(f":{peer}" for peer in _peers_for_step_precondition(step, sender)), *words]
     volumes = volumes_with_drbdadm_names(
         step.resource, sender.config.resource_placement(step.resource, step.node).volumes
     )
@@ -85,7 +85,7 @@ def _is_connecting_to_all_peers(side: Side) -> bool:
     return all(side.towards((link.peer,)).trying for link in side.links) if side.links else side.trying
 
 
-def _peers_to_check(step: Step, sender: StepContext) -> tuple[str, ...]:
+def _peers_for_step_precondition(step: Step, sender: StepContext) -> tuple[str, ...]:
     """The peers that the step is checked with. A node becomes Primary beside those that it is connected to: DRBD's
     quorum counts them."""
     others, side = (

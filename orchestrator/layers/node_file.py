@@ -59,6 +59,6 @@ def summarize_file_diff(found: str, wanted: str) -> str:
     return " | ".join(line.replace("\t", " ") for line in lines[:6]) + (" ..." if len(lines) > 6 else "")
 
 
-def file_arguments(files: Iterable[NodeFile]) -> tuple[str, ...]:
+def files_as_shell_arguments(files: Iterable[NodeFile]) -> tuple[str, ...]:
     """These files as the arguments of `write_files` on a node."""
     return tuple(word for file in files for word in (file.path, file.mode, file.text))

@@ -13,16 +13,16 @@ from orchestrator.layers.fencing import FENCING
 from orchestrator.layers.fencing.files import FENCE_FOLDER
 from orchestrator.layers.gfs2 import GFS2
 from orchestrator.layers.gfs2.steps import expected_volume
+from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile
 from orchestrator.layers.nfs import NFS
-from orchestrator.layers.node_file import file_arguments
+from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.rhcs import RHCS
 from orchestrator.layers.samba import SAMBA
 from orchestrator.layers.service import SERVICE
 from orchestrator.layers.service.steps import expected_service
 from orchestrator.layers.setup import SETUP
 from orchestrator.layers.step_context import StepContext
-from orchestrator.layers.subject import ExpectedStack, LayerStep, Profile
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.goal import Step
@@ -36,14 +36,14 @@ PROFILES_BY_NAME = {"modern": MODERN_PROFILE, "rhcs": RHCS_PROFILE}
 """What `profile` in cluster.toml chooses from."""
 
 
-def named_profile(config: Config) -> Profile:
+def profile_named_in_config(config: Config) -> Profile:
     """The profile that cluster.toml names. It says how a node is rebooted or power-cycled, also without its layers."""
     return PROFILES_BY_NAME[config.cluster.profile]
 
 
 def profile_of(config: Config) -> Profile:
     """The profile that the layers of this cluster belong to."""
-    return SERVICE_PROFILE if config.service else named_profile(config)
+    return SERVICE_PROFILE if config.service else profile_named_in_config(config)
 
 
 def expected_stack(config: Config, node: str) -> ExpectedStack | None:
@@ -73,7 +73,7 @@ def expected_stack(config: Config, node: str) -> ExpectedStack | None:
     )
 
 
-def stack_look_calls(expected: ExpectedStack | None) -> str:
+def stack_probe_shell_text(expected: ExpectedStack | None) -> str:
     """The calls that make a look include the layers above DRBD, and what must not start at boot; "" without a
     stack."""
     if expected is None:
@@ -107,5 +107,7 @@ def layer_step_argv(step: Step, sender: StepContext) -> list[str]:
 
 def fence_file_arguments(config: Config, node: str) -> tuple[str, ...]:
     """The files with which this node switches another one off, as arguments of `write_files` on the node."""
-    files = named_profile(config).files(config, node)
-    return file_arguments(file for file in files if file.path == FENCE_PATH or file.path.startswith(FENCE_FOLDER))
+    files = profile_named_in_config(config).files(config, node)
+    return files_as_shell_arguments(
+        file for file in files if file.path == FENCE_PATH or file.path.startswith(FENCE_FOLDER)
+    )

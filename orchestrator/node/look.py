@@ -20,16 +20,16 @@ from orchestrator.drbd.look import (
 from orchestrator.drbd.other_resources import resources_not_in_config
 from orchestrator.layers.fencing.parse import parse_fencing_records
 from orchestrator.layers.firewall import FIREWALL
+from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
 from orchestrator.layers.samba.parse import count_smb_sessions
 from orchestrator.layers.service.parse import programs_for_missing_units
 from orchestrator.layers.setup.parse import missing_programs
-from orchestrator.layers.subject import ExpectedStack
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.node.records import parse_node_records
 from orchestrator.node.supervisor_lock import parse_supervisor_lock
 from orchestrator.text.output_sections import OutputSections, parse_seconds
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.discard_consent import RecoveryRecord
 from states.model.distributions import parse_os_release
 from states.model.facts import NodeFacts, OperationClaimFact
@@ -89,7 +89,7 @@ def node_facts_from_sections(
         sessions=count_smb_sessions(sections),
         watcher=parse_supervisor_lock(sections.get("watcher") or ""),
         user=head.get("user", ""),
-        to_install=_install_command(sections, bool(expected), stack),
+        to_install=_package_install_command(sections, bool(expected), stack),
         unwatched=resources_not_in_config(
             name, sections, {place.minor for one in expected for _, place in one.labelled_volumes}, read
         ),
@@ -99,7 +99,7 @@ def node_facts_from_sections(
     )
 
 
-def _install_command(sections: OutputSections, drbd: bool, stack: ExpectedStack | None) -> str:
+def _package_install_command(sections: OutputSections, drbd: bool, stack: ExpectedStack | None) -> str:
     """The command that installs what the node lacks, in the words of its distribution."""
     here = parse_os_release(sections.get("os") or "")
     if here is None:

@@ -16,8 +16,8 @@ from attrs import evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.remote_command import Command
+from orchestrator.text.read_shell_scripts import PACKAGE
 from orchestrator.text.redact import HIDDEN, redact_secrets
-from orchestrator.text.shell_scripts import PACKAGE
 from orchestrator.transport import (
     CommandExited,
     CommandNotSent,

@@ -20,7 +20,7 @@ from states.model.service_checks import (
     CheckRound,
     CheckRoute,
     ServiceFault,
-    choose_check_route,
+    choose_checker_and_server_nodes,
     facts_with_failed_checks,
 )
 from states.model.state_enums import Direction
@@ -85,7 +85,7 @@ async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts
     async with anyio.create_task_group() as group:
         for name, section in config.service.items():
             route = (
-                choose_check_route(goal, facts, name, config.wanted_resource_state(section.resource))
+                choose_checker_and_server_nodes(goal, facts, name, config.wanted_resource_state(section.resource))
                 if health_checks.has_health_checks(section)
                 else None
             )

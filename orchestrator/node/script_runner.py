@@ -15,14 +15,20 @@ from typing import Protocol
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.sections import services_with_parts
+from orchestrator.config.sections import service_records_from_config
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
-from orchestrator.layers.profiles import MODERN_PROFILE, SERVICE_PROFILE, expected_stack, profile_of, stack_look_calls
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.profiles import (
+    MODERN_PROFILE,
+    SERVICE_PROFILE,
+    expected_stack,
+    profile_of,
+    stack_probe_shell_text,
+)
 from orchestrator.layers.step_context import StepContext
-from orchestrator.layers.subject import ExpectedStack
-from orchestrator.node import boot as boot_probe
+from orchestrator.node import boot_facts_parser as boot_probe
 from orchestrator.node import look
 from orchestrator.node.client_access import client_endpoints, mounts_served_by_samba
 from orchestrator.node.lease import (
@@ -119,7 +125,7 @@ class NodeScriptRunner:
         self._file = file if compare else None
         self._expected = {name: self._build_expected_resources(name) for name in config.node_names}
         self._stacks = {name: expected_stack(config, name) for name in config.node_names}
-        looks, acts = (tuple(map(strip_shell_comments, scripts)) for scripts in _look_and_act_scripts(config))
+        looks, acts = (tuple(map(strip_shell_comments, scripts)) for scripts in _probe_and_action_scripts(config))
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
 
@@ -181,14 +187,16 @@ class NodeScriptRunner:
         for one in self.expected_resources(node):
             for label, place in one.labelled_volumes:
                 words += [label, str(place.minor), place.disk, str(one.port), "1" if one.zeros and zeros else read]
-        above = stack_look_calls(self._stacks[node])
+        above = stack_probe_shell_text(self._stacks[node])
         others = [number for number, name in enumerate(self.config.storage_nodes) if name != node]
         peer_id = f"peer_id={others[0]}; " if node in self.config.storage_nodes else ""
         if peer_id and len(others) > 1 and not self.config.found:
             copies = " ".join(f"{self.config.storage_nodes[number]}={number}" for number in others)
             peer_id += f"copies={shlex.quote(copies)}; "
         parts = " ".join(
-            f"{one.resource}:{part.kind}:{part.name}" for one in services_with_parts(self.config) for part in one.parts
+            f"{one.resource}:{part.kind}:{part.name}"
+            for one in service_records_from_config(self.config)
+            for part in one.parts
         )
         above += f"named={shlex.quote(f' {parts} ')}; " if parts else ""
         tie_breaker = drbd.tie_breaker_shell_variables(self.config, node)
@@ -212,7 +220,7 @@ class NodeScriptRunner:
         )
         disks = [word for label, place in volumes for word in (label, str(place.minor), place.disk)]
         scripts = dict.fromkeys(
-            (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT, *_look_and_act_scripts(self.config)[0])
+            (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT, *_probe_and_action_scripts(self.config)[0])
         )
         samba = self.config.samba if self.config.share else None
         clustered = samba.smb_conf if samba is not None and samba.clustering == "ctdb" else ""
@@ -357,7 +365,7 @@ class NodeScriptRunner:
         return parse_node_reply(node, outcome, self.expected_resources(node), self._clock(), self._stacks[node])
 
 
-def _look_and_act_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _probe_and_action_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The far-side scripts of this cluster's profile: those that look, and those that act."""
     if not config.filesystem and not config.service:
         return (look.SCRIPT,), (ACT_SCRIPT,)

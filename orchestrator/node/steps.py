@@ -11,7 +11,7 @@ from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.profiles import layer_step_argv
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_service_record
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import NodeFacts
 from states.model.goal import Step
 from states.model.running_config import SERVICE_PART_KINDS, RecordsOnNode, ServiceRecord

@@ -6,7 +6,11 @@ from orchestrator.errors import RefusedError
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused
 from states.planning.split_brain_assessment import SplitBrainAssessment, assess_split_brain
-from states.planning.split_brain_links import goal_narrowed_to_link, links_matching_victim, links_to_recover
+from states.planning.split_brain_pair_choice import (
+    goal_narrowed_to_node_pair,
+    node_pairs_matching_victim,
+    node_pairs_to_recover,
+)
 from states.rules.split_brain_recovery import AGAIN
 
 
@@ -15,10 +19,10 @@ def assess_resources(
 ) -> tuple[SplitBrainAssessment, ...]:
     """An assessment of each resource; with three copies, of each two nodes that can be recovered now."""
     return tuple(
-        assess_split_brain(goal_narrowed_to_link(goal, link), facts, wanted.name, agents)
+        assess_split_brain(goal_narrowed_to_node_pair(goal, link), facts, wanted.name, agents)
         for wanted in goal.resources
         if wanted.name in names
-        for link in links_to_recover(goal, facts, wanted)
+        for link in node_pairs_to_recover(goal, facts, wanted)
     )
 
 
@@ -33,9 +37,9 @@ def assess_chosen_pair(
     """The goal in which each of these resources has only the two nodes that the operator means, and their assessments.
     Raises RefusedError if it is not clear which two."""
     for wanted in [one for one in goal.resources if one.name in names]:
-        links = links_matching_victim(goal, facts, wanted, victim, token)
+        links = node_pairs_matching_victim(goal, facts, wanted, victim, token)
         if len(links) != 1:
-            first = " and ".join(links_to_recover(goal, facts, wanted)[0].nodes)
+            first = " and ".join(node_pairs_to_recover(goal, facts, wanted)[0].nodes)
             seen = (
                 f"the two other nodes have different data, and {victim} can get only one's"
                 if links
@@ -49,5 +53,5 @@ def assess_chosen_pair(
                     f"to see each choice, with its command: {AGAIN.format(wanted.name)}",
                 )
             )
-        goal = goal_narrowed_to_link(goal, links[0])
+        goal = goal_narrowed_to_node_pair(goal, links[0])
     return goal, assess_resources(goal, facts, names, agents)

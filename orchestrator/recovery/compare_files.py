@@ -75,7 +75,7 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
         return await _compare_both_sides(victim, survivor, bitmaps[victim.node], bitmaps[survivor.node], exact=False)
 
 
-async def remove_disk_views(remote: NodeScriptRunner, request: InspectionRequest) -> None:
+async def remove_inspection_mounts(remote: NodeScriptRunner, request: InspectionRequest) -> None:
     """Take down what an interrupted run may have left on either node. Before the victim is connected; harmless if there
     is nothing. Raises StepFailedError."""
     await run_concurrently(

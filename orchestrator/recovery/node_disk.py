@@ -208,7 +208,7 @@ class NodeDisk:
         said = await self.run_shell_function(
             ("view", self.volume_key, self.backing_disk, str(self.hidden), *asked), 60 + 90 * len(wanted)
         )
-        for key, kind, words in parse_view_results(decode_and_sanitize(said)):
+        for key, kind, words in parse_inspection_mount_results(decode_and_sanitize(said)):
             if key >= len(wanted):
                 raise CannotInspectError(f"{self.node} speaks of a volume {key} that nobody asked for")
             one = wanted[key]
@@ -342,7 +342,7 @@ def _split_runs_into_batches(runs: tuple[BlockRun, ...]) -> list[list[BlockRun]]
 # -- what list_mounted and view print ----------------------------------------------------------------------------------
 
 
-def parse_view_results(text: str) -> list[tuple[int, str, str]]:
+def parse_inspection_mount_results(text: str) -> list[tuple[int, str, str]]:
     """Of each volume its key, and type and mount point, or "hung", or "failed" and why."""
     return [
         (int(key), kind, words) for key, kind, words in re.findall(r"^volume (\d+) (\w+) ?(.*)$", text, re.MULTILINE)

@@ -44,16 +44,16 @@ class FinishedRecovery:
     place: str = ""
 
 
-def archive_name(consent: Consent) -> str:
+def archive_folder_name(consent: Consent) -> str:
     """The name of the archive and of the report, which is the same for every run of a recovery."""
     return f"{consent.resource}-{consent.victim}-{consent.identifiers_token}"
 
 
 def _report_path(consent: Consent, folder: Path) -> Path:
-    return folder / f"{archive_name(consent)}.report.txt"
+    return folder / f"{archive_folder_name(consent)}.report.txt"
 
 
-def report_document(ended: FinishedRecovery, folder: Path) -> dict[str, Any]:
+def build_report_document(ended: FinishedRecovery, folder: Path) -> dict[str, Any]:
     """The report as a document. Times: seconds since the epoch; sizes: KiB or bytes, as their names say."""
     consent = ended.consent
     mine = _records_of_recovery(ended.records, consent)
@@ -70,8 +70,8 @@ def report_document(ended: FinishedRecovery, folder: Path) -> dict[str, Any]:
         "identifiers_shown": {node: str(ids) for node, ids in consent.shown},
         "before": agreed["seen"] if agreed else assessment_as_json(ended.before),
         "steps": list(_steps_with_outcomes(mine)),
-        "archive": _archive_section(
-            _saved_archive_location(mine, consent) or ended.place, folder / archive_name(consent)
+        "archive": _archive_report_section(
+            _saved_archive_location(mine, consent) or ended.place, folder / archive_folder_name(consent)
         ),
         "after": {"state": ended.after.why, "sides": assessment_as_json(ended.after)["sides"]},
         "finished_at": mine[-1]["at"] if mine else None,
@@ -172,7 +172,7 @@ def _saved_archive_location(records: tuple[Record, ...], consent: Consent) -> st
     return saved[-1] if saved else ""
 
 
-def _archive_section(place: str, folder: Path) -> dict[str, Any]:
+def _archive_report_section(place: str, folder: Path) -> dict[str, Any]:
     """Where the victim's changes are, and how it was seen that they are all there."""
     if place.startswith(NOT_SAVED):
         return {"place": None, "not_saved_because": place.removeprefix(NOT_SAVED)}
@@ -205,7 +205,7 @@ def _archive_summary(folder: Path) -> dict[str, Any]:
     }
 
 
-def report_text(document: dict[str, Any]) -> str:
+def render_report_text(document: dict[str, Any]) -> str:
     """The report as text."""
     archive = document["archive"]
     lines = [
@@ -225,11 +225,11 @@ def report_text(document: dict[str, Any]) -> str:
     else:
         lines.append(f"  {archive['place']}")
     if "blocks" in archive:
-        lines += _archive_lines(archive, document["victim"])
+        lines += _archive_report_lines(archive, document["victim"])
     for volume in archive.get("volumes", ()):
         lines += ["", f"  volume {volume['volume']}"]
         unchanged = ["  nothing: it had changed nothing there"]
-        lines += unchanged if volume.get("unchanged") else _archive_lines(volume, document["victim"])
+        lines += unchanged if volume.get("unchanged") else _archive_report_lines(volume, document["victim"])
     lines += ["", "done"]
     lines += [
         f"  {_format_utc_time(step['at'])}  {step['key']}: "
@@ -241,7 +241,7 @@ def report_text(document: dict[str, Any]) -> str:
     return "\n".join(lines) + "\n"
 
 
-def _archive_lines(archive: dict[str, Any], victim: str) -> Iterator[str]:
+def _archive_report_lines(archive: dict[str, Any], victim: str) -> Iterator[str]:
     """The lines about one archive."""
     if archive["whole_disk"]:
         yield f"  the whole disk of {victim}. To restore it: orchestrate splitbrain show"
@@ -267,12 +267,12 @@ def _format_utc_time(at: float | None) -> str:
 
 def write_report(ended: FinishedRecovery, folder: Path) -> Path:
     """Write both files, and return the path of the text. Raises StepFailedError if they cannot be written."""
-    document = report_document(ended, folder)
+    document = build_report_document(ended, folder)
     there = _report_path(ended.consent, folder)
     try:
         folder.mkdir(parents=True, exist_ok=True)
         write_atomically(there.with_suffix(".json"), (json.dumps(document, indent=1) + "\n").encode())
-        write_atomically(there, report_text(document).encode())
+        write_atomically(there, render_report_text(document).encode())
     except OSError as error:
         raise StepFailedError(
             f"{ended.consent.resource} is repaired, but its report could not be written: {error}"

@@ -57,7 +57,7 @@ def restore_victim_image(archive: Archive, target: Path, told: ProgressCallback)
                 if manifest.covers_whole_disk
                 else "name a device or file that is large enough",
             )
-        blocks, base = _hash_saved_and_rest(handle, manifest.size, manifest.saved, told)
+        blocks, base = _hash_saved_and_other_blocks(handle, manifest.size, manifest.saved, told)
         if base != manifest.base_sha256:
             raise _restore_refused_error(
                 archive,
@@ -71,7 +71,7 @@ def restore_victim_image(archive: Archive, target: Path, told: ProgressCallback)
             return False
         archive.verify(lambda done: told("checking the archive", done, manifest.saved_bytes))
         _write_saved_blocks(handle, archive, told)
-        now = _hash_saved_and_rest(handle, manifest.size, manifest.saved, told)
+        now = _hash_saved_and_other_blocks(handle, manifest.size, manifest.saved, told)
     if now != (manifest.data_sha256, manifest.base_sha256):
         raise StepFailedError(
             f"{target} does not hold the image of {manifest.victim.node}, although it was written. Either a disk or "
@@ -106,7 +106,7 @@ def _open_exclusively(target: Path) -> Iterator[int]:
         os.close(handle)
 
 
-def _hash_saved_and_rest(handle: int, size: int, saved: Extents, told: ProgressCallback) -> tuple[str, str]:
+def _hash_saved_and_other_blocks(handle: int, size: int, saved: Extents, told: ProgressCallback) -> tuple[str, str]:
     """sha256 of the saved blocks' places, and of all the rest, from one reading."""
     blocks, base = hashlib.sha256(), hashlib.sha256()
     spans = [(offset, length, True) for offset, length in saved.byte_ranges(size)]

@@ -18,7 +18,7 @@ from anyio.abc import ObjectSendStream
 
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery import save_commands
+from orchestrator.recovery import node_commands_for_saving
 from orchestrator.recovery.archive import PartialArchive, SaveFailedError
 from orchestrator.recovery.extents import BlockRun, Extents
 from orchestrator.recovery.manifest import ChangedBlocks, Manifest
@@ -40,7 +40,7 @@ async def read_victim_extents(remote: NodeScriptRunner, request: SaveRequest) ->
     """What the victim changed while it was alone, from its metadata. Its resource has to be Down (secondary, disconnect
     and down were done); the activity log is applied, which is what `up` would do too. Raises RefusedError if the node
     is not as the request says, SaveFailedError for what a tool said or a lost connection."""
-    return await save_commands.read_extents_while_down(remote, request, request.victim)
+    return await node_commands_for_saving.read_extents_while_down(remote, request, request.victim)
 
 
 async def read_survivor_extents(remote: NodeScriptRunner, request: SaveRequest) -> ChangedBlocks:
@@ -48,7 +48,7 @@ async def read_survivor_extents(remote: NodeScriptRunner, request: SaveRequest) 
     moment (`fsfreeze`), while DRBD is made to write its bitmap down, with the replication port closed on it. Its
     identifiers are the same before and after, or it raises. Raises RefusedError and SaveFailedError, as
     `read_victim_extents`."""
-    return await save_commands.flush_and_read_extents(remote, request)
+    return await node_commands_for_saving.flush_and_read_survivor_extents(remote, request)
 
 
 async def hash_victim_changes(
@@ -60,7 +60,7 @@ async def hash_victim_changes(
     told = _progress_callback(
         watch, f"{request.volume_name}: reading what was changed", extents.size_bytes(victim.size)
     )
-    return await save_commands.hash_blocks(remote, request, request.victim, extents, victim.size, told)
+    return await node_commands_for_saving.hash_blocks(remote, request, request.victim, extents, victim.size, told)
 
 
 async def save_victim_blocks(
@@ -91,7 +91,7 @@ async def save_victim_blocks(
     partial = await anyio.to_thread.run_sync(PartialArchive.open_or_resume, into, request, (victim, survivor), saved)
     if partial.done is not None:
         await _verify_against_victim(remote, request, partial, watch)
-        await save_commands.check_victim_down_and_tidy(remote, request)
+        await node_commands_for_saving.check_victim_down_and_tidy(remote, request)
         return partial.done
     partial.refuse_if_no_space()
     await _download_missing_chunks(remote, request, partial, watch)
@@ -113,7 +113,7 @@ async def save_victim_blocks(
         if request.compare
         else ""
     )
-    await save_commands.check_victim_down_and_tidy(remote, request)
+    await node_commands_for_saving.check_victim_down_and_tidy(remote, request)
     manifest = Manifest(
         request.volume_name,
         victim,
@@ -142,7 +142,7 @@ async def _download_missing_chunks(
     )
     told = _progress_callback(watch, f"{request.volume_name}: saving", partial.total_bytes)
     done = partial.total_bytes - sum(partial.chunk_length(number) for number in partial.missing_chunks())
-    sum_ = await save_commands.upload_block_list(remote, request, request.victim, partial.saved)
+    sum_ = await node_commands_for_saving.upload_block_list(remote, request, request.victim, partial.saved)
     for run in Extents.from_runs((number, 1) for number in partial.missing_chunks()).runs:
         send, receive = anyio.create_memory_object_stream[tuple[int, bytes]](2)
         try:
@@ -176,7 +176,7 @@ async def _stream_chunks_from_victim(
     waiting = bytearray()
     async with (
         send,
-        save_commands.stream_victim_blocks(
+        node_commands_for_saving.stream_victim_blocks(
             remote, request, sum_, partial.size, partial.chunk_size, run, length
         ) as pulled,
     ):
@@ -187,7 +187,7 @@ async def _stream_chunks_from_victim(
                 del waiting[: len(piece)]
                 await send.send((number, piece))
                 number += 1
-        save_commands.stdout_or_raise(
+        node_commands_for_saving.stdout_or_raise(
             pulled.outcome, f"reading the blocks of {request.volume_name} on {request.victim}"
         )
     if number < last or waiting:
@@ -223,10 +223,12 @@ async def _hash_blocks_on_node(
 ) -> str:
     """The sha256 of blocks of the victim, or of `node`."""
     told = _progress_callback(watch, f"{request.volume_name}: {doing}", extents.size_bytes(partial.size))
-    return await save_commands.hash_blocks(remote, request, node or request.victim, extents, partial.size, told)
+    return await node_commands_for_saving.hash_blocks(
+        remote, request, node or request.victim, extents, partial.size, told
+    )
 
 
-def _progress_callback(watch: ProgressListener, name: str, total: int) -> save_commands.ProgressCallback:
+def _progress_callback(watch: ProgressListener, name: str, total: int) -> node_commands_for_saving.ProgressCallback:
     """What is called with the bytes done so far."""
     progress = [ResyncProgress().with_sample(anyio.current_time(), total // 1024)]
 

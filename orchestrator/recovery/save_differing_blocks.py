@@ -11,7 +11,7 @@ import anyio
 
 from orchestrator.durable_files import write_atomically
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery import save_commands
+from orchestrator.recovery import node_commands_for_saving
 from orchestrator.recovery.archive import SaveFailedError
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.save_request import SaveRequest
@@ -25,18 +25,18 @@ async def save_differing_blocks(
     SaveFailedError."""
     length = blocks.size_bytes(size)
     digest = hashlib.sha256()
-    sum_ = await save_commands.upload_block_list(remote, request, request.victim, blocks)
-    whole = (0, -(-length // save_commands.MEBIBYTE))
+    sum_ = await node_commands_for_saving.upload_block_list(remote, request, request.victim, blocks)
+    whole = (0, -(-length // node_commands_for_saving.MEBIBYTE))
     try:
         await anyio.Path(into.parent).mkdir(parents=True, exist_ok=True)
         async with await anyio.open_file(into, "wb") as file:
-            async with save_commands.stream_victim_blocks(
-                remote, request, sum_, size, save_commands.MEBIBYTE, whole, length
+            async with node_commands_for_saving.stream_victim_blocks(
+                remote, request, sum_, size, node_commands_for_saving.MEBIBYTE, whole, length
             ) as pulled:
                 async for data in pulled:
                     digest.update(data)
                     await file.write(data)
-            save_commands.stdout_or_raise(
+            node_commands_for_saving.stdout_or_raise(
                 pulled.outcome, f"reading the blocks of {request.volume_name} on {request.victim}"
             )
             await file.flush()
@@ -46,11 +46,11 @@ async def save_differing_blocks(
             f"saving into {into}: {error}; nothing was overwritten\n  next: remove that cause, then type the same "
             "command again. `orchestrate up` would overwrite the blocks"
         ) from error
-    far = await save_commands.hash_blocks(remote, request, request.victim, blocks, size, lambda _: None)
+    far = await node_commands_for_saving.hash_blocks(remote, request, request.victim, blocks, size, lambda _: None)
     if far != digest.hexdigest():
         twice = f"a second read of the blocks gave sha256 {far}, the first {digest.hexdigest()}"
         raise SaveFailedError(f"{request.victim}: {twice}; nothing was overwritten")
-    await save_commands.check_victim_down_and_tidy(remote, request)
+    await node_commands_for_saving.check_victim_down_and_tidy(remote, request)
     about = {
         "resource": request.resource,
         "node": request.victim,

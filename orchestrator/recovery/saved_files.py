@@ -31,6 +31,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.archive import Archive, translate_disk_errors
 from orchestrator.recovery.file_changes import FileChange, FileReport
 from orchestrator.recovery.file_tree_parser import TreeError, gunzip
+from orchestrator.recovery.node_commands_for_saving import MIN_BYTES_PER_SECOND
 from orchestrator.recovery.node_disk import (
     MAX_TRANSFER_BYTES,
     STALL_SECONDS,
@@ -41,7 +42,6 @@ from orchestrator.recovery.node_disk import (
     describe_outcome,
     shell_function_argv,
 )
-from orchestrator.recovery.save_commands import MIN_BYTES_PER_SECOND
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import CommandExited
 

@@ -18,28 +18,28 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.archive import Archive, SaveFailedError, refuse_if_no_space, translate_disk_errors
-from orchestrator.recovery.compare_files import exact_file_report, remove_disk_views
+from orchestrator.recovery.compare_files import exact_file_report, remove_inspection_mounts
 from orchestrator.recovery.file_changes import FileReport
 from orchestrator.recovery.manifest import ChangedBlocks
-from orchestrator.recovery.report import archive_name
+from orchestrator.recovery.node_commands_for_saving import check_victim_down_and_tidy
+from orchestrator.recovery.report import archive_folder_name
 from orchestrator.recovery.save_blocks import (
     hash_victim_changes,
     read_survivor_extents,
     read_victim_extents,
     save_victim_blocks,
 )
-from orchestrator.recovery.save_commands import check_victim_down_and_tidy
 from orchestrator.recovery.save_request import SaveRequest, VictimAndSurvivor, volume_numbers
 from orchestrator.recovery.saved_files import FILE_LIST_NAME, SavedFiles, move_files_into_archive, save_changed_files
-from orchestrator.recovery.volume_archives import VolumeArchives, working_folder
+from orchestrator.recovery.volume_archives import VolumeArchives, partial_or_final_folder
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import Leases
 from states.model.discard_consent import NOT_SAVED, Consent
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import Identifiers, same_generation
 from states.model.goal import Step
-from states.model.link_views import facts_for_link, link_for_consent
 from states.model.state_enums import Layer
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, node_pair_of_consent
 
 CHANGES_SHA256_FILE = "changes.sha256"
 """Beside saved files: the SHA-256 of what the victim had changed when they were saved."""
@@ -66,10 +66,10 @@ class VictimSaver:
         for volume in volumes:
             # by a run that was killed
             left = VictimAndSurvivor(step.resource, consent.victim, consent.survivor, volume)
-            await remove_disk_views(self.remote, left)
+            await remove_inspection_mounts(self.remote, left)
         if self.waived:
             return f"{NOT_SAVED}{self.waived}"
-        into = self.folder / archive_name(consent)
+        into = self.folder / archive_folder_name(consent)
         requests = [
             evolve(build_save_request(self.config, facts, consent, volume), leases=leases, image=self.image)
             for volume in volumes
@@ -82,7 +82,7 @@ class VictimSaver:
 
     async def _save_changed_volumes(self, requests: list[SaveRequest], into: Path) -> None:
         """Save every volume that the victim has changed: the discard is about all of them."""
-        folder, saved, unchanged = working_folder(into), [], []
+        folder, saved, unchanged = partial_or_final_folder(into), [], []
         for request in requests:
             number = request.volume or 0
             victim = await read_victim_extents(self.remote, request)
@@ -104,8 +104,8 @@ class VictimSaver:
         changed, if that was read already."""
         beside = into.with_name(f"{into.name}.files.partial")
         if missing := await self._find_and_save_files(request, into, beside, victim):
-            self.watch.show_message(_missing_files_note(request, missing))
-        await remove_disk_views(self.remote, request)  # nothing of ours may stand on the disk when DRBD takes it
+            self.watch.show_message(_unsaved_files_note(request, missing))
+        await remove_inspection_mounts(self.remote, request)  # nothing of ours may stand on the disk when DRBD takes it
         await save_victim_blocks(self.remote, evolve(request, whole=bool(missing) and self.image), into, self.watch)
         with translate_disk_errors(into):
             await anyio.to_thread.run_sync(move_files_into_archive, Archive.open(into), beside)
@@ -185,7 +185,7 @@ async def _delete_partial_save(beside: Path) -> None:
     await anyio.to_thread.run_sync(shutil.rmtree, beside, True)
 
 
-def _missing_files_note(request: SaveRequest, missing: str) -> str:
+def _unsaved_files_note(request: SaveRequest, missing: str) -> str:
     """Explain what is saved instead if some changed files could not be saved by name."""
     lacks = f"{request.volume_name}: not every changed file of {request.victim} could be saved by name: {missing}"
     if not request.image:
@@ -215,7 +215,7 @@ def is_volume_unchanged(request: SaveRequest, victim: ChangedBlocks) -> bool:
 def build_save_request(config: Config, facts: ClusterFacts, consent: Consent, volume: int | None = None) -> SaveRequest:
     """What is to be saved, and from where. Raises KeyError for a resource or a volume that the configuration lacks."""
     name, victim, survivor = consent.resource, consent.victim, consent.survivor
-    facts = facts_for_link(facts, link_for_consent(config.wanted_resource_state(name), consent))
+    facts = facts_narrowed_to_node_pair(facts, node_pair_of_consent(config.wanted_resource_state(name), consent))
     here, there = (config.resource_placement(name, node).volume_by_number(volume) for node in (victim, survivor))
     return SaveRequest(
         name,

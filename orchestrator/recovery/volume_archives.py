@@ -69,7 +69,7 @@ class VolumeArchives:
                 fsync_folder(into.parent)
 
 
-def working_folder(into: Path) -> Path:
+def partial_or_final_folder(into: Path) -> Path:
     """Where the volumes of the archive `into` are: in itself once it is complete, until then beside it."""
     return into if os.path.lexists(into) else into.with_name(f"{into.name}.partial")
 

@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from orchestrator.advice_output import add_current_config_option
+from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.render.next_step import next_step_lines
@@ -22,7 +22,7 @@ from states.advice.finding import Finding, FindingSeverity
 from states.advice.quorum_messages import describe_tie_breaker_links, quorum_warnings
 from states.advice.service_status import TAKE_OVER_TEXTS, UNSUPERVISED_TAKE_OVER_TEXTS, lost_node_fencing_method
 from states.advice.serving_summary import ServingState, summarize_serving, why_unreachable
-from states.advice.three_copies import diagnose_worst_link, pairs_worst_first
+from states.advice.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.formatting import describe_awaited_event
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
@@ -31,16 +31,16 @@ from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import crash_overcount_note
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact, Side
 from states.model.goal import RunLedger, WantedResource
+from states.model.per_volume_facts import facts_per_volume
 from states.model.profiles import LayerStack
 from states.model.remedy import Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import SupervisorStatus, describe_supervisor_status
-from states.model.volume_views import facts_per_volume
 from states.planning.drift_remarks import DriftKind, all_drift_remarks, why_takeover_is_disabled
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
-from states.rules.config import find_unusable_definition
+from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import refuse_node_in_maintenance
 from states.watch.alarms import is_lowest_faulty_layer
@@ -62,7 +62,7 @@ def make_console(stream: TextIO, kind: type[Console] = Console) -> Console:
 
 def print_wrapped(out: Console, text: str, style: str = "") -> None:
     """Print a sentence. On a terminal its lines are broken between words; elsewhere it stays one line, for `grep`."""
-    text = add_current_config_option(text)
+    text = add_current_config_flag(text)
     out.print(wrap_to_width(text, out.width) if out.is_terminal else text, style=style, soft_wrap=True)
 
 
@@ -187,7 +187,7 @@ def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out
         print_wrapped(out, defined.seen, "yellow")
     for words in quorum_warnings(facts, config.wanted_resource_state(name)):
         print_wrapped(out, words, "bold red")
-    found = diagnose_worst_link(facts, config.wanted_resource_state(name))
+    found = diagnose_worst_node_pair(facts, config.wanted_resource_state(name))
     _print_diagnosis(name, found, out, why=why)
     for words in unhealthy_volume_lines(facts, config.wanted_resource_state(name)):
         print_wrapped(out, f"    {words}", "yellow")
@@ -412,7 +412,7 @@ def _format_journal_record(record: Record) -> str:
         case "end":
             return f"end {record['run']}: {record['said']}"
         case _:
-            return _format_command_record(record)
+            return _format_other_journal_record(record)
 
 
 def _describe_awaited_event(record: Record) -> str:
@@ -424,7 +424,7 @@ def _describe_awaited_event(record: Record) -> str:
     )
 
 
-def _format_command_record(record: Record) -> str:
+def _format_other_journal_record(record: Record) -> str:
     """What single commands write down beside a run; of a kind that is not known here, all of it."""
     match record["kind"]:
         case "assessed":

@@ -13,7 +13,7 @@ from rich.segment import Segment, Segments
 from rich.table import Table
 from rich.text import Text
 
-from orchestrator.advice_output import add_current_config_option
+from orchestrator.advice_output import add_current_config_flag
 from orchestrator.render import INDENT, colour_of_state, unhealthy_volume_lines
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.diagnosis import Cause, diagnose
@@ -177,7 +177,7 @@ def _alarm_and_diagnosis_lines(picture: ClusterSnapshot) -> Iterator[Text]:
         evidence = f": {alarm.evidence}" if alarm.evidence else ""
         yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", WEIGHT[alarm.severity])
         if alarm.remedy:
-            yield Text(f"    {one_sentence_per_line(add_current_config_option(alarm.remedy), INDENT)}")
+            yield Text(f"    {one_sentence_per_line(add_current_config_flag(alarm.remedy), INDENT)}")
     alarmed = {alarm.about for alarm in picture.alarms}
     for wanted in picture.goal.resources:
         found = diagnose(worst_pair(picture.facts, wanted, RunLedger()), picture.facts)
@@ -188,7 +188,7 @@ def _alarm_and_diagnosis_lines(picture: ClusterSnapshot) -> Iterator[Text]:
             "yellow" if found.kind in HARMLESS_CAUSES else "bold red",
         )
         if found.advice_text:
-            yield Text(f"    type next: {one_sentence_per_line(add_current_config_option(found.advice_text), INDENT)}")
+            yield Text(f"    type next: {one_sentence_per_line(add_current_config_flag(found.advice_text), INDENT)}")
 
 
 # -- what moved --------------------------------------------------------------------------------------------------------

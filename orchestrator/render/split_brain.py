@@ -53,7 +53,7 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO) ->
         )
         return
     for choice in found.choices:
-        _print_victim_choice(found, choice, stream)
+        _print_victim_option(found, choice, stream)
 
 
 def _print_what_stays_unrepaired(found: SplitBrainAssessment, stream: TextIO) -> None:
@@ -109,7 +109,7 @@ def _print_changes_per_volume(found: SplitBrainAssessment, stream: TextIO) -> No
     make_console(stream).print(table)
 
 
-def _print_victim_choice(found: SplitBrainAssessment, choice: VictimOption, stream: TextIO) -> None:
+def _print_victim_option(found: SplitBrainAssessment, choice: VictimOption, stream: TextIO) -> None:
     """What one choice of victim would lose, and the command for it."""
     out = make_console(stream)
     if choice.refusal is not None and not choice.needs_manual_power_cycle:

@@ -34,9 +34,9 @@ from orchestrator.run.engine_messages import (
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.journal import Journal, Record
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder
-from orchestrator.run.move_tracker import MoveTracker
 from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
 from states.machines.resource import classify_pair, worst_pair
@@ -58,9 +58,9 @@ from states.model.goal import (
     Waiting,
     WantedResource,
 )
+from states.model.per_volume_facts import has_unread_identifiers
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
-from states.model.volume_views import has_unread_identifiers
 from states.planning.decide import decide
 from states.planning.follow_up_steps import batch_follow_up_steps
 from states.planning.node_record_steps import pending_record_steps
@@ -183,8 +183,8 @@ class Engine:
             # who is lost later may have gone on alone before
             self.ledger = self._narrator.ledger_with_identifiers(self.ledger)
             if isinstance(decision, ReadySteps | GoalReached):
-                decision = await self._mark_nodes_up_or_down(decision)
-            decision = self._prefer_recording_steps(decision)
+                decision = await self._write_wanted_up_down_marks(decision)
+            decision = self._insert_pending_record_steps(decision)
             # else what came of the last step would never be known
             if isinstance(decision, GoalReached) and not self.ledger.in_flight:
                 return decision
@@ -198,7 +198,7 @@ class Engine:
             self._start_steps_or_looks(decision, group, send)
             await self._wait_and_handle_messages(receive, decision, group)
 
-    def _prefer_recording_steps(self, decision: Decision) -> Decision:
+    def _insert_pending_record_steps(self, decision: Decision) -> Decision:
         """Before a run ends or waits for long, the nodes write down what it has learnt about their copies."""
         long = (
             isinstance(decision, Waiting)
@@ -209,7 +209,7 @@ class Engine:
             return decision
         return pending_record_steps(RunState(self.goal, self.facts, self.ledger)) or decision
 
-    async def _mark_nodes_up_or_down(self, decision: ReadySteps | GoalReached) -> Decision:
+    async def _write_wanted_up_down_marks(self, decision: ReadySteps | GoalReached) -> Decision:
         """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo
         what it did."""
         told = await self._tenure.mark_nodes_up_or_down(self.goal, self.facts)

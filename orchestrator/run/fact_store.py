@@ -15,8 +15,8 @@ from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.poll_interval import has_no_event_stream
 from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
+from states.model.per_volume_facts import map_volumes
 from states.model.state_enums import DiskContents, Layer, MetadataState
-from states.model.volume_views import map_volumes
 
 FRESH_SECONDS = 30.0
 """Seconds after which what was seen of a node is no ground to act on."""
@@ -143,7 +143,8 @@ class FactStore:
         unproven = (DiskContents.UNKNOWN, DiskContents.DATA)
         volumes = (one for _, side in self.facts.node(name).sides for one in side.each)
         return any(
-            one.contents in unproven and _has_new_or_no_metadata(one) and _is_disk_unused(one) for one in volumes
+            one.contents in unproven and _has_new_or_no_metadata(one) and _is_disk_untouched_and_unheld(one)
+            for one in volumes
         )
 
     def nodes_with_stale_facts(self, names: tuple[str, ...]) -> tuple[str, ...]:
@@ -157,17 +158,19 @@ def _carry_over_disk_contents(before: NodeFacts, now: NodeFacts) -> NodeFacts:
     again."""
     for resource, side in now.sides:
         known = {one.volume: one for one in before.side(resource).each}
-        after = merge_volume_sides(tuple([_keep_known_contents(one, known.get(one.volume, one)) for one in side.each]))
+        after = merge_volume_sides(
+            tuple([_keep_earlier_disk_contents(one, known.get(one.volume, one)) for one in side.each])
+        )
         now = now if after == side else now.with_side(resource, after)
     return now
 
 
-def _keep_known_contents(side: Side, old: Side) -> Side:
+def _keep_earlier_disk_contents(side: Side, old: Side) -> Side:
     # a look that falls into the middle of another step's work reads no identifiers: that is no reason to forget
     if (
         side.contents is DiskContents.UNKNOWN
         and (_has_new_or_no_metadata(side) or side.identifiers is None)
-        and _is_disk_unused(side)
+        and _is_disk_untouched_and_unheld(side)
     ):
         return evolve(side, contents=old.contents, signature=side.signature or old.signature)
     return side
@@ -177,7 +180,7 @@ def _has_new_or_no_metadata(side: Side) -> bool:
     return side.metadata is MetadataState.MISSING or (side.identifiers is not None and side.identifiers.just_created)
 
 
-def _is_disk_unused(side: Side) -> bool:
+def _is_disk_untouched_and_unheld(side: Side) -> bool:
     """True if nothing was seen to use the disk. Otherwise data may have been written since."""
     return not (side.touched or side.holders)
 

@@ -10,7 +10,7 @@ from attrs import frozen
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
@@ -91,7 +91,7 @@ async def fence_node(remote: NodeScriptRunner, facts: ClusterFacts, victim: str)
         )
     said = ""
     for shooter in shooters:
-        await _refuse_wrong_plug(remote, facts, shooter, victim)
+        await _refuse_if_running_but_plug_off(remote, facts, shooter, victim)
         code, said = await _run_fence_script(
             remote, shooter, "--node", victim, remote.config.fence_timeout_seconds(victim)
         )
@@ -103,7 +103,9 @@ async def fence_node(remote: NodeScriptRunner, facts: ClusterFacts, victim: str)
     )
 
 
-async def _refuse_wrong_plug(remote: NodeScriptRunner, facts: ClusterFacts, shooter: str, victim: str) -> None:
+async def _refuse_if_running_but_plug_off(
+    remote: NodeScriptRunner, facts: ClusterFacts, shooter: str, victim: str
+) -> None:
     """An agent that finds its plug off does nothing, and succeeds."""
     if not _does_victim_answer(facts, victim):
         return

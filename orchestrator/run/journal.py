@@ -75,7 +75,7 @@ class UnfinishedStep:
     node: str
 
 
-def _unwritable_error(path: Path, error: OSError) -> JournalError:
+def _make_journal_write_error(path: Path, error: OSError) -> JournalError:
     return JournalError(
         f"The journal cannot be written: {path}: {error.strerror}\n  next: write another path into cluster.toml: "
         f'[cluster] journal = "..."'
@@ -124,7 +124,7 @@ def read_records(path: Path) -> Iterator[Record]:
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _unwritable_error(path, error) from error
+        raise _make_journal_write_error(path, error) from error
 
 
 def journal_files(path: Path) -> tuple[Path, ...]:
@@ -183,7 +183,7 @@ def _lines_from_end(part: Path) -> Iterator[bytes]:
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _unwritable_error(part, error) from error
+        raise _make_journal_write_error(part, error) from error
 
 
 def unfinished_steps(path: Path) -> tuple[UnfinishedStep, ...]:
@@ -225,7 +225,7 @@ def close_unfinished_steps(journal: Journal) -> tuple[UnfinishedStep, ...]:
     return left
 
 
-def records_to_carry_over(records: Iterable[Record], since: float) -> Iterator[Record]:
+def records_kept_after_rotation(records: Iterable[Record], since: float) -> Iterator[Record]:
     """Those that later runs read, in their order: what KEEP_LATEST_BY_KIND says, steps without an outcome, those that
     discarded something, and `since` then all steps. Of a consent that was written again, the first counts: with it the
     recovery began."""
@@ -277,7 +277,7 @@ class Journal:
             finally:
                 self._unlock()
         except OSError as error:
-            raise _unwritable_error(path, error) from error
+            raise _make_journal_write_error(path, error) from error
 
     def _open_file(self) -> int:
         return os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
@@ -356,7 +356,7 @@ class Journal:
             if self._lock_current_file(fcntl.LOCK_EX) and self._file_size() >= self._full:
                 copies = b"".join(
                     _encode_line({**one, COPIED_KEY: True})
-                    for one in records_to_carry_over(read_records(self.path), self._clock() - KEEP_STEPS_SECONDS)
+                    for one in records_kept_after_rotation(read_records(self.path), self._clock() - KEEP_STEPS_SECONDS)
                 )
                 if len(copies) < self._file_size() / 2:
                     self._rotate(copies)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import anyio
 
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.layers.profiles import named_profile
+from orchestrator.layers.profiles import profile_named_in_config
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -36,7 +36,7 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
             )
         )
     outcome = await remote.transport.run(
-        Command(node, named_profile(remote.config).reboot_command, CommandEffect.IDEMPOTENT, 30.0)
+        Command(node, profile_named_in_config(remote.config).reboot_command, CommandEffect.IDEMPOTENT, 30.0)
     )
     if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
         raise StepFailedError(f"reboot {node}: {decode_and_sanitize(outcome.stderr).strip() or f'exit {outcome.code}'}")

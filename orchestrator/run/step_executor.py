@@ -11,13 +11,13 @@ from attrs import frozen
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.run.coalesced_node_probes import SharedLooks
 from orchestrator.run.journal import Journal
-from orchestrator.run.shared_looks import SharedLooks
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState, Step
 from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_step
-from states.planning.gate import refuse_if_rule_violated
+from states.planning.step_safety_gate import refuse_if_rule_violated
 
 Leases = tuple[tuple[str, str, int], ...]
 """Node, holder, epoch: whose turn it is on each node."""

@@ -40,7 +40,7 @@ exit "$r\""""
 KILL_AFTER_SECONDS = 2  # seconds; for a followed command
 
 
-def wrap_to_end_with_stdin(line: str) -> str:
+def wrap_to_exit_on_stdin_eof(line: str) -> str:
     """`line` (already quoted), ended by the end of its stdin."""
     return f"sh -c {shlex.quote(END_WITH_STDIN_SCRIPT)} sh {line}"
 
@@ -171,7 +171,7 @@ class SshConnection:
         if not self.is_usable:
             return None
         # sshd gives the login shell its line as one argument
-        whole = wrap_to_end_with_stdin(command.shell_command_line())
+        whole = wrap_to_exit_on_stdin_eof(command.shell_command_line())
         if exceeds_argument_limit(whole if self._root is None else self._root.wrap_command(whole)):
             command = command.with_script_on_stdin()
         limit = command.limit + 5 + self._timing.answer  # `timeout -k 5` ends it on the node first
@@ -186,7 +186,7 @@ class SshConnection:
             with scope:
                 failed = await self._start_session(
                     session,
-                    wrap_to_end_with_stdin(command.shell_command_line())
+                    wrap_to_exit_on_stdin_eof(command.shell_command_line())
                     if tied
                     else f"env LC_ALL=C {command.shell_command_line()}",
                     command.stdin,
@@ -258,7 +258,7 @@ class SshConnection:
     async def start_line_stream(self, command: Command, session: Follower) -> CommandNotSent | OutcomeUnknown | None:
         """Start a command to follow, in a slot that the caller holds. None when it runs, or when the link is dead and
         nothing was sent: the session knows which."""
-        return await self._start_ending_with_stdin(
+        return await self._start_command_tied_to_stdin(
             command_line_with_timeout(KILL_AFTER_SECONDS, 0, command.argv, old_node=self.target.legacy), session
         )
 
@@ -271,13 +271,13 @@ class SshConnection:
         self, command: Command, session: ByteStreamSession
     ) -> CommandNotSent | OutcomeUnknown | None:
         """As `start_line_stream`, for a command with a limit."""
-        return await self._start_ending_with_stdin(command.shell_command_line(), session)
+        return await self._start_command_tied_to_stdin(command.shell_command_line(), session)
 
-    async def _start_ending_with_stdin(
+    async def _start_command_tied_to_stdin(
         self, line: str, session: CommandSession
     ) -> CommandNotSent | OutcomeUnknown | None:
         with anyio.move_on_after(self._timing.session):
-            return await self._start_session(session, wrap_to_end_with_stdin(line))
+            return await self._start_session(session, wrap_to_exit_on_stdin_eof(line))
         self.refuse_new_commands()
         return CommandNotSent(TransportFailure.NO_SESSION, f"{self.target.name}: sshd did not open a session in time")
 

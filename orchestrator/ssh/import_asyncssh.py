@@ -26,7 +26,7 @@ def _find_library_stub(name: str) -> str | None:  # stands in for ctypes.util.fi
 
 
 @contextmanager
-def _block_imports(names: tuple[str, ...]) -> Iterator[None]:
+def _prevent_imports(names: tuple[str, ...]) -> Iterator[None]:
     """While inside, `import` of a name fails with ImportError (that is what None in sys.modules means)."""
     absent = [name for name in names if name not in sys.modules]
     find_library, collecting = ctypes.util.find_library, gc.isenabled()
@@ -52,7 +52,7 @@ def import_connect_module() -> Any:  # a module that is imported late; its users
         warnings.filterwarnings(
             "ignore", category=importlib.import_module("cryptography.utils").CryptographyDeprecationWarning
         )
-        with _block_imports(NEVER_USED):
+        with _prevent_imports(NEVER_USED):
             asyncssh = importlib.import_module("asyncssh")
         asyncssh.set_log_level("WARNING")  # it tells of every channel at INFO
     return importlib.import_module("orchestrator.ssh.connect")

@@ -100,7 +100,7 @@ class SupervisorDaemon:
                 await self._send_last_alerts_and_stop(group)
             raise
         async with anyio.create_task_group() as group:
-            self._name_refused_configs()
+            self._find_names_of_invalid_configs()
             group.start_soon(self._report_unwatched_forever, group)
             await group.start(self._handle_signals, group)
             group.start_soon(systemd_notify.ping_watchdog_forever)
@@ -115,12 +115,12 @@ class SupervisorDaemon:
 
     async def _send_last_alerts_and_stop(self, group: TaskGroup) -> None:
         """No cluster is left. Say so while this process still can."""
-        self._name_refused_configs()
+        self._find_names_of_invalid_configs()
         self._unwatched.publish_alarms(self._configs.values(), group)
         await self._unwatched.wait_until_delivered()
         group.cancel_scope.cancel()
 
-    def _name_refused_configs(self) -> None:
+    def _find_names_of_invalid_configs(self) -> None:
         """Give each refused file its cluster's name, if that can be read and is not taken. Else it keeps the file's
         name."""
         taken = {config.cluster.name for config in self._configs.values()}
@@ -233,7 +233,7 @@ class SupervisorDaemon:
                 self._start_cluster_task(path, group)
             elif new != old:
                 self._scopes[path].cancel()  # it is begun again with the new one
-        self._name_refused_configs()
+        self._find_names_of_invalid_configs()
         self._unwatched.publish_alarms(self._configs.values(), group)
         self._restart_http_if_changed(group)
         systemd_notify.notify_ready(self._systemd_status_line())
@@ -359,7 +359,7 @@ class SupervisorDaemon:
                 write=lambda **record: journal.write({"run": "supervise", **record}, note=True),
                 turns=self._turns,
             )
-            told = listeners_with_dns(config, self._board, self.clock, self.log, self.journal(config))
+            told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config))
             told += (
                 VerifyAlarms(VerifyResultReader(self.journal(config)), tuple(config.resource)),
                 ConfigChangeAlarm(written),
@@ -376,7 +376,7 @@ class SupervisorDaemon:
                 history,
                 alarms=alarms,
             )
-            await run_with_forced_disconnect(supervisor.run, transport)
+            await run_and_disconnect_if_stuck(supervisor.run, transport)
 
     async def _complete_config_from_nodes(self, config: Config, transport: Transport, group: TaskGroup) -> Config:
         """The configuration with what it leaves to the nodes, as soon as one of them answers."""
@@ -429,7 +429,7 @@ async def collect_garbage_forever() -> None:
         gc.collect()
 
 
-async def run_with_forced_disconnect(work: Callable[[], Awaitable[None]], transport: Transport) -> None:
+async def run_and_disconnect_if_stuck(work: Callable[[], Awaitable[None]], transport: Transport) -> None:
     """Do `work`. If it is cancelled and does not end within FORCE_CLOSE_SECONDS, close the connections. Raises
     what `work` raises."""
     over = anyio.Event()
@@ -462,7 +462,7 @@ def listener_failure_logger(log: Any, cluster: str) -> Callable[[str, Exception]
     return lambda text, error: log.warning("listener", cluster=cluster, seen=text, exc_info=error)
 
 
-def listeners_with_dns(
+def create_all_listeners(
     config: Config, board: PictureBoard, clock: Callable[[], float], log: Any, journal: Path
 ) -> tuple[PictureListener, ...]:
     """The listeners that a cluster's configuration asks for. Their files are beside its journal, and named after it."""

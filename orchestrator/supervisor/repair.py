@@ -46,12 +46,12 @@ class RepairResult:
     sent: tuple[tuple[str, str], ...] = ()
 
 
-def had_no_effect(key: str, code: int) -> bool:
+def step_had_no_effect(key: str, code: int) -> bool:
     """The step was not begun, or a fence agent has switched nobody off: it is asked again until it can."""
     return code == STATE_CHANGED_EXIT_CODE or (code != 0 and key.startswith(Action.FENCE_PEER.value))
 
 
-def is_only_primary_just_lost(before: ClusterSnapshot, now: ClusterSnapshot) -> bool:
+def was_sole_primary_just_lost(before: ClusterSnapshot, now: ClusterSnapshot) -> bool:
     """The only Primary of a resource has just become unreachable."""
     lost = [node for node in before.facts.nodes if node.reachable and not now.facts.node(node.name).reachable]
     return any(
@@ -74,7 +74,7 @@ class RepairStepReporter(SilentProgressListener):
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
         """See ProgressListener."""
-        if had_no_effect(key, code):
+        if step_had_no_effect(key, code):
             self.steps[:] = [
                 step for step in self.steps if step.key != key or not (step.follows or step.do is Action.FENCE_PEER)
             ]

@@ -16,7 +16,7 @@ from states.model.service_checks import (
     CheckRoute,
     RepairAction,
     ServiceFault,
-    choose_check_route,
+    choose_checker_and_server_nodes,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -57,7 +57,7 @@ class ServiceChecker:
         return (
             None
             if picture is None or wanted is None
-            else choose_check_route(picture.goal, picture.facts, service, wanted)
+            else choose_checker_and_server_nodes(picture.goal, picture.facts, service, wanted)
         )
 
     async def _check_service_forever(self, service: str) -> None:

@@ -26,9 +26,9 @@ from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from orchestrator.supervisor.repair import (
     RepairEnding,
     RepairResult,
-    had_no_effect,
-    is_only_primary_just_lost,
     run_repair,
+    step_had_no_effect,
+    was_sole_primary_just_lost,
 )
 from orchestrator.supervisor.service_checker import ServiceChecker
 from states.model.alarm import Alarm, Severity
@@ -182,7 +182,7 @@ class Supervisor:
         await self.observer.run(self._receive_picture)
 
     def _receive_picture(self, picture: ClusterSnapshot) -> None:
-        if self._scope is not None and self._picture is not None and is_only_primary_just_lost(self._picture, picture):
+        if self._scope is not None and self._picture is not None and was_sole_primary_just_lost(self._picture, picture):
             self._scope.cancel()  # the repair would wait half a minute for its answer, and the take-over for the repair
         self._picture = picture
         self._news.set()
@@ -218,7 +218,7 @@ class Supervisor:
 
     def _decide_repair_and_alarms(self, picture: ClusterSnapshot) -> None:
         now = self._steady_epoch_seconds()
-        self._track_running_commands(picture, now)
+        self._track_other_lease_holders(picture, now)
         facts = facts_with_maintenance(picture)
         verdict = self._verdict = decide_alarms_and_repair(
             self._policies,
@@ -252,7 +252,7 @@ class Supervisor:
         seen = all(node.seen_at >= self._ended_at for node in facts.nodes if node.reachable)
         return seen or anyio.current_time() > self._ended_at + WAIT_FOR_LOOKS_SECONDS
 
-    def _track_running_commands(self, picture: ClusterSnapshot, now: float) -> None:
+    def _track_other_lease_holders(self, picture: ClusterSnapshot, now: float) -> None:
         """Let a running command finish. Then look at what it has left before a repair starts."""
         mine = self.holder + SUPERVISOR_SUFFIX
         told = {holder for node, holder in picture.leases if node in picture.followed}  # of the others that is old news
@@ -525,7 +525,7 @@ def repair_history_from_journal(past: Iterable[Record], now: float, limit: int, 
     nothing = {
         record["op"]
         for record in past
-        if record["kind"] == "outcome" and had_no_effect(record["key"], record.get("code", 0))
+        if record["kind"] == "outcome" and step_had_no_effect(record["key"], record.get("code", 0))
     }
     tried: list[RepairAttempt] = []
     for record in past:

@@ -17,7 +17,7 @@ from orchestrator.text.wrap_text import split_prose_and_commands
 from orchestrator.web.topology_json import nodes_to_json, resources_to_json
 from states.advice.data_safety import CopiesState, cluster_data_safety
 from states.advice.serving_summary import ServingState, summarize_serving
-from states.advice.three_copies import diagnose_worst_link
+from states.advice.worst_node_pair import diagnose_worst_node_pair
 from states.model.alarm import Alarm, Severity
 from states.watch.alarms import STATUS
 from states.watch.cluster_snapshot import ClusterSnapshot
@@ -35,7 +35,7 @@ URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Sever
 """How soon somebody has to come, as docs/alarms.md says it."""
 
 
-def current_activity(picture: ClusterSnapshot) -> str:
+def who_is_changing_cluster(picture: ClusterSnapshot) -> str:
     """Who changes the cluster now: "repair" (a supervisor), "command" (typed by somebody), or "" (nobody)."""
     holders = [holder for _, holder in picture.leases if holder]
     if picture.doing.startswith("repairing") or any(map(is_supervisor_holder, holders)):
@@ -56,7 +56,7 @@ def urgency_level(picture: ClusterSnapshot) -> str:
     if worst is not None:
         return URGENCY_BY_SEVERITY[worst.severity]
     data = cluster_data_safety(picture.goal, picture.facts).copies
-    if current_activity(picture) == "repair" or data is CopiesState.COPYING:
+    if who_is_changing_cluster(picture) == "repair" or data is CopiesState.COPYING:
         return "busy"
     if data is not CopiesState.EQUAL and not picture.maintenance:
         return "now" if data is CopiesState.DIFFER else "soon"
@@ -137,7 +137,7 @@ def _cluster_header_json(shown: PublishedPicture) -> Document:
         "copies": data.copies.value,
         "copies_words": data.summary,
         "doing": picture.doing,
-        "at_work": current_activity(picture),
+        "at_work": who_is_changing_cluster(picture),
     }
 
 
@@ -147,7 +147,7 @@ def _alarm_to_json(shown: PublishedPicture, alarm: Alarm) -> Document:
     remedy = remedy_text_and_commands(text, lambda command: command_with_config_path(command, shown.config))
     commands, work = (
         [piece for piece, is_typed in split_prose_and_commands(text) if is_typed],
-        current_activity(shown.picture),
+        who_is_changing_cluster(shown.picture),
     )
     mended = work == "repair" and alarm.severity is not Severity.CRITICAL
     held = work if mended or (commands and all(map(command_needs_lease, commands))) else ""
@@ -175,7 +175,7 @@ def _remedy_for_alarm(picture: ClusterSnapshot, alarm: Alarm) -> str:
     if alarm.remedy != STATUS:
         return alarm.remedy
     wanted = next((one for one in picture.goal.resources if one.name == alarm.about), None)
-    found = diagnose_worst_link(picture.facts, wanted).advice_text if wanted is not None else ""
+    found = diagnose_worst_node_pair(picture.facts, wanted).advice_text if wanted is not None else ""
     return found or ("" if alarm.severity is Severity.NOTICE else "orchestrate plan")
 
 

@@ -12,7 +12,7 @@ from orchestrator.config import Config
 from orchestrator.supervisor.listeners.metrics import PublishedPicture
 from states.advice.data_safety import CopiesState, DataSafety, resource_data_safety
 from states.advice.service_status import ServiceStatus, service_statuses
-from states.advice.three_copies import diagnose_worst_link
+from states.advice.worst_node_pair import diagnose_worst_node_pair
 from states.diagnosis import Cause
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import target_state_for_goal
@@ -80,7 +80,7 @@ def _node_to_json(shown: PublishedPicture, node: NodeFacts) -> Document:
         "cores": load.cores if load else None,
         "sessions": load.sessions if load else None,
         "serves": [_service_to_json(config, one) for one in here]
-        or (exports_of_node(config, node.name) if meant else []),
+        or (shares_and_exports_of_node(config, node.name) if meant else []),
         "serving": good,
         "serving_since": shown.times.serving.get(node.name),
         "layers": [_layer_to_json(picture, node, name) for name in picture.expected_layer_names(node.name)]
@@ -115,7 +115,7 @@ def _service_to_json(config: Config, one: ServiceStatus) -> Document:
     }
 
 
-def exports_of_node(config: Config, node: str) -> list[Document]:
+def shares_and_exports_of_node(config: Config, node: str) -> list[Document]:
     """What clients get from a node: shares, exports, or mounts where nothing hands them on."""
     found = []
     if config.share and node in (config.samba.serve_on or config.storage_nodes):
@@ -137,7 +137,7 @@ def resources_to_json(shown: PublishedPicture) -> list[Document]:
 
 
 def _resource_to_json(picture: ClusterSnapshot, wanted: WantedResource) -> Document:
-    found = diagnose_worst_link(picture.facts, wanted)
+    found = diagnose_worst_node_pair(picture.facts, wanted)
     data, progress = resource_data_safety(picture.facts, wanted), dict(picture.progress).get(wanted.name)
     copy = (
         None

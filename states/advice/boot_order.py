@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
 from states.advice.finding import Finding, FindingSeverity
-from states.advice.sysv_order import found_and_correct_numbers, misordered_service_pairs
+from states.advice.sysv_order import actual_and_expected_rc_numbers, misordered_service_pairs
 from states.model.distributions import DRBD_UNITS, FILE_SERVER_SERVICES, MEMBERSHIP_SERVICES, VOLUME_SERVICES
 from states.model.goal import Goal
 
@@ -35,10 +35,10 @@ def boot_order_findings(goal: Goal, boots: tuple[BootFacts, ...]) -> Iterator[Fi
         if boot.init == "systemd":
             yield from _warn_of_boot_units(goal, boot)
         else:
-            yield from _warn_of_sysv_links(goal, boot)
+            yield from _warn_of_sysv_start_stop_order(goal, boot)
         yield from _warn_of_fstab_boot_mounts(boot)
         for line in boot.scripts:
-            yield _warn_of_boot_script_line(boot, line)
+            yield _warn_of_drbd_or_lvm_in_script(boot, line)
         for seen in boot.backing:
             yield _warn_lvm_sees_backing_disk(goal, boot, seen)
         for share, modules in boot.shares:
@@ -136,7 +136,7 @@ def _describe_order_against_drbd(unit: BootUnit, drbd: list[BootUnit]) -> str:
 # -- System V ----------------------------------------------------------------------------------------------------------
 
 
-def _warn_of_sysv_links(goal: Goal, boot: BootFacts) -> Iterator[Finding]:
+def _warn_of_sysv_start_stop_order(goal: Goal, boot: BootFacts) -> Iterator[Finding]:
     named = {link.service for link in boot.links}
     for service in sorted(
         one
@@ -153,7 +153,7 @@ def _warn_of_sysv_links(goal: Goal, boot: BootFacts) -> Iterator[Finding]:
             words,
             _disable_service_command(boot, upper),
         )
-    table = found_and_correct_numbers(boot)
+    table = actual_and_expected_rc_numbers(boot)
     if any(place.starts for place in table) and not all(place.are_correct for place in table):
         yield Finding(
             FindingSeverity.NOTE,
@@ -165,7 +165,7 @@ def _warn_of_sysv_links(goal: Goal, boot: BootFacts) -> Iterator[Finding]:
         )
 
 
-def _find_drbd_rc_link(boot: BootFacts, level: str, starts: bool) -> SysvRcLink | None:
+def _find_drbd_rc_symlink(boot: BootFacts, level: str, starts: bool) -> SysvRcLink | None:
     return next(
         (link for link in boot.links if (link.level, link.starts, link.service) == (level, starts, "drbd")), None
     )
@@ -175,7 +175,7 @@ def _warn_of_start_before_drbd(boot: BootFacts, service: str) -> Iterator[Findin
     """rc runs the links of a level in the order of their names."""
     early, alone = [], []
     for link in (link for link in boot.links if link.service == service and link.starts):
-        drbd = _find_drbd_rc_link(boot, link.level, starts=True)
+        drbd = _find_drbd_rc_symlink(boot, link.level, starts=True)
         if drbd is None:
             alone.append(str(link))
         elif (link.number, service) < (drbd.number, "drbd"):
@@ -211,7 +211,7 @@ def _warn_of_stop_after_drbd(boot: BootFacts, service: str) -> Iterator[Finding]
         return
     late = []
     for link in (link for link in boot.links if link.service == service and not link.starts):
-        drbd = _find_drbd_rc_link(boot, link.level, starts=False)
+        drbd = _find_drbd_rc_symlink(boot, link.level, starts=False)
         if drbd is not None and (drbd.number, "drbd") < (link.number, service):
             late.append(f"{drbd} before {link}")
     if late:
@@ -231,7 +231,7 @@ def _disable_service_command(boot: BootFacts, service: str) -> str:
     return typed
 
 
-def _warn_of_boot_script_line(boot: BootFacts, line: str) -> Finding:
+def _warn_of_drbd_or_lvm_in_script(boot: BootFacts, line: str) -> Finding:
     """The distribution's own rc.sysinit needs its vgchange for the system's volumes. It activates every group that LVM
     sees."""
     script = line.partition(":")[0]

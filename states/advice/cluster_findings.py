@@ -14,18 +14,18 @@ from states.advice.finding import Finding, FindingSeverity
 from states.advice.layer_findings import working_layer_findings
 from states.advice.service_status import TAKE_OVER_TEXTS, lost_node_fencing_method
 from states.diagnosis import Cause, diagnose_without_evidence
-from states.diagnosis.messages import open_port_advice
-from states.diagnosis.stuck_refusals import evidence_and_advice
+from states.diagnosis.cause_explanations import open_port_advice
+from states.diagnosis.stuck_refusals import evidence_and_advice_for_state
 from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, WantedResource
+from states.model.per_volume_facts import facts_per_volume
 from states.model.profiles import unclustered_samba_warning
 from states.model.remedy import Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Layer, Resource, Role
-from states.model.volume_views import facts_per_volume
 from states.planning.plan import build_plan
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
@@ -246,7 +246,7 @@ MIN_UNUSED_KIB = 4096
 """Less unused room than this, or than a hundredth of the disk, may be DRBD's own metadata."""
 
 
-def _warn_of_unused_disk_space(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
+def _warn_disk_larger_than_device(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     for wanted in goal.resources:
         for view in facts_per_volume(facts, wanted.name):
             sides = view.resource_sides(wanted.name, wanted.nodes)
@@ -323,7 +323,7 @@ def _warn_of_bad_resource_states(goal: Goal, facts: ClusterFacts) -> Iterator[Fi
                 FindingSeverity.DANGER,
                 wanted.name,
                 f"it is {state.value}",
-                *evidence_and_advice(goal, facts, pair, state),
+                *evidence_and_advice_for_state(goal, facts, pair, state),
             )
 
 
@@ -455,5 +455,5 @@ CHECKS: tuple[Check, ...] = (
     config_drift_findings,
     _warn_drbd_cannot_start,
     _warn_of_unlisted_resources,
-    _warn_of_unused_disk_space,
+    _warn_disk_larger_than_device,
 )

@@ -10,7 +10,7 @@ from enum import Enum
 
 from attrs import evolve, frozen
 
-from states.advice.three_copies import pairs_worst_first
+from states.advice.worst_node_pair import pairs_worst_first
 from states.handshake import HandshakeVerdict
 from states.machines.resource import CONFLICTING_DATA_STATES, HEALTHY, classify_pair
 from states.machines.resource_pair import NO_RESYNC_STATES, Pair

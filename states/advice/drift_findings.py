@@ -29,7 +29,7 @@ def config_drift_findings(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
     for node in (
         node
         for node in facts.nodes
-        if node.generation is DrbdGeneration.V9 and not _has_diskless_primary_fix(node.version)
+        if node.generation is DrbdGeneration.V9 and not _version_fixes_diskless_bug(node.version)
     ):
         for name, side in (*node.sides, *node.ties):
             if side.role is Role.PRIMARY and side.disk is DiskState.DISKLESS:
@@ -42,7 +42,7 @@ def config_drift_findings(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
                 )
 
 
-def _has_diskless_primary_fix(version: str) -> bool:
+def _version_fixes_diskless_bug(version: str) -> bool:
     major, minor, patch, *_ = [*map(int, re.findall(r"\d+", version)), 0, 0, 0]
     return (major, minor) > max(DISKLESS_PRIMARY_FIXED_IN) or patch >= DISKLESS_PRIMARY_FIXED_IN.get(
         (major, minor), patch + 1

@@ -133,7 +133,7 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
         return ServingSummary(
             ServingState.YES if whole else ServingState.PARTLY,
             everywhere,
-            " ".join([said, *_disconnected_use_sentences(goal, facts, parts), *later]),
+            " ".join([said, *_diverging_data_sentences(goal, facts, parts), *later]),
         )
     away = [use for use in uses if not use.usable and use.node not in dark and _all_nodes_should_serve(goal)]
     for node in dict.fromkeys(use.node for use in away):
@@ -145,7 +145,7 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
         " ".join(
             [
                 words.yes.format(_join_names_with_and(everywhere))
-                + _disconnected_use_clause(goal, facts, everywhere)
+                + _diverging_data_clause(goal, facts, everywhere)
                 + ".",
                 *later,
             ]
@@ -159,11 +159,10 @@ def why_unreachable(node: NodeFacts) -> str:
     return node.why.removeprefix("unreachable: ").removeprefix(f"{node.name}: ")
 
 
-def _disconnected_use_sentences(goal: Goal, facts: ClusterFacts, parts: dict[str, tuple[str, ...]]) -> list[str]:
+def _diverging_data_sentences(goal: Goal, facts: ClusterFacts, parts: dict[str, tuple[str, ...]]) -> list[str]:
     """A sentence for each resource that two nodes use without being connected."""
     found = (
-        _disconnected_use_clause(evolve(goal, resources=(one,)), facts, parts.get(one.name, ()))
-        for one in goal.resources
+        _diverging_data_clause(evolve(goal, resources=(one,)), facts, parts.get(one.name, ())) for one in goal.resources
     )
     return [f"But{words.removeprefix(', but')}." for words in found if words]
 
@@ -203,7 +202,7 @@ def _join_names_with_and(names: Iterable[str]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _disconnected_use_clause(goal: Goal, facts: ClusterFacts, nodes: tuple[str, ...]) -> str:
+def _diverging_data_clause(goal: Goal, facts: ClusterFacts, nodes: tuple[str, ...]) -> str:
     """What to know about two nodes that use the data without being connected: each has its own version."""
     for wanted in goal.resources:
         pair = worst_pair(facts, wanted, RunLedger())

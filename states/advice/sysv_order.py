@@ -49,7 +49,7 @@ CORRECT_NUMBERS = (
 """Each service needs those before it. drbd: after the network (10, 90), before cman."""
 
 
-def found_and_correct_numbers(boot: BootFacts) -> tuple[StartStopNumbers, ...]:
+def actual_and_expected_rc_numbers(boot: BootFacts) -> tuple[StartStopNumbers, ...]:
     """A table of what is found and what is right, of the services that have links."""
     found = []
     for place in CORRECT_NUMBERS:

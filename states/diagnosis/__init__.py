@@ -16,9 +16,9 @@ import re
 
 from attrs import frozen
 
+from states.diagnosis.cause_explanations import EXPLAINER_BY_CAUSE
 from states.diagnosis.causes import Cause, PairUnderDiagnosis, first_matching_cause
 from states.diagnosis.evidence import evidence_lines
-from states.diagnosis.messages import EXPLAINER_BY_CAUSE
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
 from states.model.remedy import Advice, ManualTask, ManualTaskKind

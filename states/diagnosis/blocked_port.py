@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.diagnosis.messages import open_port_advice
+from states.diagnosis.cause_explanations import open_port_advice
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, Refused, RunState, WantedResource
 from states.model.state_enums import Layer

@@ -216,7 +216,7 @@ def _is_split_brain(case: PairUnderDiagnosis, *, history: bool) -> bool:
     return bool(said) and uncounted is history
 
 
-def _is_connected_but_different(case: PairUnderDiagnosis) -> bool:
+def _is_connected_but_data_differs(case: PairUnderDiagnosis) -> bool:
     """Says it is at rest and the same, and is not."""
     return (
         case.both_connected
@@ -250,7 +250,7 @@ def _would_resync_from_outdated(case: PairUnderDiagnosis) -> bool:
     )
 
 
-def _has_older_primary(case: PairUnderDiagnosis) -> bool:
+def _primary_has_older_data(case: PairUnderDiagnosis) -> bool:
     """An older Primary, proven by identifiers, or by DRBD's own refusal."""
     if case.handshake_without_policies.verdict is HandshakeVerdict.UNKNOWN:
         return not case.both_connected and any(
@@ -401,7 +401,7 @@ RULES: tuple[tuple[Cause, Rule], ...] = (
     (Cause.SPLIT_BRAIN_HISTORY, lambda c: _is_split_brain(c, history=True)),
     (Cause.SPLIT_BRAIN, lambda c: _is_split_brain(c, history=False)),
     (Cause.WRONG_WAY, _would_resync_from_outdated),
-    (Cause.DIVERGED, _has_older_primary),
+    (Cause.DIVERGED, _primary_has_older_data),
     (Cause.UNRELATED, _has_unrelated_data),
     (Cause.UNREACHABLE, lambda c: bool(c.unreachable_nodes)),
     (Cause.OTHER_NAME, lambda c: not c.both_connected and refuse_wrong_machine(c.facts, c.pair.wanted) is not None),
@@ -427,7 +427,7 @@ RULES: tuple[tuple[Cause, Rule], ...] = (
     (Cause.NO_DISK, lambda c: any(map(has_lost_disk, c.sides))),
     (Cause.NEVER_SYNCED, lambda c: c.both_connected and _are_both_inconsistent(c) and are_both_sides_new(c.pair)),
     (Cause.NO_GOOD_SIDE, lambda c: c.both_connected and _are_both_inconsistent(c)),
-    (Cause.SUSPECT, _is_connected_but_different),
+    (Cause.SUSPECT, _is_connected_but_data_differs),
     (Cause.STALLED, lambda c: c.both_connected and _is_resync_stalled(c)),
     (
         Cause.RESYNCING,

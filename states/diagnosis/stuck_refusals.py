@@ -109,19 +109,21 @@ NO_ROW = ("no-row", Advice("this case is missing in the program: please report i
 def refusal_for_stuck_state(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> Refused:
     """The refusal for a state that no step leads out of."""
     rule, _ = WAY_OUT.get(state, NO_ROW)
-    return Refused(rule, f"{goal.direction.value} {pair.wanted.name}", *evidence_and_advice(goal, facts, pair, state))
+    return Refused(
+        rule, f"{goal.direction.value} {pair.wanted.name}", *evidence_and_advice_for_state(goal, facts, pair, state)
+    )
 
 
 def rule_and_advice_for_state(
     goal: Goal, facts: ClusterFacts, wanted: WantedResource, state: Resource
 ) -> tuple[str, Advice]:
     """The rule and what to type next."""
-    return WAY_OUT.get(state, NO_ROW)[0], evidence_and_advice(
+    return WAY_OUT.get(state, NO_ROW)[0], evidence_and_advice_for_state(
         goal, facts, worst_pair(facts, wanted, RunLedger()), state
     )[1]
 
 
-def evidence_and_advice(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
+def evidence_and_advice_for_state(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
     """What was seen of a resource, and what to type."""
     dark = next((name for name in pair.wanted.nodes if not facts.node(name).reachable), None)
     if state is S.FROZEN and dark is not None:
@@ -144,7 +146,7 @@ def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, vict
     for wanted in goal.resources if facts.node(victim).reachable else ():
         pair = worst_pair(facts, wanted, RunLedger())
         if {waiting, victim} <= set(wanted.nodes) and classify_pair(pair) is S.FROZEN:
-            return evidence_and_advice(goal, facts, pair, S.FROZEN)[1]
+            return evidence_and_advice_for_state(goal, facts, pair, S.FROZEN)[1]
     words = advice_while_awaiting_fencing(goal, facts, waiting, victim)
     if not facts.node(victim).reachable:
         return as_advice(words)

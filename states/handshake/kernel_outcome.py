@@ -192,7 +192,7 @@ def resolve_split_by_discard_flag(view: KernelView, now: KernelOutcome) -> Kerne
     return now.with_changes("DRBD would follow --discard-my-data", winner=winner, full=full)
 
 
-def drop_if_split_unresolved(_: KernelView, now: KernelOutcome) -> KernelOutcome:
+def disconnect_if_split_unresolved(_: KernelView, now: KernelOutcome) -> KernelOutcome:
     """A split brain that nothing has decided."""
     if not now.split or now.winner is not Winner.NOBODY:
         return now
@@ -243,7 +243,7 @@ def refuse_primary_as_sync_target(view: KernelView, now: KernelOutcome) -> Kerne
     )
 
 
-def reverse_sync_by_discard_flag_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
+def apply_discard_flag_reversal_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
     """DRBD 9 turns *any* resync round by --discard-my-data, split brain or not (capture 31), if the source has good
     data.
     """
@@ -311,7 +311,7 @@ STEPS_84: tuple[Step, ...] = (
     decide_by_disk_states_84,
     resolve_split_by_policy,
     resolve_split_by_discard_flag,
-    drop_if_split_unresolved,
+    disconnect_if_split_unresolved,
     refuse_inconsistent_source,
     refuse_primary_as_sync_target,
     refuse_disallowed_dual_primary,
@@ -321,8 +321,8 @@ STEPS_9: tuple[Step, ...] = (
     resolve_split_by_quorum_9,
     resolve_split_by_policy,
     resolve_split_by_discard_flag,
-    drop_if_split_unresolved,
-    reverse_sync_by_discard_flag_9,
+    disconnect_if_split_unresolved,
+    apply_discard_flag_reversal_9,
     refuse_primary_as_sync_target,
     apply_rr_conflict_auto_discard_9,
     handle_missed_resync_end_9,

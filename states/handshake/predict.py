@@ -62,7 +62,9 @@ def predict(
         return _merge_possible_predictions(
             [
                 _combine_kernel_outcomes(one, two, terms, other)
-                for one, two in product(_possible_reconnect_variants(a, terms), _possible_reconnect_variants(b, terms))
+                for one, two in product(
+                    _side_per_reconnect_flag_value(a, terms), _side_per_reconnect_flag_value(b, terms)
+                )
             ],
             (a, b),
         )
@@ -74,7 +76,7 @@ def _unknown_prediction(what: str) -> HandshakePrediction:
     return HandshakePrediction(HandshakeVerdict.UNKNOWN, ("", ""), f"not known: {what}", discards=None)
 
 
-def _possible_reconnect_variants(side: HandshakeSide, terms: HandshakeSettings) -> list[HandshakeSide]:
+def _side_per_reconnect_flag_value(side: HandshakeSide, terms: HandshakeSettings) -> list[HandshakeSide]:
     """The side with what cannot be read from outside filled in, both ways."""
     if terms.generation is not HandshakeDrbdVersion.V9 or side.reconnecting is not None:
         return [side]

@@ -13,7 +13,7 @@ US, AWAITED, FEARED = TransitionTrigger.US, TransitionTrigger.AWAITED, Transitio
 UP, DOWN = Direction.UP, Direction.DOWN
 
 
-def _is_rewritable_file(spec: LayerSpec) -> bool:
+def _is_config_file_layer(spec: LayerSpec) -> bool:
     """Failed means that a file differs, and that can be written anew. Anything else that failed has a cause to be
     mended."""
     return spec.file
@@ -24,7 +24,7 @@ def _restarts_to_reload_files(spec: LayerSpec) -> bool:
     return spec.renews
 
 
-def _has_startable_parts(spec: LayerSpec) -> bool:
+def _can_restart_stopped_parts(spec: LayerSpec) -> bool:
     """A part of it has stopped: starting it starts that part."""
     return spec.parts
 
@@ -38,9 +38,9 @@ def _is_growable(spec: LayerSpec) -> bool:
 TABLE: tuple[Row, ...] = (
     #   event         from        to          by       step            on       when   rules   layers  s  why  way
     Row("start",         L.DOWN,     L.UP,       US,      Action.START_LAYER, OnNodes.EACH, way=UP),
-    Row("replace",       L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_rewritable_file, ("config-drift",), way=UP),
+    Row("replace",       L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_config_file_layer, ("config-drift",), way=UP),
     Row("renew",         L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _restarts_to_reload_files, way=UP),
-    Row("complete",      L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _has_startable_parts, way=UP),
+    Row("complete",      L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _can_restart_stopped_parts, way=UP),
     Row("resize",        L.FAILED,   L.UP,       US,      Action.START_LAYER, OnNodes.EACH, _is_growable, way=UP),
     Row("started",       L.STARTING, L.UP,       AWAITED, way=UP),
     Row("answers",       L.HUNG,     L.UP,       AWAITED, way=UP),

@@ -22,7 +22,7 @@ from states.machines.resource_pair import (
 from states.model import profiles
 from states.model.facts import ClusterFacts, Side
 from states.model.goal import Goal, RunLedger, WantedResource
-from states.model.link_views import facts_for_link
+from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.state_enums import (
     Direction,
     DiskState,
@@ -34,7 +34,7 @@ from states.model.state_enums import (
 )
 from states.model.state_table import OnNodes, Row
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume, volume_numbers
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 
 S = Resource
 RESYNC_VERDICTS = (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED)
@@ -61,7 +61,7 @@ def classify_single_side(side: Side) -> Resource:
 # -- what the pair is --------------------------------------------------------------------------------------------------
 
 
-def _any_side_in_state(state: Resource) -> Callable[[Pair], bool]:
+def _make_any_side_state_test(state: Resource) -> Callable[[Pair], bool]:
     return lambda pair: classify_single_side(pair.sides[0]) is state or classify_single_side(pair.sides[1]) is state
 
 
@@ -75,7 +75,7 @@ def _drbd_dropped_connection(pair: Pair) -> bool:
     return silent and any(side.trouble is not None for side in pair.sides)
 
 
-def _disconnected_with_verdict(*verdicts: HandshakeVerdict) -> Callable[[Pair], bool]:
+def _make_handshake_verdict_test(*verdicts: HandshakeVerdict) -> Callable[[Pair], bool]:
     return lambda pair: not pair.is_connected and pair.predicted_handshake.verdict in verdicts
 
 
@@ -117,17 +117,17 @@ def _is_up_to_date_but_differs(pair: Pair) -> bool:
 STATE_CONDITIONS: tuple[tuple[Resource, Callable[[Pair], bool]], ...] = (
     # state           fits when
     (S.DEGRADED,     lambda pair: pair.has_unobserved_side and bool(pair.primary_sides)),
-    (S.UNKNOWN,      lambda pair: pair.has_unobserved_side or _any_side_in_state(S.UNKNOWN)(pair)),
+    (S.UNKNOWN,      lambda pair: pair.has_unobserved_side or _make_any_side_state_test(S.UNKNOWN)(pair)),
     (S.FROZEN,       _is_io_frozen),
-    (S.SPLIT_BRAIN,  lambda pair: _disconnected_with_verdict(*SPLIT_BRAIN_VERDICTS)(pair) and all(side.attached for side in pair.sides)),
-    (S.DIVERGED,     lambda pair: _disconnected_with_verdict(HandshakeVerdict.REFUSED)(pair) and all(side.attached for side in pair.sides)),
-    (S.UNRELATED,    lambda pair: _disconnected_with_verdict(HandshakeVerdict.UNRELATED)(pair) and all(side.attached for side in pair.sides)),
+    (S.SPLIT_BRAIN,  lambda pair: _make_handshake_verdict_test(*SPLIT_BRAIN_VERDICTS)(pair) and all(side.attached for side in pair.sides)),
+    (S.DIVERGED,     lambda pair: _make_handshake_verdict_test(HandshakeVerdict.REFUSED)(pair) and all(side.attached for side in pair.sides)),
+    (S.UNRELATED,    lambda pair: _make_handshake_verdict_test(HandshakeVerdict.UNRELATED)(pair) and all(side.attached for side in pair.sides)),
     (S.UNKNOWN,      _is_apart_with_unread_uuids),
     (S.STAND_ALONE,  _drbd_dropped_connection),
     (S.DEGRADED,     _has_primary_without_peer),
-    (S.UNCONFIGURED, _any_side_in_state(S.UNCONFIGURED)),
-    (S.DOWN,         _any_side_in_state(S.DOWN)),
-    (S.ATTACHED,     _any_side_in_state(S.ATTACHED)),
+    (S.UNCONFIGURED, _make_any_side_state_test(S.UNCONFIGURED)),
+    (S.DOWN,         _make_any_side_state_test(S.DOWN)),
+    (S.ATTACHED,     _make_any_side_state_test(S.ATTACHED)),
     (S.CONNECTING,   lambda pair: not pair.is_connected or _is_handshake_in_progress(pair)),
     (S.INCONSISTENT, _awaits_initial_sync),
     (S.SUSPECT,      _is_up_to_date_but_differs),
@@ -175,8 +175,8 @@ copied first."""
 def worst_pair(facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -> Pair:
     """The two sides of a resource. Of several links or volumes, the one that is worst."""
     if wanted.node_pair_links:
-        links = (worst_pair(facts_for_link(facts, link), link, ledger) for link in wanted.node_pair_links)
-        return min(links, key=link_severity_rank)
+        links = (worst_pair(facts_narrowed_to_node_pair(facts, link), link, ledger) for link in wanted.node_pair_links)
+        return min(links, key=node_pair_severity_rank)
     views = facts_per_volume(facts, wanted.name)
     if len(views) == 1:
         return Pair.of_one_volume(facts, wanted, ledger)
@@ -190,7 +190,7 @@ def state_severity_rank(pair: Pair) -> int:
     return WORST_FIRST.index(classify_pair(pair))
 
 
-def link_severity_rank(pair: Pair) -> int:
+def node_pair_severity_rank(pair: Pair) -> int:
     """The same for links. Of healthy ones, those with a Primary come first: the resource is served."""
     state = classify_pair(pair)
     if state is S.UNKNOWN and pair.has_unobserved_side:  # the link from the lost node to a Primary says more
@@ -274,11 +274,11 @@ def must_move_primary_role(pair: Pair) -> bool:
     return bool(pair.wanted.to) and any(side.node != pair.wanted.to for side in pair.primary_sides)
 
 
-def _must_demote_on_one_disk(pair: Pair) -> bool:
+def _must_demote_with_diskless_side(pair: Pair) -> bool:
     return pair.has_one_diskless_side and must_move_primary_role(pair)
 
 
-def _must_promote_on_one_disk(pair: Pair) -> bool:
+def _must_promote_with_diskless_side(pair: Pair) -> bool:
     return pair.has_one_diskless_side and bool(pair.wanted.to) and not pair.primary_sides
 
 
@@ -350,8 +350,8 @@ PLANNED: tuple[Row, ...] = (
     Row("regain_quorum",       S.FROZEN,       S.CONNECTING,   US,      Action.CONNECT,         OnNodes.LACKING,   _needs_connect_for_quorum, (), PORT, None, _REGAIN, UP),
     Row("peer_back_quorum",    S.FROZEN,       S.CONNECTING,   AWAITED, None,                   OnNodes.NOBODY,    _is_reconnecting_for_quorum, (), (), 60, _REGAIN, UP),
     Row("hand_over",           S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, must_move_primary_role, (), (), None, _MOVE, UP),
-    Row("hand_over_one_disk",  S.DOWN,         S.DOWN,         US,      Action.DEMOTE,          OnNodes.PRIMARIES, _must_demote_on_one_disk, (), (), None, _MOVE_OFF, UP),
-    Row("promote_on_one_disk", S.DOWN,         S.DOWN,         US,      Action.PROMOTE,         OnNodes.ONE,       _must_promote_on_one_disk, (), LOCKS, None, _MOVE_OFF, UP),
+    Row("hand_over_one_disk",  S.DOWN,         S.DOWN,         US,      Action.DEMOTE,          OnNodes.PRIMARIES, _must_demote_with_diskless_side, (), (), None, _MOVE_OFF, UP),
+    Row("promote_on_one_disk", S.DOWN,         S.DOWN,         US,      Action.PROMOTE,         OnNodes.ONE,       _must_promote_with_diskless_side, (), LOCKS, None, _MOVE_OFF, UP),
     # going down: both become Secondary before either disconnects
     Row("demote_dual",         S.DUAL_PRIMARY, S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
     Row("demote",              S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),

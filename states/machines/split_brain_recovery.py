@@ -17,11 +17,11 @@ from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecor
 from states.model.facts import ClusterFacts, OtherManagerFact, Side
 from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
 from states.model.goal import Goal, RunState, WantedResource
-from states.model.link_views import facts_for_link, link_for_consent
+from states.model.per_volume_facts import facts_per_volume
 from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, node_pair_of_consent
 
 R = Recovery
 
@@ -198,10 +198,10 @@ def has_common_ancestor(pair: Pair) -> bool:
 def bitmaps_cover_all_changes(volumes: tuple[Pair, ...]) -> bool:
     """Every volume's bitmaps count from the parting. Of several volumes DRBD 9 gives new identifiers only to those that
     were written."""
-    return all(has_common_ancestor(one) or (len(volumes) > 1 and _one_side_keeps_shared_uuid(one)) for one in volumes)
+    return all(has_common_ancestor(one) or (len(volumes) > 1 and _any_side_keeps_shared_uuid(one)) for one in volumes)
 
 
-def _one_side_keeps_shared_uuid(pair: Pair) -> bool:
+def _any_side_keeps_shared_uuid(pair: Pair) -> bool:
     """A side still has the identifiers that the two had together."""
     one, other = (side.identifiers for side in pair.sides)
     if one is None or other is None:
@@ -451,8 +451,14 @@ def recovery_case_for(run: RunState, wanted: WantedResource) -> SplitBrainCase |
     consent = next((one for one in run.goal.consents if one.resource == wanted.name), None)
     if consent is None:
         return None
-    facts = facts_for_link(run.facts, link_for_consent(wanted, consent)) if wanted.node_pair_links else run.facts
-    return SplitBrainCase(worst_pair(facts, link_for_consent(wanted, consent), run.ledger), consent, facts, run.goal)
+    facts = (
+        facts_narrowed_to_node_pair(run.facts, node_pair_of_consent(wanted, consent))
+        if wanted.node_pair_links
+        else run.facts
+    )
+    return SplitBrainCase(
+        worst_pair(facts, node_pair_of_consent(wanted, consent), run.ledger), consent, facts, run.goal
+    )
 
 
 def victims_to_keep_stopped(run: RunState) -> dict[str, bool]:

@@ -6,7 +6,7 @@ from enum import Enum
 
 from attrs import field, frozen
 
-from states.model.remedy import RUN_AGAIN_TEXT, Advice, advice_for_status_or_alarm
+from states.model.remedy import RUN_AGAIN_TEXT, Advice, reword_advice_for_status
 
 __all__ = ["RUN_AGAIN_TEXT", "Alarm", "Severity"]
 
@@ -31,7 +31,7 @@ class Alarm:
     severity: Severity
     what: str
     evidence: str = ""
-    advice: Advice = field(default=Advice(), alias="remedy", converter=advice_for_status_or_alarm)
+    advice: Advice = field(default=Advice(), alias="remedy", converter=reword_advice_for_status)
 
     @property
     def remedy(self) -> str:

@@ -23,7 +23,7 @@ def kernel_setting_differences(side: Side) -> tuple[SettingDifference, ...]:
     return side.in_force.differences if side.in_force is not None else ()
 
 
-def describe_missing_guards(side: Side, wanted: WantedResource) -> str:
+def describe_quorum_fencing_drift(side: Side, wanted: WantedResource) -> str:
     """How the kernel differs from the quorum and fencing that are wished, in words; "" if it does not, or was not
     seen."""
     if side.in_force is None:
@@ -47,21 +47,23 @@ def describe_missing_guards(side: Side, wanted: WantedResource) -> str:
     return ", ".join(found[name] for name in WRITE_GUARD_SETTINGS if name in found)
 
 
-def recorded_missing_guards(node: NodeFacts, resource: str, about: str) -> str:
+def recorded_quorum_fencing_drift(node: NodeFacts, resource: str, about: str) -> str:
     """The guards that another node was last seen without, as this node has it on record."""
     notes = node.kept.unguarded if node.kept is not None else ()
     return next((words for name, other, words in notes if (name, other) == (resource, about)), "")
 
 
-def nodes_missing_guards(facts: ClusterFacts, wanted: WantedResource) -> tuple[tuple[str, str], ...]:
+def nodes_lacking_quorum_or_fencing(facts: ClusterFacts, wanted: WantedResource) -> tuple[tuple[str, str], ...]:
     """Each node that runs without a guard that is wished, with the difference in words. For a node that cannot be seen,
     the records of the other nodes count, until it is known to be off."""
     found = []
     for name in (name for name in wanted.nodes if name not in facts.nodes_known_off):
         node = facts.node(name)
-        notes = (recorded_missing_guards(facts.node(other), wanted.name, name) for other in wanted.nodes)
+        notes = (recorded_quorum_fencing_drift(facts.node(other), wanted.name, name) for other in wanted.nodes)
         words = (
-            describe_missing_guards(node.side(wanted.name), wanted) if node.reachable else next(filter(None, notes), "")
+            describe_quorum_fencing_drift(node.side(wanted.name), wanted)
+            if node.reachable
+            else next(filter(None, notes), "")
         )
         found += [(name, words)] if words else []
     return tuple(found)

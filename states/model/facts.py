@@ -431,8 +431,8 @@ def _keep_links_within_cluster(nodes: tuple[NodeFacts, ...]) -> tuple[NodeFacts,
 @frozen
 class ClusterFacts:
     """The newest look at each node, in the order of the configuration. `pairs` and `views`: what
-    `states.machines.resource_pair` and `states.model.volume_views` have worked out of these facts: they are asked many
-    times."""
+    `states.machines.resource_pair` and `states.model.per_volume_facts` have worked out of these facts: they are asked
+    many times."""
 
     nodes: tuple[NodeFacts, ...] = field(default=(), converter=_keep_links_within_cluster)
     pairs: dict[str, Any] = field(factory=dict, init=False, eq=False, repr=False)

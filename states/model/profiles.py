@@ -287,7 +287,7 @@ NO_STACK = LayerStack()
 """Of a cluster with DRBD alone."""
 
 
-def place_layers(
+def assign_layers_to_nodes(
     specs: tuple[LayerSpec, ...],
     volumes: tuple[FileSystemSpec, ...],
     nodes: tuple[str, ...],

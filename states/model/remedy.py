@@ -96,7 +96,7 @@ def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:
     )
 
 
-def advice_for_status_or_alarm(remedy: str | Advice) -> Advice:
+def reword_advice_for_status(remedy: str | Advice) -> Advice:
     """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
     advice = with_command_to_repeat(as_advice(remedy), UP)
     return (

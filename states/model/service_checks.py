@@ -98,20 +98,22 @@ class ServiceFault:
     at: float = 0.0
 
 
-def single_node_layers(goal: Goal, resource: str) -> tuple[PlacedLayer, ...]:
+def layers_moving_with_service(goal: Goal, resource: str) -> tuple[PlacedLayer, ...]:
     """The layers of a service that run on one node, lowest first."""
     return tuple(
         one for one in (goal.stack or NO_STACK).layers_on_resource(resource) if one.spec.single and one.spec.stop
     )
 
 
-def choose_check_route(goal: Goal, facts: ClusterFacts, service: str, wanted: WantedResource) -> CheckRoute | None:
+def choose_checker_and_server_nodes(
+    goal: Goal, facts: ClusterFacts, service: str, wanted: WantedResource
+) -> CheckRoute | None:
     """Who asks whom. None unless one node runs all of the service, or cannot be looked at and is the Primary of the
     other one's DRBD."""
     for server, asker in (wanted.nodes[:2], wanted.nodes[1::-1]):
         there, here = facts.node(server), facts.node(asker)
         side = here.side(wanted.name)
-        runs = all(there.layer(one.name).state is Layer.UP for one in single_node_layers(goal, wanted.name))
+        runs = all(there.layer(one.name).state is Layer.UP for one in layers_moving_with_service(goal, wanted.name))
         behind = not there.reachable and side.connected and side.peer_role is Role.PRIMARY
         if here.reachable and side.role is not Role.PRIMARY and (runs or behind):
             return CheckRoute(service, wanted.name, server, asker)
@@ -193,7 +195,7 @@ class CheckHistory:
 
 def layer_to_blame(goal: Goal, facts: ClusterFacts, one: ServiceFault) -> str:
     """The layer that shows the fault: the units, unless it is the address that is silent."""
-    layers = {placed.spec.name: placed.name for placed in single_node_layers(goal, one.route.resource)}
+    layers = {placed.spec.name: placed.name for placed in layers_moving_with_service(goal, one.route.resource)}
     silent = one.cure is RepairAction.MOVE or not facts.node(one.route.server).reachable
     return layers["address"] if silent else layers.get("units", layers["address"])
 

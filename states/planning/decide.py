@@ -46,43 +46,44 @@ from states.model.running_config import SERVICE_PART_KINDS
 from states.model.state_enums import Direction, Layer, Resource, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
 from states.model.step_kinds import Action
-from states.planning.degraded import decide_without_peer
+from states.planning.adjust_running_settings import (
+    add_settings_adjustments,
+    decide_resync_of_grown_area,
+    record_missing_safeguard_steps,
+)
+from states.planning.decide_per_volume import decide_across_volumes
 from states.planning.drbd_prerequisites import prerequisite_start_steps
 from states.planning.drift_remarks import dropped_resource_remarks
-from states.planning.each_volume import decide_across_volumes
-from states.planning.gate import (
-    admit_steps,
-    step_for_side,
-)
-from states.planning.merge import ready_steps_of
+from states.planning.merge_decisions import ready_steps_of
 from states.planning.node_record_steps import record_steps_for_resource
 from states.planning.one_destructive_step import (
     CLAIM_DEADLINE_SECONDS,
     limit_destructive_steps_per_node,
     wait_for_running_steps,
 )
-from states.planning.row_targets import target_sides_for_row
-from states.planning.running_settings import (
-    add_settings_adjustments,
-    decide_resync_of_grown_area,
-    record_missing_safeguard_steps,
+from states.planning.service_failover import (
+    fence_lost_service_node,
+    restart_layers_without_peer,
+    stop_layers_above_resource,
 )
-from states.planning.service_failover import fence_lost_service_node, restart_without_peer, stop_layers_above_resource
 from states.planning.service_leftovers import (
     refuse_start_from_stale_config,
     service_record_steps,
     stop_unconfigured_parts,
 )
+from states.planning.sides_for_table_row import target_sides_for_row
 from states.planning.split_brain_recovery import decide_recovery_step
 from states.planning.stack_layers import decide_stack
-from states.planning.three_copies import decide_across_links
+from states.planning.start_without_peer import decide_without_peer
+from states.planning.step_safety_gate import admit_steps, step_for_side
+from states.planning.three_copies import decide_across_node_pairs
 from states.planning.tie_breaker import add_tie_breaker_steps
 from states.rules.backing_disk_repair import choose_disk_repair_row, is_disk_use_unrecorded
-from states.rules.config import is_fixed_by_config_write, refuse_unsupported_definition
+from states.rules.config_safety_rules import is_fixed_by_config_write, refuse_unsupported_definition
 from states.rules.invariants import find_running_state_violation, find_step_violation
 from states.rules.node_reachability import refuse_non_root_user, refuse_unreachable_node, refuse_wrong_machine
 from states.rules.other_cluster_managers import find_resource_manager, refuse_foreign_managed_resource
-from states.rules.rule import advise_repair_on_node
+from states.rules.rule_context_and_violation import advise_repair_on_node
 
 SINGLE_SIDE_ROWS = tuple(row for row in resources.TABLE if row.on is OnNodes.EACH)
 PAIR_ROWS = tuple(row for row in resources.TABLE if row.on is not OnNodes.EACH)
@@ -152,7 +153,7 @@ def _merge_with_stack_decision(run: RunState, answers: list[Decision]) -> Decisi
             None,
         )
         if refused is not None and not ledger.in_flight:
-            return (restart_without_peer(run) if refused.kind is RefusalKind.UNREACHABLE else None) or refused
+            return (restart_layers_without_peer(run) if refused.kind is RefusalKind.UNREACHABLE else None) or refused
         above = _decide_stack_or_stop_victims(run)
         if isinstance(above, Refused) and above.kind is RefusalKind.RULE and not ledger.in_flight:
             return above
@@ -199,7 +200,9 @@ def _decide_pair_or_three_copies(run: RunState, wanted: WantedResource) -> Decis
     if unrecorded is not None:
         return unrecorded
     return (
-        decide_across_links(run, wanted, _decide_resource) if wanted.node_pair_links else _decide_resource(run, wanted)
+        decide_across_node_pairs(run, wanted, _decide_resource)
+        if wanted.node_pair_links
+        else _decide_resource(run, wanted)
     )
 
 
@@ -276,7 +279,7 @@ def _record_disk_use_then_refuse(run: RunState, wanted: WantedResource, answer: 
             for side in part.facts.resource_sides(wanted.name, wanted.nodes)
             if is_disk_use_unrecorded(side)
         ]
-        return _admit_pair_rows(part, one, used) if used else GoalReached()
+        return _gate_steps_of_table_rows(part, one, used) if used else GoalReached()
 
     noted = decide_across_volumes(run, wanted, record_disk_use) if answer.rule == "no-lvm-under-drbd" else answer
     return answer if isinstance(noted, GoalReached) else noted
@@ -293,12 +296,12 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...])
     goal, ledger = run.goal, run.ledger
     pair = worst_pair(run.facts, wanted, ledger)
     if goal.direction is Direction.UP and wanted.to and pair.has_one_diskless_side:
-        return _move_primary_with_one_disk(run, pair)
+        return _move_primary_with_diskless_side(run, pair)
     state, target = classify_pair(pair), target_state_for_goal(goal, wanted)
     if _is_goal_state_reached(goal, pair, state, target):
         if ledger.in_flight:
             return wait_for_answers(wanted.name)
-        return _verify_goal_reached(goal, run.facts, pair)
+        return _confirm_goal_reached(goal, run.facts, pair)
     if goal.direction is Direction.UP:
         target = _target_keeping_primaries(pair, target)
         missing = next((side for side in pair.sides if lacks_backing_device(side)), None)
@@ -312,21 +315,21 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...])
             )
     alone = _single_side_transitions(pair, target, goal.direction)
     if alone:
-        return _admit_pair_rows(run, wanted, alone)
+        return _gate_steps_of_table_rows(run, wanted, alone)
     row = next_row_towards_goal(resources.TABLE, state, target, goal.direction, pair, PAIR_ROWS)
     if row is None or row.source is Resource.UNKNOWN:
         return _decide_when_no_row_applies(run, pair, state)
     if row.by is TransitionTrigger.AWAITED:
         return _wait_for_event_or_refuse(run, pair, row)
     again = _refuse_if_connect_was_rejected(run, pair, row)
-    return again or _admit_pair_rows(run, wanted, target_sides_for_row(pair, row, ledger))
+    return again or _gate_steps_of_table_rows(run, wanted, target_sides_for_row(pair, row, ledger))
 
 
-def _move_primary_with_one_disk(run: RunState, pair: Pair) -> Decision:
+def _move_primary_with_diskless_side(run: RunState, pair: Pair) -> Decision:
     """Only the role moves: the disk that is lost waits for people, and clients do not wait for it."""
     row = next_row_towards_goal(resources.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
     if row is not None:
-        return _admit_pair_rows(run, pair.wanted, target_sides_for_row(pair, row, run.ledger))
+        return _gate_steps_of_table_rows(run, pair.wanted, target_sides_for_row(pair, row, run.ledger))
     if run.ledger.in_flight:
         return wait_for_answers(pair.wanted.name)
     return GoalReached(accepted_risk_warnings(pair))
@@ -344,7 +347,7 @@ def _is_goal_state_reached(goal: Goal, pair: Pair, state: Resource, target: Reso
     return not must_move_primary_role(pair) and state in resources.HEALTHY[resources.HEALTHY.index(target) :]
 
 
-def _verify_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
+def _confirm_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
     """Being there has to be seen: identifiers of both sides, and every layer."""
     wanted = pair.wanted
     if goal.direction is Direction.DOWN:
@@ -431,20 +434,20 @@ def _side_state_for_target(side: Side, target: Resource) -> Resource:
     return state
 
 
-def _admit_pair_rows(run: RunState, wanted: WantedResource, rows: list[tuple[Side, Row]]) -> Decision:
+def _gate_steps_of_table_rows(run: RunState, wanted: WantedResource, rows: list[tuple[Side, Row]]) -> Decision:
     """Take the rows through the gate. Facts that may only be old are read again, instead of refusing or promoting."""
     answer = admit_steps(run, wanted, [step_for_side(row, side, wanted) for side, row in rows])
     by_rule = isinstance(answer, Refused) and answer.kind is RefusalKind.RULE
     if (by_rule or isinstance(answer, ReadySteps)) and any(_would_promote_beside_primary(wanted, *one) for one in rows):
         return FreshFactsNeeded(wanted.nodes, "the nodes do not agree which of them is Primary")
-    return (_look_if_identifiers_stale(run.facts, wanted) if by_rule else None) or answer
+    return (_reread_if_identifiers_stale(run.facts, wanted) if by_rule else None) or answer
 
 
 def _would_promote_beside_primary(wanted: WantedResource, side: Side, row: Row) -> bool:
     return row.step is Action.PROMOTE and wanted.primaries < 2 and side.connected and side.peer_role is Role.PRIMARY
 
 
-def _look_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) -> FreshFactsNeeded | None:
+def _reread_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) -> FreshFactsNeeded | None:
     """Nothing is refused on identifiers that an event has made unknown: they have to be read again."""
     stale = tuple(
         name

@@ -10,7 +10,7 @@ from attrs import frozen
 from states.model.config_drift import (
     cluster_service_records,
     kernel_setting_differences,
-    nodes_missing_guards,
+    nodes_lacking_quorum_or_fencing,
     removed_parts_still_running,
 )
 from states.model.facts import ClusterFacts
@@ -52,7 +52,7 @@ def all_drift_remarks(goal: Goal, facts: ClusterFacts) -> tuple[DriftRemark, ...
 
 def missing_safeguard_remarks(facts: ClusterFacts, wanted: WantedResource) -> Iterator[DriftRemark]:
     """Nodes that could go on writing if they were cut off."""
-    for node, words in nodes_missing_guards(facts, wanted):
+    for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
         seen = facts.node(node).reachable
         said = (
             f"{wanted.name} on {node} {'runs' if seen else 'was last seen'} with {words}, so {node} could write while "
@@ -67,7 +67,7 @@ def missing_safeguard_remarks(facts: ClusterFacts, wanted: WantedResource) -> It
 def why_takeover_is_disabled(goal: Goal, facts: ClusterFacts) -> str:
     """The sentence that replaces a promise about a lost node, if the kernels do not keep it; else ""."""
     for wanted in goal.resources:
-        for node, words in nodes_missing_guards(facts, wanted):
+        for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
             runs = "runs" if facts.node(node).reachable else "may run"
             return f"Nothing is taken over while {wanted.name} on {node} {runs} with {words}."
         for side in facts.resource_sides(wanted.name, wanted.nodes) if wanted.on_no_quorum else ():
@@ -88,7 +88,7 @@ def _restore_settings_advice(facts: ClusterFacts, wanted: WantedResource, node: 
 
 
 def _differing_settings_remarks(facts: ClusterFacts, wanted: WantedResource) -> Iterator[DriftRemark]:
-    told = dict(nodes_missing_guards(facts, wanted))
+    told = dict(nodes_lacking_quorum_or_fencing(facts, wanted))
     for node in facts.nodes:
         found = [
             str(one)

@@ -25,12 +25,12 @@ from states.model.facts import (
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import JUST_CREATED, Identifiers, MetadataFlag
 from states.model.goal import RunLedger, Step, Waiting, WantedResource
-from states.model.link_views import facts_for_link, merge_link_view
+from states.model.per_volume_facts import facts_per_volume, map_volumes, merge_per_volume_facts, volume_numbers
 from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, ReplicationState, Role
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume, map_volumes, merge_volume_views, volume_numbers
-from states.planning.running_settings import facts_after_settings_step
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, merge_node_pair_facts_back
+from states.planning.adjust_running_settings import facts_after_settings_step
 from states.planning.service_leftovers import facts_after_service_record
 from states.planning.tie_breaker import side_after_tie_breaker_step, side_with_links_connected
 
@@ -264,7 +264,7 @@ def _apply_layer_or_drbd_step(
     if wanted is None:
         raise ValueError(f"{step.key}: no resource is wanted for it")
     if step.do in (Action.PROMOTE, Action.PROMOTE_ALONE, Action.FORCE_PRIMARY) and stack is not None:
-        node = _reveal_layers_after_promote(node, step, stack)
+        node = _assume_layers_up_after_promote(node, step, stack)
     if step.do is Action.RELEASE and stack is not None:
         for placed in stack.layers_on_resource(step.resource):
             if placed.resource == step.resource and placed.spec.name == "active":
@@ -323,7 +323,7 @@ def _apply_steps_to_volumes(facts: ClusterFacts, steps: Iterable[Step], wanted: 
     for step in steps:
         for number in views.keys() if step.volume is None else views.keys() & {step.volume}:
             views[number] = _apply_step_to_pair(views[number], step, wanted)
-    return merge_volume_views(tuple(views.values()), wanted.name)
+    return merge_per_volume_facts(tuple(views.values()), wanted.name)
 
 
 def _apply_step_to_pair(facts: ClusterFacts, step: Step, wanted: WantedResource) -> ClusterFacts:
@@ -340,7 +340,9 @@ def _apply_step_to_links(facts: ClusterFacts, step: Step, wanted: WantedResource
     before = facts
     for link in wanted.node_pair_links:
         if step.node in link.nodes and step.peer in ("", link.peer_of(step.node)):
-            facts = merge_link_view(facts, _apply_step_to_pair(facts_for_link(before, link), step, link), link)
+            facts = merge_node_pair_facts_back(
+                facts, _apply_step_to_pair(facts_narrowed_to_node_pair(before, link), step, link), link
+            )
     return facts
 
 
@@ -457,7 +459,7 @@ def _infer_size_layer_state(facts: ClusterFacts, step: Step) -> ClusterFacts:
     return facts.with_node(node.with_layer(LayerFact(layer, state, "as expected")))
 
 
-def _reveal_layers_after_promote(node: NodeFacts, step: Step, stack: LayerStack) -> NodeFacts:
+def _assume_layers_up_after_promote(node: NodeFacts, step: Step, stack: LayerStack) -> NodeFacts:
     """A device that becomes Primary can be read. What is made once and was not blank before is expected to be there."""
     for placed in stack.layers_on_resource(step.resource):
         if placed.resource == step.resource and placed.spec.once and node.layer(placed.name).state is Layer.UNKNOWN:
@@ -510,8 +512,10 @@ def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResou
         return facts
     link = next((one for one in wanted.node_pair_links if set(one.nodes) == set(waiting.nodes)), None)
     if link is not None:
-        return merge_link_view(facts, _apply_event_to_pair(facts_for_link(facts, link), event, link), link)
-    return merge_volume_views(
+        return merge_node_pair_facts_back(
+            facts, _apply_event_to_pair(facts_narrowed_to_node_pair(facts, link), event, link), link
+        )
+    return merge_per_volume_facts(
         tuple([_apply_event_to_pair(view, event, wanted) for view in facts_per_volume(facts, wanted.name)]), wanted.name
     )
 

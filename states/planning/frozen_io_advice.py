@@ -3,7 +3,7 @@ help."""
 
 from __future__ import annotations
 
-from states.diagnosis.messages import open_port_advice
+from states.diagnosis.cause_explanations import open_port_advice
 from states.diagnosis.stuck_refusals import advice_for_pending_fence
 from states.machines.quorum import is_primary_without_quorum
 from states.model.facts import ClusterFacts

@@ -8,10 +8,10 @@ from states.diagnosis import Cause, Diagnosis, diagnose
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
-from states.model.link_views import facts_for_link
-from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, advice_for_status_or_alarm
+from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Role
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
@@ -32,19 +32,19 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
     if (unserved := failed_check_advice(facts)) is not None:
         return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
-        return advice_for_status_or_alarm(advice_for_lost_node(goal, facts, ledger))
+        return reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
     return advice_while_io_frozen(goal, facts) or _advice_from_up_plan(goal, facts, ledger)
 
 
 def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:
     found = build_plan(goal, facts, ledger)
-    troubles = _diagnose_unhealthy_links(goal, facts)
+    troubles = _diagnose_unhealthy_node_pairs(goal, facts)
     hindrance = next((one for one in troubles if one.kind in CAUSES_THAT_FAIL_UP), None)
     if hindrance is not None:
         return hindrance.advice
     stuck = _advice_if_wait_cannot_end(goal, facts, troubles) if found.items and found.items[0].step is None else None
     if stuck is not None:
-        return advice_for_status_or_alarm(stuck)
+        return reword_advice_for_status(stuck)
     if any(item.step is not None for item in found.items):
         return Advice(describe_plan_purpose(found), UP)
     if found.items:
@@ -56,11 +56,11 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     ):
         return next(one.advice for one in troubles if one.kind in SPLIT_BRAIN_CAUSES)
     if found.refused is not None and not _is_healthy_under_other_manager(found.refused, troubles, goal, facts):
-        return advice_for_status_or_alarm(found.refused.advice)
-    return advice_for_status_or_alarm(troubles[0].advice) if troubles else _advice_if_no_primary_wanted(goal, facts)
+        return reword_advice_for_status(found.refused.advice)
+    return reword_advice_for_status(troubles[0].advice) if troubles else _advice_if_no_primary_wanted(goal, facts)
 
 
-def _diagnose_unhealthy_links(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
+def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
     """What is wrong between any two copies."""
     links = [
         link
@@ -69,7 +69,9 @@ def _diagnose_unhealthy_links(goal: Goal, facts: ClusterFacts) -> list[Diagnosis
         for link in wanted.node_pair_links or (wanted,)
     ]
     found = (
-        diagnose(worst_pair(facts_for_link(facts, link) if link.is_link else facts, link, RunLedger()), facts)
+        diagnose(
+            worst_pair(facts_narrowed_to_node_pair(facts, link) if link.is_link else facts, link, RunLedger()), facts
+        )
         for link in links
     )
     return [one for one in found if one.kind is not Cause.HEALTHY]
@@ -106,7 +108,7 @@ def _advice_if_no_primary_wanted(goal: Goal, facts: ClusterFacts) -> Advice | No
         facts,
     )
     if not promoted.items and promoted.refused is not None:
-        return None if promoted.refused.rule == OTHER_MANAGER else advice_for_status_or_alarm(promoted.refused.advice)
+        return None if promoted.refused.rule == OTHER_MANAGER else reword_advice_for_status(promoted.refused.advice)
     return Advice(f"then, {describe_plan_purpose(promoted)}", UP, first=task)
 
 

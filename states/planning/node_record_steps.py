@@ -12,11 +12,9 @@ from states.model.copy_age import is_older_generation, is_outdated_or_inconsiste
 from states.model.facts import ClusterFacts, Side
 from states.model.generation_identifiers import SERVED_ALONE, same_generation
 from states.model.goal import ReadySteps, RunState, Step, WantedResource
+from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.state_enums import DiskState, Role
-from states.model.volume_views import facts_per_volume, volume_numbers
-from states.planning.gate import (
-    admit_optional_steps,
-)
+from states.planning.step_safety_gate import admit_optional_steps
 from states.rules.backing_disk_repair import is_disk_use_unrecorded
 
 

@@ -136,7 +136,7 @@ def build_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None)
             return Plan(tuple(items), refused=_needs_fresh_facts_refusal(answer), after=facts)
         if isinstance(answer, Waiting) and answer.event == "settled":
             return Plan(
-                tuple(items), refused=_suspect_data_refusal(answer, facts, wanted[answer.resource]), after=facts
+                tuple(items), refused=_refusal_instead_of_waiting(answer, facts, wanted[answer.resource]), after=facts
             )
         if (facts, ledger) in been:
             return Plan(tuple(items), refused=_endless_loop_refusal(goal, answer), after=facts)
@@ -199,7 +199,7 @@ def _needs_fresh_facts_refusal(answer: FreshFactsNeeded) -> Refused:
     )
 
 
-def _suspect_data_refusal(waiting: Waiting, facts: ClusterFacts, wanted: WantedResource) -> Refused:
+def _refusal_instead_of_waiting(waiting: Waiting, facts: ClusterFacts, wanted: WantedResource) -> Refused:
     """A plan does not hope that a suspicion goes away."""
     pair = worst_pair(facts, wanted, RunLedger())
     return refusal_for_wait_timeout(waiting, facts, pair, resources.classify_pair(pair), 0.0)

@@ -28,21 +28,18 @@ from states.model.goal import (
     Waiting,
     WantedResource,
 )
+from states.model.per_volume_facts import facts_per_volume
 from states.model.profiles import PlacedLayer
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Direction, DiskState, Layer, Role
 from states.model.state_table import Row
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume
-from states.planning.degraded import refuse_stop_of_last_good_copy
-from states.planning.gate import (
-    admit_steps,
-    failed_step_refusal,
-)
 from states.planning.stack_layers import decide_stack
+from states.planning.start_without_peer import refuse_stop_of_last_good_copy
+from states.planning.step_safety_gate import admit_steps, failed_step_refusal
 from states.planning.tie_breaker import promote_side_with_quorum
 from states.rules.invariants import RULES
-from states.rules.rule import RuleContext, advise_install_or_repair, advise_repair_on_node
+from states.rules.rule_context_and_violation import RuleContext, advise_install_or_repair, advise_repair_on_node
 
 MOVABLE_DISK_STATES = frozenset({DiskState.UP_TO_DATE, DiskState.DISKLESS})
 """Disks of a pair whose role may move. Without a disk, a node uses that of the other one."""
@@ -101,7 +98,7 @@ def _failed_fencing_refusal(run: RunState, step: Step, said: str) -> Refused:
     return Refused("step-failed", step.description, said, by_hand, RefusalKind.FAILED)
 
 
-def restart_without_peer(run: RunState) -> Decision | None:
+def restart_layers_without_peer(run: RunState) -> Decision | None:
     """What can be started again on a node that serves, while its peer cannot be seen; None if there is nothing."""
     goal, facts = run.goal, run.facts
     if goal.stack is None or not goal.stack.profile.fails_over or goal.direction is Direction.DOWN:

@@ -34,11 +34,8 @@ from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.model.running_config import RecordsOnNode, ServiceRecord
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
-from states.planning.gate import (
-    admit_optional_steps,
-    admit_steps,
-)
-from states.planning.merge import ready_steps_of
+from states.planning.merge_decisions import ready_steps_of
+from states.planning.step_safety_gate import admit_optional_steps, admit_steps
 
 RELOAD = Advice(
     first=ManualTask(

@@ -20,7 +20,7 @@ from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecor
 from states.model.facts import ClusterFacts, Side
 from states.model.generation_identifiers import same_generation
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
-from states.model.link_views import facts_for_link
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.expected_effects import facts_after_power_cycle
 from states.planning.plan import Plan, PlanItem, build_plan
 from states.rules.invariants import find_step_violation
@@ -134,7 +134,7 @@ def assess_split_brain(
     not have."""
     wanted = _wanted_resource_by_name(goal, resource)
     third = next((node.name for node in facts.nodes if wanted.is_link and node.name not in wanted.nodes), "")
-    twin, facts = _node_matching_third_copy(facts, wanted, third), facts_for_link(facts, wanted)
+    twin, facts = _node_matching_third_copy(facts, wanted, third), facts_narrowed_to_node_pair(facts, wanted)
     found = evolve(assess_without_victim_plans(goal, facts, resource), third=third, twin=twin)
     if not found.split or any(
         ids is None

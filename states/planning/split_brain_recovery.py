@@ -26,9 +26,7 @@ from states.model.goal import (
 from states.model.state_enums import Recovery, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
 from states.model.step_kinds import Action, ActsOn
-from states.planning.gate import (
-    admit_steps,
-)
+from states.planning.step_safety_gate import admit_steps
 
 R = Recovery
 REMEDY: dict[Recovery, tuple[str, str]] = {

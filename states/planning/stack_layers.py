@@ -39,12 +39,10 @@ from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advi
 from states.model.state_enums import Direction, Layer, Role, TransitionTrigger
 from states.model.state_table import Row, next_row_towards_goal
 from states.model.step_kinds import Action
-from states.planning.gate import (
-    admit_steps,
-)
 from states.planning.one_destructive_step import CLAIM_DEADLINE_SECONDS
+from states.planning.step_safety_gate import admit_steps
 from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
-from states.rules.rule import KEEP_DATA, advise_install_or_repair
+from states.rules.rule_context_and_violation import KEEP_DATA, advise_install_or_repair
 from states.rules.stack_layers import layer_running_on_other_node
 
 

@@ -29,13 +29,11 @@ from states.model.goal import (
     WantedResource,
     wait_for_answers,
 )
-from states.model.link_views import facts_for_link
 from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role
 from states.model.step_kinds import Action
-from states.planning.gate import (
-    refuse_if_rule_violated,
-)
-from states.planning.merge import merge_part_decisions, ready_steps_of
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
+from states.planning.merge_decisions import merge_part_decisions, ready_steps_of
+from states.planning.step_safety_gate import refuse_if_rule_violated
 from states.rules.invariants import START_NEWER_NODE_ADVICE
 
 Ask = Callable[[RunState, WantedResource], Decision]
@@ -44,12 +42,12 @@ Answers = list[tuple[WantedResource, Decision]]
 _NOTHING = Step(Action.VERIFY, "", "")
 
 
-def decide_across_links(run: RunState, wanted: WantedResource, ask: Ask) -> Decision:
+def decide_across_node_pairs(run: RunState, wanted: WantedResource, ask: Ask) -> Decision:
     """What one link is refused, no other is prepared for. A recovery has its link to itself, until both nodes have the
     same data."""
     case = recovery_case_for(run, wanted)
     if case is not None and current_recovery_stage(case) is not Recovery.RESTORED:
-        return ask(*_narrow_run_to_link(run, case.pair.wanted, ""))
+        return ask(*_narrow_run_to_node_pair(run, case.pair.wanted, ""))
     if case is not None:
         run = evolve(run, goal=evolve(run.goal, consents=()))
     dark = [name for name in wanted.nodes if not run.facts.node(name).reachable]
@@ -57,13 +55,13 @@ def decide_across_links(run: RunState, wanted: WantedResource, ask: Ask) -> Deci
     if len(dark) == 1 and run.goal.direction is Direction.UP and wanted.on_no_quorum:
         return _decide_without_lost_node(run, wanted, dark[0], ask)
     first = current_or_next_primary(run, wanted)
-    short = _link_avoiding_full_resync(run, wanted)
-    answer = ask(*_narrow_run_to_link(run, short, "")) if short is not None else None
+    short = _pair_to_connect_first(run, wanted)
+    answer = ask(*_narrow_run_to_node_pair(run, short, "")) if short is not None else None
     if answer is not None and not isinstance(answer, GoalReached | Refused):
         return answer
     answers: Answers = []
     for link in sorted(wanted.node_pair_links, key=lambda one: first not in one.nodes):
-        part, one = _narrow_run_to_link(run, link, first)
+        part, one = _narrow_run_to_node_pair(run, link, first)
         busy = any(not isinstance(answer, GoalReached) for _, answer in answers)
         if (
             busy
@@ -74,15 +72,15 @@ def decide_across_links(run: RunState, wanted: WantedResource, ask: Ask) -> Deci
             # both get their data from the first node: until that has ended, what they are to each other says nothing
             continue
         answers.append((one, _delay_promote_until_resync(part, one, ask(part, one))))
-    return _merge_link_decisions(run, wanted, answers)
+    return _merge_node_pair_decisions(run, wanted, answers)
 
 
-def _link_avoiding_full_resync(run: RunState, wanted: WantedResource) -> WantedResource | None:
+def _pair_to_connect_first(run: RunState, wanted: WantedResource) -> WantedResource | None:
     """The link that has to come first, because only it shows that a node is merely behind. Its other link would copy
     the whole disk, and cannot tell what that loses. So it is after a recovery, for a node that had the victim's data
     (seen on 9.2.18)."""
     pairs = (
-        [worst_pair(facts_for_link(run.facts, link), link, run.ledger) for link in wanted.node_pair_links]
+        [worst_pair(facts_narrowed_to_node_pair(run.facts, link), link, run.ledger) for link in wanted.node_pair_links]
         if run.goal.direction is Direction.UP
         else []
     )
@@ -135,23 +133,25 @@ def current_or_next_primary(run: RunState, wanted: WantedResource) -> str:
     return next(iter((*primaries, *heard, *filter(None, (wanted.to, chosen)), *idle, *wanted.nodes)))
 
 
-def _narrow_run_to_link(run: RunState, link: WantedResource, first: str) -> tuple[RunState, WantedResource]:
+def _narrow_run_to_node_pair(run: RunState, link: WantedResource, first: str) -> tuple[RunState, WantedResource]:
     """The run as this link sees it."""
-    link = _link_with_primary_first(link, first)
-    return evolve(run, facts=facts_for_link(run.facts, link), goal=evolve(run.goal, resources=(link,))), link
+    link = _node_pair_with_primary_first(link, first)
+    return evolve(
+        run, facts=facts_narrowed_to_node_pair(run.facts, link), goal=evolve(run.goal, resources=(link,))
+    ), link
 
 
 @lru_cache(1024)
-def _link_with_primary_first(link: WantedResource, first: str) -> WantedResource:
+def _node_pair_with_primary_first(link: WantedResource, first: str) -> WantedResource:
     """The link with the first node in front; without a Primary, if it is between the two others."""
     if first not in link.nodes:
         return evolve(link, primaries=0)
     return evolve(link, nodes=(first, next(name for name in link.nodes if name != first)))
 
 
-def _merge_link_decisions(run: RunState, wanted: WantedResource, answers: Answers) -> Decision:
+def _merge_node_pair_decisions(run: RunState, wanted: WantedResource, answers: Answers) -> Decision:
     found = [answer for _, answer in answers]
-    merged = merge_part_decisions(found, _steps_all_links_agree_on(answers))
+    merged = merge_part_decisions(found, _steps_all_node_pairs_agree_on(answers))
     merged = merged or next((answer for answer in found if isinstance(answer, Waiting)), None)
     if merged is not None:
         return merged
@@ -166,7 +166,7 @@ def _merge_link_decisions(run: RunState, wanted: WantedResource, answers: Answer
     )
 
 
-def _steps_all_links_agree_on(answers: Answers) -> tuple[Step, ...]:
+def _steps_all_node_pairs_agree_on(answers: Answers) -> tuple[Step, ...]:
     """The steps that all links of their node ask for; and those that connect one link. A link that is cut asks for a
     promotion alone, which is the same if another link agrees."""
     asked = [(link, answer.steps if isinstance(answer, ReadySteps) else ()) for link, answer in answers]
@@ -199,13 +199,13 @@ def _decide_without_lost_node(run: RunState, wanted: WantedResource, dark: str, 
     alone."""
     first = current_or_next_primary(run, wanted)
     link = next(one for one in wanted.node_pair_links if dark not in one.nodes)
-    answer = ask(*_narrow_run_to_link(run, link, first))
+    answer = ask(*_narrow_run_to_node_pair(run, link, first))
     if isinstance(answer, ReadySteps):
         steps = tuple(
             step.with_row(row_of_event("promote")) if step.do is Action.PROMOTE_ALONE else step for step in answer.steps
         )
         return _refuse_if_unsafe_without_third(
-            run, wanted, dark, ReadySteps(_steps_all_links_agree_on([(link, ReadySteps(steps))]))
+            run, wanted, dark, ReadySteps(_steps_all_node_pairs_agree_on([(link, ReadySteps(steps))]))
         )
     if isinstance(answer, Waiting) and all(
         side.disk is DiskState.OUTDATED for side in run.facts.resource_sides(wanted.name, link.nodes)

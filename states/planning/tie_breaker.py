@@ -29,11 +29,8 @@ from states.model.goal import (
 from states.model.state_enums import ConnectionState, Direction, Layer, Role
 from states.model.step_kinds import Action
 from states.planning.drbd_prerequisites import prerequisite_start_steps
-from states.planning.gate import (
-    admit_steps,
-    step_for_side,
-)
-from states.rules.config import UNUSABLE_DEFINITION_RULES
+from states.planning.step_safety_gate import admit_steps, step_for_side
+from states.rules.config_safety_rules import UNUSABLE_DEFINITION_RULES
 from states.rules.node_reachability import hostname_mismatch_refusal
 
 LAYERS = ("config", "module", "port")
@@ -111,10 +108,12 @@ def _decide_tie_breaker_start(run: RunState, wanted: WantedResource) -> Decision
         for side in joining
         if there and classify_tie_breaker_link(side, wanted) is tie_breaker.TIE.source
     )
-    return _admit_or_keep_pending(run, wanted, steps) if steps else _wait_for_tie_breaker_link(run, wanted, sides)
+    return (
+        _admit_steps_or_hold_promotion(run, wanted, steps) if steps else _wait_for_tie_breaker_link(run, wanted, sides)
+    )
 
 
-def _admit_or_keep_pending(run: RunState, wanted: WantedResource, steps: tuple[Step, ...]) -> Decision:
+def _admit_steps_or_hold_promotion(run: RunState, wanted: WantedResource, steps: tuple[Step, ...]) -> Decision:
     """While the steps are under way, the answer is no step at all, which still holds a promotion back."""
     answer = admit_steps(run, wanted, steps)
     return ReadySteps(()) if isinstance(answer, Waiting) else answer
@@ -147,7 +146,7 @@ def _decide_tie_breaker_stop(run: RunState, wanted: WantedResource, answer: Deci
     own = facts.node(name).side(wanted.name)
     if not asked or not facts.node(name).reachable or not own.configured:
         return GoalReached()
-    return _admit_or_keep_pending(run, wanted, (Step.from_row(tie_breaker.UNTIE, name, wanted.name),))
+    return _admit_steps_or_hold_promotion(run, wanted, (Step.from_row(tie_breaker.UNTIE, name, wanted.name),))
 
 
 def _promote_survivor_by_quorum(run: RunState, wanted: WantedResource) -> Decision | None:

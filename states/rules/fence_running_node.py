@@ -8,7 +8,7 @@ from states.model.facts import Side
 from states.model.goal import Step
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.step_kinds import Action
-from states.rules.rule import RuleContext
+from states.rules.rule_context_and_violation import RuleContext
 
 
 def may_fence_running_peer(asked: RuleContext) -> bool:

@@ -13,7 +13,7 @@ from transitions import Machine
 from states.machines.all_tables import MACHINE_OF_ROW, MACHINES
 from states.model.goal import Step
 from states.model.state_table import Row
-from states.rules.rule import RuleViolation
+from states.rules.rule_context_and_violation import RuleViolation
 
 Context = TypeVar("Context")
 Name = TypeVar("Name")

@@ -14,7 +14,7 @@ from states.model.facts import ClusterFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import SERVED_ALONE, Identifiers, MetadataFlag, same_generation
 from states.model.goal import Goal, RunLedger, Step, WantedResource
-from states.model.link_views import facts_for_link
+from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.profiles import layer_spec_by_name
 from states.model.remedy import (
     STATUS,
@@ -29,9 +29,9 @@ from states.model.size_format import format_size
 from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, MetadataState, Role
 from states.model.state_table import Row
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume, volume_numbers
-from states.rules import config as config_rules
-from states.rules import disk as disk_rules
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
+from states.rules import config_safety_rules as config_rules
+from states.rules import disk_safety_rules as disk_rules
 from states.rules import split_brain_recovery as losses
 from states.rules import stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
@@ -39,7 +39,7 @@ from states.rules.guarded_machine import GuardedMachines
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.online_verify import why_verify_cannot_run
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule import RuleContext, RuleViolation, SafetyRule, make_rule
+from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, make_rule
 from states.rules.supervisor_limits import refuse_unattended_step
 
 UNTIL_EQUAL = Advice(
@@ -456,7 +456,7 @@ def find_step_violation(
     """The first rule that this step would break, for whichever link or volume."""
     ledger = ledger or RunLedger()
     if wanted.node_pair_links:
-        links = (_find_violation_on_link(facts, step, link, goal, ledger) for link in wanted.node_pair_links)
+        links = (_find_violation_for_node_pair(facts, step, link, goal, ledger) for link in wanted.node_pair_links)
         return next((violation for violation in links if violation is not None), None)
     views, goal = facts_per_volume(facts, wanted.name), goal.for_step(step)
     if len(views) == 1:
@@ -469,7 +469,7 @@ def find_step_violation(
     return next((violation for violation in found if violation is not None), None)
 
 
-def _find_violation_on_link(
+def _find_violation_for_node_pair(
     facts: ClusterFacts, step: Step, link: WantedResource, goal: Goal, ledger: RunLedger
 ) -> RuleViolation | None:
     """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other
@@ -481,7 +481,7 @@ def _find_violation_on_link(
         if step.do.kind.of_recovery or (step.node == consent.victim and step.do in (Action.DEMOTE, Action.TAKE_DOWN)):
             return None  # the link of the consent judges it
         goal = evolve(goal, consents=())
-    view = facts_for_link(facts, link)
+    view = facts_narrowed_to_node_pair(facts, link)
     side = view.node(step.node).side(link.name)
     if (
         step.do is Action.PROMOTE
@@ -499,7 +499,7 @@ def _drbd_reports_peer_healthy(side: Side) -> bool:
     return side.connected and side.disk is side.peer_disk is DiskState.UP_TO_DATE and side.peer_role is Role.SECONDARY
 
 
-def _rules_of_row(row: Row) -> list[str]:
+def _rule_names_for_table_row(row: Row) -> list[str]:
     return [name for name, rule in RULES.items() if row.step in rule.judges or name in row.rules]
 
 
@@ -508,4 +508,4 @@ def _check_rule(name: str, asked: RuleContext) -> RuleViolation | None:
     return None if found is None else RuleViolation(name, *found)
 
 
-_MACHINES = GuardedMachines(_rules_of_row, _check_rule)
+_MACHINES = GuardedMachines(_rule_names_for_table_row, _check_rule)

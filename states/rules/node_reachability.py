@@ -6,9 +6,9 @@ from attrs import evolve
 
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.goal import Goal, RefusalKind, Refused, WantedResource
+from states.model.per_volume_facts import facts_per_volume
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import ConnectionState, DiskState
-from states.model.volume_views import facts_per_volume
 from states.rules.stale_copy import first_manual_promote_advice
 
 

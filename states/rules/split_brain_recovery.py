@@ -18,9 +18,9 @@ from states.model.discard_consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, NodeFacts, Side
 from states.model.generation_identifiers import MetadataFlag
 from states.model.goal import Goal, RunLedger, Step, WantedResource
+from states.model.per_volume_facts import facts_per_volume
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume
 
 Found = tuple[str, str] | None
 AGAIN = "orchestrate recover-splitbrain {} --plan"

@@ -19,11 +19,11 @@ from states.model.state_enums import ConnectionState, Direction, DiskState, Laye
 from states.model.state_table import Row
 from states.model.step_kinds import Action
 from states.rules.backing_disk_repair import untrusted_disk_message
-from states.rules.config import APPLY_CONFIG_ADVICE
+from states.rules.config_safety_rules import APPLY_CONFIG_ADVICE
 from states.rules.guarded_machine import GuardedMachines
 from states.rules.node_reachability import advice_for_unreachable_node, fencing_mode
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule import KEEP_DATA, RuleViolation
+from states.rules.rule_context_and_violation import KEEP_DATA, RuleViolation
 from states.rules.split_brain_recovery import LVM_UNDER_DRBD, how_to_free_backing_disk
 from states.rules.supervisor_limits import refuse_unattended_step
 

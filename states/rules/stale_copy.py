@@ -15,7 +15,7 @@ from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Direction, DiskState, Role
 from states.rules.other_cluster_managers import find_resource_manager
-from states.rules.rule import RuleContext
+from states.rules.rule_context_and_violation import RuleContext
 
 RULE = "no-start-alone-unsure"
 RISK_FLAG = "--risk-old-data"

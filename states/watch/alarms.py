@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from states.advice.serving_summary import ServingState, summarize_serving
 from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
-from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice
+from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice_for_state
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.quorum import IO_ERROR, has_quorum_without_peer, is_primary_without_quorum, tie_breaker_is_primary
 from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, target_state_for_goal, worst_pair
@@ -106,7 +106,7 @@ def cluster_alarms(run: RunState, kept: frozenset[str], off: frozenset[str]) -> 
     )
     layers: Iterable[Alarm] = (
         *_layer_alarms(run.goal, run.facts, kept, off),
-        *_standby_leftover_alarms(run.goal, run.facts, kept | off),
+        *_service_on_standby_alarms(run.goal, run.facts, kept | off),
     )
     down = {alarm.key: alarm for alarm in outage_alarms(run.goal, run.facts, kept, off)}
     if not _has_services(run.goal) and not any(
@@ -156,7 +156,9 @@ def _add_next_step_advice(alarms: tuple[Alarm, ...], run: RunState) -> tuple[Ala
 
     known = all(node.fresh for node in run.facts.nodes if node.reachable)
     plain = evolve(run.goal, fences=False)  # as for `status`: the step is one that a person takes
-    advice: Advice | str | None = next_step(plain, run.facts, run.ledger) if known and any(map(needs_advice, alarms)) else None
+    advice: Advice | str | None = (
+        next_step(plain, run.facts, run.ledger) if known and any(map(needs_advice, alarms)) else None
+    )
     # on old facts nobody is told to fence: the lost node may be the only one with the newest data
     advice = advice if known else STATUS
     return tuple(
@@ -252,7 +254,7 @@ def _resource_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]
     goal, facts = run.goal, run.facts
     pair = worst_pair(facts, wanted, run.ledger)
     state = classify_pair(pair)
-    if has_reached_goal_state(goal, wanted, state) or (
+    if is_at_or_beyond_goal_state(goal, wanted, state) or (
         kept & set(wanted.nodes) and state not in ALARMED_IN_MAINTENANCE
     ):
         return
@@ -272,7 +274,7 @@ def _resource_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]
     )
     remedy: str | Advice
     evidence, remedy = (
-        evidence_and_advice(goal, facts, pair, state)
+        evidence_and_advice_for_state(goal, facts, pair, state)
         if state in RESOURCE_WAY_OUT
         else (f"{state.value}: {sides}", STATUS)
     )
@@ -337,7 +339,7 @@ def _describe_side_changes(side: SideSummary) -> str:
     return f"{side.node} ({side.role}) {f'changed {amount} so far, and ' if side.changed else ''}can still write"
 
 
-def has_reached_goal_state(goal: Goal, wanted: WantedResource, state: Resource) -> bool:
+def is_at_or_beyond_goal_state(goal: Goal, wanted: WantedResource, state: Resource) -> bool:
     """A resource is where it should be, or beyond."""
     return state in HEALTHY[HEALTHY.index(target_state_for_goal(goal, wanted)) :]
 
@@ -345,7 +347,7 @@ def has_reached_goal_state(goal: Goal, wanted: WantedResource, state: Resource) 
 def _drbd_prerequisite_alarms(run: RunState, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Alarm]:
     """DRBD's own layers: files that differ, units that start it at boot. What is not there yet is the resource's
     alarm."""
-    there = has_reached_goal_state(run.goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
+    there = is_at_or_beyond_goal_state(run.goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
     for node in (run.facts.node(name) for name in wanted.nodes if name not in kept):
         for fact in (
             node.layer(name) for name in wanted.layers if node.reachable and not layer_spec_by_name(name).holds_role
@@ -388,7 +390,7 @@ def _layer_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str], off: fr
             yield Alarm(name, machine, severity, f"{machine} {what}", fact.detail, STATUS)
 
 
-def _standby_leftover_alarms(goal: Goal, facts: ClusterFacts, out: frozenset[str]) -> Iterator[Alarm]:
+def _service_on_standby_alarms(goal: Goal, facts: ClusterFacts, out: frozenset[str]) -> Iterator[Alarm]:
     """What runs of a service on a node that does not serve it. `out`: machines and nodes without alarms."""
     homes = {placed.name: placed.nodes for placed in stack_with_services_placed(goal, facts).layers}
     for placed in goal.stack.layers if goal.stack is not None else ():
@@ -480,7 +482,7 @@ def healthy_resources_and_layers(run: RunState) -> frozenset[str]:
     found = {
         wanted.name
         for wanted in goal.resources
-        if has_reached_goal_state(goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
+        if is_at_or_beyond_goal_state(goal, wanted, classify_pair(worst_pair(run.facts, wanted, run.ledger)))
     }
     for placed in stack_with_services_placed(goal, run.facts).layers:
         up = [node for node in placed.nodes if run.facts.node(node).layer(placed.name).state is L.UP]

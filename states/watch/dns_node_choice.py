@@ -64,10 +64,10 @@ def choose_nodes_to_publish(
     spared = {node: _why_no_new_clients(node, picture, heavy) for node in able}
     best = [node for node in able if not spared[node]]
     if best:
-        return _build_choice(best, {**found, **spared}, heavy)
+        return _build_published_nodes_choice(best, {**found, **spared}, heavy)
     if able:
         kept = [node for node in able if node not in picture.maintenance] or able  # one that is only busy goes first
-        return _build_choice(
+        return _build_published_nodes_choice(
             kept,
             {**found, **spared},
             heavy,
@@ -75,19 +75,19 @@ def choose_nodes_to_publish(
         )
     blind = not any(_node_facts_or_unreachable(picture.facts, node).reachable for node in found)
     if not keep_last and not blind:
-        return _build_choice([], found, heavy)
+        return _build_published_nodes_choice([], found, heavy)
     if before is None:
         return None
     last = [node for node in found if node in before.nodes]
     if blind or len(last) < 2:
-        return _build_choice(
+        return _build_published_nodes_choice(
             last, found, heavy, "no node can be seen: left as it is" if blind else "no node serves: the last one stays"
         )
     seen = [node for node in last if _node_facts_or_unreachable(picture.facts, node).reachable]
-    return _build_choice((seen or last)[:1], found, heavy, "no node serves: the last one stays")
+    return _build_published_nodes_choice((seen or last)[:1], found, heavy, "no node serves: the last one stays")
 
 
-def _build_choice(
+def _build_published_nodes_choice(
     nodes: list[str], reasons: dict[str, str], heavy: frozenset[str], but: str = ""
 ) -> PublishedNodesChoice:
     left = tuple((node, reason) for node, reason in reasons.items() if node not in nodes)

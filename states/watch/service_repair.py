@@ -13,7 +13,7 @@ from states.machines.layer_state import node_to_run_service
 from states.machines.quorum import is_primary_without_quorum
 from states.model.goal import RunState, Step, WantedResource
 from states.model.profiles import NO_STACK, PlacedLayer
-from states.model.service_checks import RepairAction, ServiceFault, layer_to_blame, single_node_layers
+from states.model.service_checks import RepairAction, ServiceFault, layer_to_blame, layers_moving_with_service
 from states.model.state_enums import Layer, Role
 from states.model.step_kinds import Action
 from states.planning.service_failover import refuse_unfit_move_target
@@ -52,7 +52,7 @@ class ServiceRepairPlanner:
     @property
     def movable_layers(self) -> tuple[PlacedLayer, ...]:
         """What moves."""
-        return single_node_layers(self.run.goal, self.wanted.name)
+        return layers_moving_with_service(self.run.goal, self.wanted.name)
 
     def choose_restart_or_move(self, failing: ServiceFault | None) -> WantedResource | RepairGivenUp:
         """The wish that mends the service; the wish as it is, if there is nothing to mend or no way to."""

@@ -114,7 +114,7 @@ def decide_alarms_and_repair(
     mine = _AutoRepairPlanner(policies, goal, facts, ledger, history, now, kept)
     history = mine.plan_service_repairs(failing)
     verdict = _decide_whether_to_repair_now(mine, mine.decide_allowed_steps(), history, now, busy)
-    off = _machines_with_policy(policies, goal, OFF)
+    off = _resources_and_layers_by_policy(policies, goal, OFF)
     alarms = (
         *_add_refusals_to_alarms(cluster_alarms(run, kept, off), mine.refused),
         *mine.stopped,
@@ -206,7 +206,7 @@ def _repair_failed_alarm(history: RepairHistory) -> Alarm:
     )
 
 
-def _machines_with_policy(policies: RepairPolicies, goal: Goal, *wanted: str) -> frozenset[str]:
+def _resources_and_layers_by_policy(policies: RepairPolicies, goal: Goal, *wanted: str) -> frozenset[str]:
     """Machines with one of these policies, and what stands on them."""
     found = {one.name for one in goal.resources if policies.of_resource(one.name) in wanted}
     stack = goal.stack or NO_STACK
@@ -271,7 +271,7 @@ class _AutoRepairPlanner:
         self.refused: dict[str, Refused] = {}
         self.stopped: list[Alarm] = []
         standing = kept - facts.nodes_known_off
-        leave = set(_machines_with_policy(policies, goal, OBSERVE, OFF))
+        leave = set(_resources_and_layers_by_policy(policies, goal, OBSERVE, OFF))
         for wanted in goal.resources:
             if standing & set(wanted.nodes):
                 leave.add(wanted.name)

@@ -17,7 +17,7 @@ from attrs import frozen
 
 from fixtures.lab import Lab, LabSpec
 from orchestrator.config import load
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from tests.bench.rounds import MONITOR_SECONDS, ORCHESTRATE, PACEMAKER, Rounds, at_any_moment, command
 from tests.lab import cib
 from tests.lab.cluster import N1, N2, UNLEASED

@@ -19,9 +19,9 @@ from click.testing import CliRunner
 from fixtures.situations import Situation, situations
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.cli.explain import render_excerpts
+from orchestrator.documentation_search import ManualExcerpt, page_titles, read_manual_pages, search_manual
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.errors import ConfigError
-from orchestrator.manual_search import ManualExcerpt, page_titles, read_manual_pages, search_manual
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis.causes import Cause
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Recovery, ReplicationState, Resource, Role

@@ -13,12 +13,12 @@ from fixtures.situations import pair
 from orchestrator.cli.discover import _no_resource_message
 from orchestrator.cli.init import _count_primaries
 from orchestrator.config import load
-from orchestrator.drbd.adopt.complete_config import complete_config_from_surveys, peer_hosts_of
+from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys, peer_hosts_of
 from orchestrator.drbd.adopt.generate_config import (
     SshDestination,
     config_from_surveys,
+    node_names_from_surveys,
     render_minimal_toml,
-    resolve_node_names,
 )
 from orchestrator.drbd.adopt.node_survey import SCRIPT as SURVEY
 from orchestrator.drbd.adopt.node_survey import NodeSurvey, parse_node_survey
@@ -124,7 +124,7 @@ def test_a_node_as_it_is_typed_for_ssh(text, meant):
 def test_a_cluster_from_two_names(tmp_path):
     found = surveys()
     typed = {text: SshDestination.parse(text) for text in found}
-    names = resolve_node_names(typed, found)
+    names = node_names_from_surveys(typed, found)
     assert names == {"fs1": ONE, "fs2": OTHER}
     config, left = config_from_surveys({name: typed[text] for text, name in names.items()}, found.values())
     assert (config.storage_nodes, tuple(config.resource), left) == ((ONE, OTHER), ("r0",), ())
@@ -149,16 +149,18 @@ def test_a_cluster_from_two_names(tmp_path):
 def test_one_node_is_off():
     """Its name is in the other one's definition."""
     found = {"fs1": surveys()["fs1"]}
-    assert resolve_node_names({"fs1": SshDestination("fs1"), "fs2": SshDestination("fs2")}, found) == {
+    assert node_names_from_surveys({"fs1": SshDestination("fs1"), "fs2": SshDestination("fs2")}, found) == {
         "fs1": ONE,
         "fs2": OTHER,
     }
-    assert resolve_node_names({"fs1": SshDestination("fs1"), OTHER: SshDestination(OTHER)}, found) == {
+    assert node_names_from_surveys({"fs1": SshDestination("fs1"), OTHER: SshDestination(OTHER)}, found) == {
         "fs1": ONE,
         OTHER: OTHER,
     }
     undefined = {"fs1": evolve(found["fs1"], defined=())}
-    assert resolve_node_names({"fs1": SshDestination("fs1"), "fs2": SshDestination("fs2")}, undefined) == {"fs1": ONE}
+    assert node_names_from_surveys({"fs1": SshDestination("fs1"), "fs2": SshDestination("fs2")}, undefined) == {
+        "fs1": ONE
+    }
 
 
 @pytest.mark.parametrize(
@@ -240,8 +242,8 @@ def test_the_others_of_a_node_that_are_known_by_their_addresses():
     one = survey_of("fs1", "floating.84.txt", addresses=frozenset({"192.0.2.1"}))
     assert peer_hosts_of(one) == ["192.0.2.2"]
     typed = {"fs1": SshDestination("fs1"), "b": SshDestination("b")}
-    assert resolve_node_names(typed, {"fs1": one}) == {"fs1": "fs1"}
-    assert resolve_node_names(typed, {"fs1": one}, ["b"]) == {"fs1": "fs1", "b": "b"}
+    assert node_names_from_surveys(typed, {"fs1": one}) == {"fs1": "fs1"}
+    assert node_names_from_surveys(typed, {"fs1": one}, ["b"]) == {"fs1": "fs1", "b": "b"}
     config, left = config_from_surveys({"fs1": typed["fs1"], "b": typed["b"]}, [one])
     assert (config.resource_placement("r0", "b").address, left) == ("192.0.2.2", ())
 
@@ -249,7 +251,7 @@ def test_the_others_of_a_node_that_are_known_by_their_addresses():
 def test_the_domain_may_be_missing_in_the_definition():
     one = evolve(survey_of("fs1", "own.9.txt"), name="fs1.example.com")
     assert peer_hosts_of(one) == ["fs2"]
-    assert resolve_node_names({"a": SshDestination("a"), "b": SshDestination("b")}, {"a": one}) == {
+    assert node_names_from_surveys({"a": SshDestination("a"), "b": SshDestination("b")}, {"a": one}) == {
         "a": "fs1.example.com",
         "b": "fs2",
     }

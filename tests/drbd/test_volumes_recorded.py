@@ -16,8 +16,8 @@ from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
+from states.model.per_volume_facts import facts_per_volume
 from states.model.state_enums import DiskState, ReplicationState, Resource, Role
-from states.model.volume_views import facts_per_volume
 from tests.support.captures import captured
 
 NODES = ("linux-nas01", "linux-nas02")

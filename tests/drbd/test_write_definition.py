@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.drbd.definitions.obstacles import unreadable_config_obstacle
+from orchestrator.drbd.definitions.definition_problems import unreadable_config_obstacle
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.node import look, steps
 from orchestrator.text.output_sections import OutputSections

@@ -19,7 +19,7 @@ from fixtures.lab.config import FILE_SERVER, _fence
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import load
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.compare_files import approximate_file_report, exact_file_report, remove_disk_views
+from orchestrator.recovery.compare_files import approximate_file_report, exact_file_report, remove_inspection_mounts
 from orchestrator.recovery.dump_md import parse_metadata_dump
 from orchestrator.recovery.extents import Extents
 from orchestrator.recovery.file_changes import FileChangeKind, FileReport
@@ -257,4 +257,4 @@ def test_after_a_power_cut_nothing_of_the_victims_is_missing(split: Split) -> No
     assert {"base2", "late_v"} <= saved
     assert len([path for path in saved if path.startswith("many/")]) == 1, "files that nobody changed"
     assert ("del_s", FileChangeKind.DELETED, N1, "") in files(found)
-    split.asked((remove_disk_views,))
+    split.asked((remove_inspection_mounts,))

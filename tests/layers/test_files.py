@@ -21,8 +21,8 @@ from orchestrator.layers.profiles import (
 from orchestrator.layers.samba.files import render_samba_conf
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
-from orchestrator.text.file_templates import FENCE_PATH
-from orchestrator.text.shell_scripts import PACKAGE
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.text.read_shell_scripts import PACKAGE
 from states.model.goal import Step
 from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, FENCED, ONE, OTHER, PLAIN, facts_of, loaded

@@ -13,8 +13,8 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from orchestrator.config import Config
 from orchestrator.layers.fencing.parse import parse_fencing_records
+from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
-from orchestrator.layers.subject import ExpectedStack
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact
 from states.model.state_enums import Layer

@@ -22,8 +22,8 @@ from states.model.profiles import (
     FileSystemSpec,
     LayerSpec,
     LayerStack,
+    assign_layers_to_nodes,
     layer_spec_by_name,
-    place_layers,
     specs_without_layer,
 )
 from states.model.state_enums import Direction, Layer, TransitionTrigger
@@ -53,7 +53,7 @@ def test_what_is_needed_is_there_and_comes_first(profile: tuple[LayerSpec, ...])
 
 
 def test_the_layers_of_a_volume_are_there_once_for_each_and_need_their_own() -> None:
-    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
+    stack = LayerStack(assign_layers_to_nodes(COMPLETE, VOLUMES, NODES), NODES)
     mounts = {placed.name: placed for placed in stack.layers if placed.spec.name == "mount"}
     assert set(mounts) == {"mount x", "mount y"}
     assert mounts["mount y"].needs == ("active y", "gfs2 y")
@@ -65,15 +65,15 @@ def test_the_layers_of_a_volume_are_there_once_for_each_and_need_their_own() -> 
 
 
 def test_what_serves_a_volume_is_only_where_one_is() -> None:
-    stack = LayerStack(place_layers(COMPLETE, VOLUMES[:1], NODES), NODES)
+    stack = LayerStack(assign_layers_to_nodes(COMPLETE, VOLUMES[:1], NODES), NODES)
     for name in ("ctdb", "samba", "nfs"):
         assert stack.layer_by_name(name).nodes == ("a", "b"), name
     assert stack.layer_by_name("dlm").nodes == NODES
 
 
-@pytest.mark.parametrize("name", [placed.name for placed in place_layers(COMPLETE, VOLUMES, NODES)])
+@pytest.mark.parametrize("name", [placed.name for placed in assign_layers_to_nodes(COMPLETE, VOLUMES, NODES)])
 def test_above_and_below_are_each_others_opposite(name: str) -> None:
-    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
+    stack = LayerStack(assign_layers_to_nodes(COMPLETE, VOLUMES, NODES), NODES)
     order = [placed.name for placed in stack.layers]
     below, above = ([one.name for one in found] for found in (stack.layers_below(name), stack.layers_above(name)))
     assert set(below) | {name} <= set(order[: order.index(name) + 1])
@@ -85,7 +85,7 @@ def test_above_and_below_are_each_others_opposite(name: str) -> None:
 
 
 def test_the_ends_of_the_stack() -> None:
-    stack = LayerStack(place_layers(COMPLETE, VOLUMES, NODES), NODES)
+    stack = LayerStack(assign_layers_to_nodes(COMPLETE, VOLUMES, NODES), NODES)
     assert stack.layers_below("packages") == ()
     assert stack.layers_above("samba") == ()
     assert {one.name for one in stack.layers_below("mount x")} == {

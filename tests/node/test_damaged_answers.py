@@ -24,13 +24,18 @@ from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import OrchestrateError
 from orchestrator.layers.firewall.parse import firewall_state_of_ports
-from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.follow import log_events
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.recovery import dump_md, lvm_metadata
 from orchestrator.recovery.manifest import Manifest
-from orchestrator.recovery.node_disk import CannotInspectError, parse_linear_table, parse_mount_list, parse_view_results
+from orchestrator.recovery.node_disk import (
+    CannotInspectError,
+    parse_inspection_mount_results,
+    parse_linear_table,
+    parse_mount_list,
+)
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
 from states.model.discard_consent import RecoveryRecord
@@ -123,7 +128,7 @@ CASES = {
         ),
         (ValueError,),
     ),
-    "views": Case(parse_view_results, ("volume 1 ext4 /mnt\nvolume 2 hung \n",)),
+    "views": Case(parse_inspection_mount_results, ("volume 1 ext4 /mnt\nvolume 2 hung \n",)),
     "mounts": Case(
         parse_mount_list, ("mounted ext4 /srv\\040x vg0-opt\n0 81920 linear 147:1 2048\n",), (CannotInspectError,)
     ),

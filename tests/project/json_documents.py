@@ -26,7 +26,7 @@ from orchestrator.cli.migrate import show_migration
 from orchestrator.cli.plan import plan_to_json as plan_document
 from orchestrator.cli.splitbrain import show
 from orchestrator.cli.status import status_to_json as status_document
-from orchestrator.cli.supervise import verdict_to_json as verdict_document
+from orchestrator.cli.supervise import dry_run_result_to_json as verdict_document
 from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config

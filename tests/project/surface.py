@@ -21,7 +21,7 @@ import fixtures.lab
 from orchestrator import errors
 from orchestrator.cli import cli
 from orchestrator.config import Config
-from orchestrator.manual_search import read_manual_pages
+from orchestrator.documentation_search import read_manual_pages
 from orchestrator.recovery.manifest import DamagedArchiveError
 from orchestrator.run.journal import JournalError
 from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpResponse, HttpServer

@@ -32,9 +32,9 @@ from orchestrator.recovery.lvm_metadata import (
 )
 from orchestrator.recovery.node_disk import (
     lv_name_from_dm_name,
+    parse_inspection_mount_results,
     parse_linear_table,
     parse_mount_list,
-    parse_view_results,
 )
 from tests.support.strategies import STEADY
 
@@ -279,7 +279,7 @@ def test_mounted() -> None:
 
 def test_views() -> None:
     said = "volume 0 gfs2 /run/orchestrate/view-r0/mnt/vg/a\nvolume 1 hung\nvolume 2 failed mount: wrong fs type \n"
-    assert parse_view_results(said) == [
+    assert parse_inspection_mount_results(said) == [
         (0, "gfs2", "/run/orchestrate/view-r0/mnt/vg/a"),
         (1, "hung", ""),
         (2, "failed", "mount: wrong fs type "),

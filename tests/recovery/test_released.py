@@ -18,7 +18,7 @@ from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, c
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.recovery.archive import Archive
 from orchestrator.recovery.manifest import DamagedArchiveError
-from orchestrator.recovery.report import archive_name, unreported_recovery
+from orchestrator.recovery.report import archive_folder_name, unreported_recovery
 from orchestrator.run.journal import (
     Journal,
     JournalError,
@@ -101,7 +101,7 @@ def test_the_report_that_is_missing_can_be_written(copied):
     records = tuple(read_records(copied / "journal.jsonl"))
     consent = unreported_recovery(records, "r0", copied / "archives")
     assert consent is not None
-    assert archive_name(consent) == ARCHIVE.name
+    assert archive_folder_name(consent) == ARCHIVE.name
     assert unreported_recovery(records, "r1", copied / "archives") is None, "it has one"
 
 

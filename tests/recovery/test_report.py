@@ -17,9 +17,9 @@ from orchestrator.recovery.report import (
     REASON_HUMAN_CHOSE,
     REASON_NOTHING_CHANGED,
     FinishedRecovery,
-    archive_name,
-    report_document,
-    report_text,
+    archive_folder_name,
+    build_report_document,
+    render_report_text,
     write_report,
 )
 from orchestrator.run.journal import Record
@@ -62,7 +62,7 @@ def journal(agreed: Consent = AGREED, place: str = "here:/a") -> tuple[Record, .
 
 
 def test_who_what_when_why_and_the_evidence(tmp_path: Path) -> None:
-    told = report_document(FinishedRecovery(AGREED, AFTER, AFTER, journal()), tmp_path)
+    told = build_report_document(FinishedRecovery(AGREED, AFTER, AFTER, journal()), tmp_path)
     assert (told["victim"], told["survivor"], told["agreed_by"], told["agreed_at"], told["why"]) == (
         OTHER,
         ONE,
@@ -79,7 +79,7 @@ def test_who_what_when_why_and_the_evidence(tmp_path: Path) -> None:
     assert {side["node"]: side["changed_kib"] for side in told["before"]["sides"]} == {ONE: 80, OTHER: 80}
     assert {side["node"]: side["changed_kib"] for side in told["after"]["sides"]} == {ONE: 0, OTHER: 0}
     assert told["archive"] == {"place": "here:/a"}
-    words = report_text(told)
+    words = render_report_text(told)
     for part in (
         AGREED.by,
         "1970-01-01 00:00:10 UTC",
@@ -101,28 +101,30 @@ def test_who_what_when_why_and_the_evidence(tmp_path: Path) -> None:
 )
 def test_where_the_changes_are(place: str, earlier: str, expected: dict[str, Any], tmp_path: Path) -> None:
     assert (
-        report_document(FinishedRecovery(AGREED, BEFORE, AFTER, journal(place=place), earlier), tmp_path)["archive"]
+        build_report_document(FinishedRecovery(AGREED, BEFORE, AFTER, journal(place=place), earlier), tmp_path)[
+            "archive"
+        ]
         == expected
     )
 
 
 def test_another_machine_began_it(tmp_path: Path) -> None:
     """This one's journal has no consent: what it found itself is the evidence."""
-    told = report_document(FinishedRecovery(AGREED, BEFORE, AFTER, ()), tmp_path)
+    told = build_report_document(FinishedRecovery(AGREED, BEFORE, AFTER, ()), tmp_path)
     assert (told["agreed_at"], told["steps"], told["before"]) == (None, [], assessment_as_json(BEFORE))
-    assert "journal of the other machine" in report_text(told)
+    assert "journal of the other machine" in render_report_text(told)
 
 
 def test_nobody_was_asked(tmp_path: Path) -> None:
     assert (
-        report_document(FinishedRecovery(evolve(AGREED, by=NOTHING_CHANGED), BEFORE, AFTER, ()), tmp_path)["why"]
+        build_report_document(FinishedRecovery(evolve(AGREED, by=NOTHING_CHANGED), BEFORE, AFTER, ()), tmp_path)["why"]
         == REASON_NOTHING_CHANGED
     )
 
 
 def test_both_files_are_written_or_it_is_said(tmp_path: Path) -> None:
     there = write_report(FinishedRecovery(AGREED, BEFORE, AFTER, journal()), tmp_path / "archives")
-    assert there.name == f"{archive_name(AGREED)}.report.txt"
+    assert there.name == f"{archive_folder_name(AGREED)}.report.txt"
     assert json.loads(there.with_suffix(".json").read_text())["resource"] == "r0"
     (tmp_path / "file").write_text("")
     with pytest.raises(StepFailedError, match="r0 is repaired, but its report could not be written"):

@@ -21,7 +21,7 @@ from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.planning.split_brain_assessment import build_consent
-from states.planning.split_brain_links import goal_narrowed_to_link
+from states.planning.split_brain_pair_choice import goal_narrowed_to_node_pair
 from tests.states.test_three_copies_planning import ONE, THREE, TWO, seen, unseen, with_side, words, written
 
 
@@ -38,7 +38,9 @@ def facts(config):
 def agreed(config, facts, victim, survivor):
     goal = config.build_goal(Direction.UP)
     link = next(one for one in config.wanted_resource_state("r0").node_pair_links if {*one.nodes} == {victim, survivor})
-    return evolve(goal, consents=(build_consent(goal_narrowed_to_link(goal, link), facts, "r0", victim, "a test"),))
+    return evolve(
+        goal, consents=(build_consent(goal_narrowed_to_node_pair(goal, link), facts, "r0", victim, "a test"),)
+    )
 
 
 def test_a_primary_stands_for_the_node_that_gets_its_writes(config, facts):

@@ -169,7 +169,7 @@ def test_what_is_needed_to_the_last_record_is_not_put_aside_at_every_write(
     monkeypatch.setattr(orchestrator.run.journal, "FULL", SMALL)
     path, made = tmp_path / "journal", []
     monkeypatch.setattr(
-        orchestrator.run.journal, "records_to_carry_over", lambda records, since: made.append(1) or tuple(records)
+        orchestrator.run.journal, "records_kept_after_rotation", lambda records, since: made.append(1) or tuple(records)
     )
     with Journal(path, lambda: 1e9) as journal:
         for number in range(500):

@@ -5,16 +5,18 @@ from __future__ import annotations
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.stage import Scene, play
 from orchestrator.layers.profiles import MODERN_PROFILE
-from orchestrator.node import boot, look
+from orchestrator.node import boot_facts_parser, look
 from states.advice.boot_facts import BootFacts
 
-SCRIPT = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, boot.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3"))
+SCRIPT = "\n".join(
+    (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_facts_parser.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3")
+)
 
 
 async def read(scene: Scene) -> BootFacts:
     """The first node's boot."""
     said = await scene.world.machines[0].run(("sh", "-c", SCRIPT), pace=sleep)
-    return boot.parse_boot_facts("node", said.stdout)
+    return boot_facts_parser.parse_boot_facts("node", said.stdout)
 
 
 def test_up_leaves_a_boot_that_starts_nothing_of_ours() -> None:

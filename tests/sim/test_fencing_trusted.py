@@ -19,7 +19,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.advice.finding import FindingSeverity
 from states.model.goal import RunLedger, Step
 from states.model.remedy import orchestrate_command

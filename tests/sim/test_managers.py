@@ -32,7 +32,7 @@ from states.model.facts import OtherManagerFact
 from states.model.state_enums import Recovery, Role
 from states.rules.invariants import RULES
 from states.rules.other_cluster_managers import find_resource_manager
-from states.rules.rule import SafetyRule
+from states.rules.rule_context_and_violation import SafetyRule
 
 
 def one_serves() -> Config:

@@ -14,7 +14,7 @@ from states.machines import split_brain_recovery
 from states.rules import invariants
 from states.rules import split_brain_recovery as recovery_rules
 from states.rules.invariants import RULES
-from states.rules.rule import SafetyRule
+from states.rules.rule_context_and_violation import SafetyRule
 
 MUTANTS = frozenset({"save-before-discard"})
 """Rules that are taken away in here, and a disaster is found."""

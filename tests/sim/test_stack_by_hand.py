@@ -18,7 +18,7 @@ from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import intents_without_outcome, read_records
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.goal import RefusalKind
 from states.model.state_enums import Direction
 

@@ -23,8 +23,8 @@ from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
+from states.model.per_volume_facts import facts_per_volume
 from states.model.state_enums import Direction, DiskState, Resource
-from states.model.volume_views import facts_per_volume
 from states.planning.split_brain_assessment import build_consent
 
 N1, N2 = "linux-nas01", "linux-nas02"

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.boot_facts_parser import parse_boot_facts
 from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
 from states.advice.boot_order import boot_order_findings, systemd_mount_unit_name
 from states.advice.finding import Finding, FindingSeverity
-from states.advice.sysv_order import found_and_correct_numbers, misordered_service_pairs
+from states.advice.sysv_order import actual_and_expected_rc_numbers, misordered_service_pairs
 from states.model.goal import Goal
 from tests.support.captures import captured
 from tests.support.stack_cluster import CTDB, ONE, goal_of, loaded
@@ -199,13 +199,13 @@ def test_the_right_numbers_are_in_the_right_order(goal: Goal) -> None:
     """No service starts before what it stands on, or outlives it; that a boot starts them at all is still said."""
     boot = BootFacts(ONE, read=True, init="sysv", chkconfig=True, links=RIGHT)
     assert [*misordered_service_pairs(boot)] == []
-    assert all(place.are_correct for place in found_and_correct_numbers(boot))
+    assert all(place.are_correct for place in actual_and_expected_rc_numbers(boot))
     assert not [
         one.what
         for one in said(goal, boot)
         if "before DRBD" in one.what or "DRBD stops" in one.what or "numbers" in one.what
     ]
-    assert [place.service for place in found_and_correct_numbers(boot)] == [
+    assert [place.service for place in actual_and_expected_rc_numbers(boot)] == [
         "drbd",
         "cman",
         "clvmd",
@@ -241,7 +241,7 @@ def test_what_is_stopped_under_what_stands_on_it() -> None:
 def test_the_stock_numbers_cross_only_at_drbd(goal: Goal) -> None:
     boot = BootFacts(ONE, read=True, init="sysv", chkconfig=True, links=STOCK)
     assert [*misordered_service_pairs(boot)] == []
-    assert [place.service for place in found_and_correct_numbers(boot) if not place.are_correct] == ["drbd"]
+    assert [place.service for place in actual_and_expected_rc_numbers(boot) if not place.are_correct] == ["drbd"]
     assert "rgmanager" in {
         one.what.split()[0] for one in said(goal, evolve(boot, links=links("3/S24rgmanager", "3/S70drbd")))
     }

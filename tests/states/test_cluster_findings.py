@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.render import print_findings
 from orchestrator.run.fencing import evidence_victim_runs
 from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.node.boot import parse_boot_facts
+from orchestrator.node.boot_facts_parser import parse_boot_facts
 from states.advice.boot_facts import BootFacts
 from states.advice.corosync_token import token_timeout_findings
 from states.advice.finding import Finding

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, SAME, WANTED, node, pair, situations
 from states.diagnosis import Cause, diagnose
+from states.diagnosis.cause_explanations import EXPLAINER_BY_CAUSE
 from states.diagnosis.causes import RULES
-from states.diagnosis.messages import EXPLAINER_BY_CAUSE
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.connection_log import ConnectionLog, DisconnectReason

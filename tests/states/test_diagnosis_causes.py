@@ -6,11 +6,11 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from fixtures.rules import key_from_text
 from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
+from orchestrator.documentation_search import read_manual_pages, search_manual
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.look import ExpectedResource
 from orchestrator.drbd.stalled_resync import is_resync_stalled
-from orchestrator.manual_search import read_manual_pages, search_manual
 from states.advice.cluster_findings import collect_findings
 from states.diagnosis import Cause, diagnose
 from states.machines.resource import worst_pair

@@ -12,8 +12,8 @@ from states.machines.all_tables import MACHINE_OF_ROW
 from states.model.goal import ReadySteps, Refused, RunLedger, RunState, Step, Waiting
 from states.model.step_kinds import Action
 from states.planning.decide import decide
-from states.planning.gate import admit_steps, refuse_if_rule_violated
 from states.planning.plan import build_plan
+from states.planning.step_safety_gate import admit_steps, refuse_if_rule_violated
 
 CASES = {each.name: each for each in situations()}
 

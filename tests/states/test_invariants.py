@@ -33,7 +33,7 @@ from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.rules import invariants
 from states.rules.invariants import RULES
-from states.rules.rule import RuleContext, SafetyRule
+from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 from tests.states.test_recovery_rules import HANGS, LOSSES
 
 ONE, OTHER = NAMES

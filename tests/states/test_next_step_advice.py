@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
-from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_option, advice_to_json
+from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_flag_to_commands, advice_to_json
 from orchestrator.cli import COMMANDS, main, status
 from orchestrator.render import print_status_and_next_step
 from states.advice.serving_summary import ServingState, summarize_serving
@@ -21,8 +21,8 @@ from states.model.remedy import (
     Advice,
     ManualTask,
     ManualTaskKind,
-    advice_for_status_or_alarm,
     orchestrate_command,
+    reword_advice_for_status,
     task_then_retry_advice,
     with_command_to_repeat,
 )
@@ -112,10 +112,10 @@ def test_every_command_that_reads_the_file_keeps_it():
         "first `orchestrate fence-ack a`, then: orchestrate up. See orchestrate explain up, /run/orchestrate up and "
         "`orchestrate` status"
     )
-    kept = add_config_option(text, Path("my pair.toml"))
+    kept = add_config_flag_to_commands(text, Path("my pair.toml"))
     named = "orchestrate -c 'my pair.toml'"
     assert kept == text.replace("`orchestrate f", f"`{named} f").replace(": orchestrate", f": {named}")
-    assert add_config_option(kept, Path("my pair.toml")) == kept
+    assert add_config_flag_to_commands(kept, Path("my pair.toml")) == kept
 
 
 @pytest.mark.parametrize("words", [("-c", "b.toml", "status"), ("status", "-c", "b.toml"), ("-c", "b.toml", "up")])
@@ -175,7 +175,7 @@ def test_advice_to_repeat_a_command_gets_that_command():
     advice = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "make room on a", "a"))
     assert str(advice) == "make room on a. Then run the same command again"
     assert with_command_to_repeat(advice, orchestrate_command("down")).command == orchestrate_command("down")
-    assert advice_for_status_or_alarm(advice).command == UP
+    assert reword_advice_for_status(advice).command == UP
 
 
 def test_a_dead_node_has_one_next_step_with_its_name(tmp_path):

@@ -21,7 +21,7 @@ from states.model.step_kinds import Action
 from states.planning.split_brain_assessment import assess_split_brain
 from states.rules import invariants
 from states.rules.invariants import RULES
-from states.rules.rule import RuleContext, RuleViolation, SafetyRule
+from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule
 
 ONE, OTHER = NAMES
 GOOD = frozenset({MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE})

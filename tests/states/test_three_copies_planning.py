@@ -17,7 +17,7 @@ from orchestrator.errors import ConfigError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node.steps import step_shell_command
-from orchestrator.run.move_tracker import MoveTracker
+from orchestrator.run.state_change_tracker import MoveTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, same_generation

@@ -7,6 +7,7 @@ from states.model.facts import ClusterFacts, NodeFacts, Side, merge_volume_sides
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Goal, RunLedger, Step
+from states.model.per_volume_facts import facts_per_volume, merge_per_volume_facts
 from states.model.state_enums import (
     ConnectionState,
     Direction,
@@ -18,7 +19,6 @@ from states.model.state_enums import (
     Role,
 )
 from states.model.step_kinds import Action
-from states.model.volume_views import facts_per_volume, merge_volume_views
 from states.planning.plan import Plan, build_plan
 
 WELL = Side(
@@ -60,7 +60,7 @@ def test_a_single_volume_is_the_resource() -> None:
     assert WELL.each == (WELL,)
     facts = cluster(fs1=WELL)
     assert facts_per_volume(facts, "r0") == (facts,)
-    assert merge_volume_views((facts,), "r0") is facts
+    assert merge_per_volume_facts((facts,), "r0") is facts
 
 
 def test_each_volume_can_be_read_as_a_resource_of_its_own() -> None:
@@ -71,7 +71,7 @@ def test_each_volume_can_be_read_as_a_resource_of_its_own() -> None:
     first, second = facts_per_volume(facts, "r0")
     assert first.resource_sides("r0", ("fs1", "fs2")) == (WELL, evolve(WELL, node="fs2"))
     assert second.node("fs1").side("r0") == COPIES
-    assert merge_volume_views((first, second), "r0") == facts
+    assert merge_per_volume_facts((first, second), "r0") == facts
 
 
 def test_a_volume_that_a_node_does_not_have_is_unknown_there() -> None:

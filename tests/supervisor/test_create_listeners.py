@@ -14,7 +14,7 @@ from attrs import evolve
 from trio.testing import MockClock
 
 from orchestrator.logs import BackgroundLogWriter, LogFormat
-from orchestrator.supervisor.daemon import listeners_with_dns
+from orchestrator.supervisor.daemon import create_all_listeners
 from orchestrator.supervisor.listeners.alerts import AlertListener
 from orchestrator.supervisor.listeners.create import create_listeners
 from orchestrator.supervisor.listeners.metrics import PictureBoard
@@ -45,7 +45,7 @@ def test_two_clusters_with_their_journals_in_one_folder_share_no_memory(tmp_path
     config, memories = cluster(tmp_path, ALERTS), set()
     with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
         for name in ("nas", "lab"):
-            found = listeners_with_dns(config, PictureBoard(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
+            found = create_all_listeners(config, PictureBoard(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
             memories |= {one._memory for one in found if isinstance(one, AlertListener)}
     assert memories == {tmp_path / "nas.alarms.json", tmp_path / "lab.alarms.json"}
 

@@ -13,7 +13,7 @@ from itertools import pairwise
 import anyio
 
 from fixtures.sim.clock import on_virtual_clock
-from orchestrator.node.follow.follower_messages import Heartbeat, LeaseChanged, StreamBroken, defer_drbd_line
+from orchestrator.node.follow.follower_messages import Heartbeat, LeaseChanged, StreamBroken, wrap_unparsed_drbd_line
 from orchestrator.node.follow.message_queues import BATCH_LINES, MAX_QUEUED_LINES, NodeMessageQueues
 from orchestrator.supervisor.observe.fair_share import HALF_LIFE_SECONDS, FairShareScheduler
 from orchestrator.supervisor.observe.look_schedule import (
@@ -91,12 +91,12 @@ def test_signs_of_life_alone_are_not_urgent_and_lines_of_drbd_wait_unread() -> N
     intake.put_line(Heartbeat("one", 1.0, (0.0, 0.0, 0.0), None))
     assert (intake.queued_count, intake.urgent_count) == (1, 0)
     for line in ("exists -", "change resource name:r0 role:Primary", "what is this"):
-        said = defer_drbd_line("one", line)
+        said = wrap_unparsed_drbd_line("one", line)
         assert said is not None
         intake.put_line(said)
     assert intake.urgent_count == 4
     assert [type(message).__name__ for message in intake.take_batch()] == ["Heartbeat", *["UnparsedDrbdLine"] * 3]
-    assert defer_drbd_line("one", "==beat 1 0 0 0 -") is None  # whoever follows has to know
+    assert wrap_unparsed_drbd_line("one", "==beat 1 0 0 0 -") is None  # whoever follows has to know
 
 
 def test_a_node_is_looked_at_once_at_a_time_and_not_too_often() -> None:

@@ -9,8 +9,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from orchestrator.layers.profiles import MODERN_PROFILE, stack_look_calls
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.profiles import MODERN_PROFILE, stack_probe_shell_text
 from orchestrator.node import look
 from orchestrator.text.output_sections import OutputSections
 from tests.support.captures import CAPTURES
@@ -140,7 +140,7 @@ class World:
     def look(self, expected: ExpectedStack) -> str:
         """What the script prints here."""
         script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts))
-        calls = stack_look_calls(expected)
+        calls = stack_probe_shell_text(expected)
         for path in MOVED:
             script, calls = script.replace(path, f"{self.root}{path}"), calls.replace(path, f"{self.root}{path}")
         calls = calls.replace(f"{self.root}/dev/drbd", "/dev/drbd")

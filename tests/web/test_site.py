@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from orchestrator.cli.check import web_page_access_findings
+from orchestrator.cli.check import status_page_access_findings
 from orchestrator.config.supervise import PageSection
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners import http_server
@@ -222,7 +222,8 @@ async def test_check_says_what_keeps_the_page_from_others(tmp_path: Path) -> Non
     def found(listen: str, *page: str) -> list[str]:
         section = evolve(config.supervise, listen=listen, page=PageSection(*page))
         return [
-            f"{one.weight.value} {one.evidence}" for one in web_page_access_findings(evolve(config, supervise=section))
+            f"{one.weight.value} {one.evidence}"
+            for one in status_page_access_findings(evolve(config, supervise=section))
         ]
 
     assert found("127.0.0.1:9943") == found("[::1]:9943") == found("") == []

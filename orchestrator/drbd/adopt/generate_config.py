@@ -8,11 +8,11 @@ from collections.abc import Collection, Mapping
 from attrs import evolve, frozen
 
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, SshSection
-from orchestrator.drbd.adopt.complete_config import (
+from orchestrator.drbd.adopt.fill_config_from_nodes import (
     complete_config_from_surveys,
     definitions_by_resource,
+    host_matches_surveyed_node,
     hosts_by_node_name,
-    is_surveyed_node,
 )
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.errors import ConfigError
@@ -51,7 +51,7 @@ def ssh_only_config(nodes: Mapping[str, SshDestination]) -> Config:
     )
 
 
-def resolve_node_names(
+def node_names_from_surveys(
     typed: Mapping[str, SshDestination], surveys: Mapping[str, NodeSurvey], silent: Collection[str] = ()
 ) -> dict[str, str]:
     """What each typed node calls itself. One that did not answer is known by the definitions of the others, or not at
@@ -61,7 +61,7 @@ def resolve_node_names(
         "" if host.name == host.address else host.name
         for one in definitions_by_resource(surveys.values()).values()
         for host in one.hosts
-        if not any(is_surveyed_node(host, survey) for survey in surveys.values())
+        if not any(host_matches_surveyed_node(host, survey) for survey in surveys.values())
     }
     unseen = [text for text in typed if text not in found]
     for text in unseen:

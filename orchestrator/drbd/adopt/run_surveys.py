@@ -8,7 +8,7 @@ import anyio
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.drbd.adopt.complete_config import complete_config_from_surveys
+from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys
 from orchestrator.drbd.adopt.node_survey import SCRIPT, NodeSurvey, parse_node_survey
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.remote_command import Command, CommandEffect

@@ -10,15 +10,15 @@ from collections.abc import Iterator, Mapping
 
 from attrs import frozen
 
-from orchestrator.drbd.definitions import obstacles
+from orchestrator.drbd.definitions import definition_problems
 from orchestrator.drbd.definitions.compare_with_kernel import (
     GUARD_OPTIONS,
     replication_addresses,
     wanted_kernel_options,
 )
 from orchestrator.drbd.definitions.connection_settings import defined_net_settings
+from orchestrator.drbd.definitions.definition_problems import DefinitionObstacle
 from orchestrator.drbd.definitions.edit_options import OptionChange, apply_option_changes
-from orchestrator.drbd.definitions.obstacles import DefinitionObstacle
 from orchestrator.drbd.definitions.parse_dump import (
     DEFAULTS,
     DefinedHost,
@@ -28,7 +28,7 @@ from orchestrator.drbd.definitions.parse_dump import (
     parse_definitions,
     with_host_names_of,
 )
-from orchestrator.text.file_templates import FENCE_PATH, GENERATED_FILE_NOTICE
+from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import DefinitionFact, Settings
 from states.model.state_enums import Layer
@@ -113,7 +113,7 @@ def compare_definition(
             or (option in DEFAULTS and any(option in one.options for one in filed_by_us))
         )
         return DefinitionComparison(
-            _check_without_comparing(node, mine, numbers, told),
+            _check_layout_is_supported(node, mine, numbers, told),
             filed,
             (),
             wanted_kernel_options(mine, mine, own),
@@ -124,14 +124,14 @@ def compare_definition(
         state = Layer.FAILED if told.file else Layer.DOWN
         return DefinitionComparison(
             _definition_with_obstacle(
-                state, DefinitionFact(state), obstacles.unreadable_config_obstacle(node, told.refused)
+                state, DefinitionFact(state), definition_problems.unreadable_config_obstacle(node, told.refused)
             ),
             filed,
         )
     if mine is None:
-        hindrance = obstacles.new_definition_obstacle(node, ours, found, told.file, told.links)
+        hindrance = definition_problems.new_definition_obstacle(node, ours, found, told.file, told.links)
         if hindrance is None and as_found:
-            hindrance = obstacles.missing_definition_obstacle(node, name)
+            hindrance = definition_problems.missing_definition_obstacle(node, name)
         missing = DefinitionFact(Layer.DOWN, "no definition", old=told.file, new=wanted)
         return DefinitionComparison(
             missing if hindrance is None else _definition_with_obstacle(Layer.DOWN, missing, hindrance)
@@ -168,20 +168,20 @@ def _is_written_by_orchestrate(mine: DefinedResource, told: DefinitionTexts) -> 
     """`orchestrate` wrote it."""
     return GENERATED_FILE_NOTICE in told.file.partition("\n")[0] and mine.file_path in (
         "",
-        obstacles.resource_file_path(mine.name),
+        definition_problems.resource_file_path(mine.name),
     )
 
 
-def _check_without_comparing(
+def _check_layout_is_supported(
     node: str, mine: DefinedResource, numbers: frozenset[str], told: DefinitionTexts
 ) -> DefinitionFact:
     """Judge a definition without cluster.toml: can cluster.toml describe it at all?"""
-    where = mine.place or obstacles.resource_file_path(mine.name)
+    where = mine.place or definition_problems.resource_file_path(mine.name)
     found = DefinitionFact(Layer.UP, "present, not compared", where)
-    hindrance = obstacles.unsupported_layout_obstacle(
+    hindrance = definition_problems.unsupported_layout_obstacle(
         node, mine, None, where, written=_is_written_by_orchestrate(mine, told)
     )
-    hindrance = hindrance or obstacles.volume_mismatch_obstacle(node, mine, numbers, where)
+    hindrance = hindrance or definition_problems.volume_mismatch_obstacle(node, mine, numbers, where)
     return found if hindrance is None else _definition_with_obstacle(Layer.UP, found, hindrance)
 
 
@@ -195,10 +195,10 @@ def _compare_existing_definition(
 ) -> DefinitionFact:
     """`wanted`: the file that we would write, if we wrote the one that is there."""
     written = wanted != ""
-    where = mine.place or obstacles.resource_file_path(mine.name)
-    hindrance = obstacles.unsupported_layout_obstacle(node, mine, ours, where, written=written)
+    where = mine.place or definition_problems.resource_file_path(mine.name)
+    hindrance = definition_problems.unsupported_layout_obstacle(node, mine, ours, where, written=written)
     hindrance = hindrance or (
-        None if written else obstacles.device_mismatch_obstacle(node, mine, ours, where, told.links)
+        None if written else definition_problems.device_mismatch_obstacle(node, mine, ours, where, told.links)
     )
     same = DefinitionFact(Layer.UP, f"as cluster.toml says, in {where}", where, old=told.file)
     if hindrance is not None:
@@ -226,7 +226,7 @@ def _compare_existing_definition(
                 (), ("tie-breaker", "node"), " ".join(mine.tie_breaker_names), " ".join(ours.tie_breaker_names)
             )
         )
-    elsewhere = mine.file_path not in ("", obstacles.resource_file_path(mine.name))
+    elsewhere = mine.file_path not in ("", definition_problems.resource_file_path(mine.name))
     if not changes:
         return same
     detail = "; ".join(_describe_change(one) for one in changes)
@@ -276,7 +276,7 @@ def _device_and_address_changes(
     mine: DefinedResource, ours: DefinedResource, links: Mapping[str, str]
 ) -> Iterator[OptionChange]:
     """Lines about a node in a file of `orchestrate` that differ because cluster.toml has changed."""
-    for theirs, wants in _pair_hosts_by_name(mine, ours):
+    for theirs, wants in _match_hosts_by_name(mine, ours):
         for has, want in zip(theirs.volumes, wants.volumes, strict=True):
             where = ("on", wants.name, *(("volume", want.number) if len(wants.volumes) > 1 else ()))
             if has.minor != want.minor:
@@ -291,7 +291,7 @@ def _device_and_address_changes(
             yield OptionChange(("on", wants.name), ("on", "address"), theirs.address, wants.address)
 
 
-def _pair_hosts_by_name(mine: DefinedResource, ours: DefinedResource) -> Iterator[tuple[DefinedHost, DefinedHost]]:
+def _match_hosts_by_name(mine: DefinedResource, ours: DefinedResource) -> Iterator[tuple[DefinedHost, DefinedHost]]:
     hosts = {one.name: one for one in mine.hosts}
     return ((hosts[one.name], one) for one in ours.hosts)
 

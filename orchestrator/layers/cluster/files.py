@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config, replication_address
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.text.file_templates import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
+from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
 
 
 def render_corosync_conf(config: Config) -> str:
@@ -41,13 +41,13 @@ def render_dlm_conf(config: Config) -> str:
     )
 
 
-def cluster_files(config: Config, node: str) -> Iterator[NodeFile]:
+def corosync_and_dlm_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node. A node that only votes has no lock manager."""
     yield NodeFile("/etc/corosync/corosync.conf", render_corosync_conf(config))
     if node in config.storage_nodes:
         yield NodeFile("/etc/dlm/dlm.conf", render_dlm_conf(config))
 
 
-def cluster_programs(config: Config, node: str) -> tuple[str, ...]:
+def corosync_and_dlm_programs(config: Config, node: str) -> tuple[str, ...]:
     """The programs that one node needs."""
     return ("corosync", "dlm_controld") if node in config.storage_nodes else ("corosync",)

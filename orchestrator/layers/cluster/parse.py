@@ -9,8 +9,17 @@ from __future__ import annotations
 import hashlib
 import re
 
-from orchestrator.layers.readers import DOWN, FAILED, HUNG, STARTING, TIMED_OUT_CODE, UNKNOWN, UP, StateAndDetail
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.state_reader_helpers import (
+    DOWN,
+    FAILED,
+    HUNG,
+    STARTING,
+    TIMED_OUT_CODE,
+    UNKNOWN,
+    UP,
+    StateAndDetail,
+)
 from orchestrator.text.output_sections import OutputSections
 
 

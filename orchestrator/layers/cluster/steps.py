@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 from orchestrator.config import Config
-from orchestrator.layers.subject import Call, LayerStep
+from orchestrator.layers.layer_driver_types import Call, LayerStep
 from states.model.state_enums import Layer
 
 
-def write_authkey(to: LayerStep) -> Call:
+def write_authkey_argv(to: LayerStep) -> Call:
     """Copy the key that another node has, or make one."""
     return "write_authkey", to.context.authkey
 
 
-def start_corosync(to: LayerStep) -> Call:
+def start_corosync_argv(to: LayerStep) -> Call:
     """Start corosync, which must not wait for nodes that are off."""
     return "start_corosync", *_node_ids(to.config, set(to.context.facts.nodes_known_off))
 
 
-def start_dlm(to: LayerStep) -> Call:
+def start_dlm_argv(to: LayerStep) -> Call:
     """Start the lock manager. It would switch off each node that does not join it, so it is told of nodes that are off,
     only vote, or are in maintenance without a lock manager."""
     facts = to.context.facts

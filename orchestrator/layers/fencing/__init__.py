@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.layers.fencing.files import fence_agents_of_node, fence_files_of_node
-from orchestrator.layers.subject import Subject
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.layers.layer_driver_types import Subject
+from orchestrator.text.read_shell_scripts import read_scripts
 
 FENCING = Subject(
     look_script=read_scripts("layers/fencing/look.sh"),

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from orchestrator.config import Config
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 
 FENCE_SCRIPT = Path(__file__).with_name("fence.sh").read_text("utf-8")
 FENCE_FOLDER = "/etc/orchestrate/fence/"
@@ -25,7 +25,7 @@ def render_fence_files(config: Config) -> list[NodeFile]:
             found.append(NodeFile(f"{FENCE_FOLDER}{file}", options, "0600", secret=True, earlier=(as_written,)))
             if node.fence is not None and node.fence.is_automatic:
                 devices.append(f"{name} {device.level} {device.agent} {file} {device.timeout:g}\n")
-    addresses = (" ".join((name, *node_only_addresses(config, name))) + "\n" for name in config.node_names)
+    addresses = (" ".join((name, *addresses_unique_to_node(config, name))) + "\n" for name in config.node_names)
     return [
         NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True),
         NodeFile(
@@ -56,18 +56,20 @@ def _render_fence_node_list(config: Config, *, trusting: bool = False) -> str:
     return "".join(table)
 
 
-def node_only_addresses(config: Config, node: str) -> tuple[str, ...]:
+def addresses_unique_to_node(config: Config, node: str) -> tuple[str, ...]:
     """Addresses at which only this node can answer, DRBD's first. An address for SSH with another port, or behind a
     proxy, may be that of a router, which still answers when the node is off."""
     section = config.node[node]
     direct = section.port == 22 and not config.ssh.proxy_command
     drbd = (config.resource_placement(name, node).address for name in config.resource if node in config.storage_nodes)
     return tuple(
-        one for one in dict.fromkeys((next(drbd, ""), section.address if direct else "")) if _is_unique_ip_address(one)
+        one
+        for one in dict.fromkeys((next(drbd, ""), section.address if direct else ""))
+        if _is_routable_ip_address(one)
     )
 
 
-def _is_unique_ip_address(address: str) -> bool:
+def _is_routable_ip_address(address: str) -> bool:
     try:
         found = ipaddress.ip_address(address)
     except ValueError:  # a name: the nodes may resolve it in another way, or not at all

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.layers.subject import Subject
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.layers.layer_driver_types import Subject
+from orchestrator.text.read_shell_scripts import read_scripts
 
 FIREWALL = Subject(
     look_script=read_scripts("layers/firewall/look.sh"), act_script=read_scripts("layers/firewall/act.sh")

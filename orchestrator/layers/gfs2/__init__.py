@@ -5,25 +5,27 @@ from __future__ import annotations
 from functools import partial
 
 from orchestrator.layers.gfs2 import files, parse, steps
-from orchestrator.layers.readers import daemon_layer, debian_unit_of
-from orchestrator.layers.subject import LayerDriver, Subject, call, systemd_boot_links
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.layers.layer_driver_types import LayerDriver, Subject, call, systemd_wants_symlink_patterns
+from orchestrator.layers.state_reader_helpers import debian_unit_of, make_systemd_layer_driver
+from orchestrator.text.read_shell_scripts import read_scripts
 
 
-def _volume_layer(kind: str) -> LayerDriver:
-    step = partial(steps.volume_step, kind)
+def _make_volume_layer_driver(kind: str) -> LayerDriver:
+    step = partial(steps.volume_step_argv, kind)
     return LayerDriver(parse.volume_layer_fact, step, step)
 
 
 GFS2 = Subject(
     layers={
-        "lvmlockd": daemon_layer(debian_unit_of("lvmlockd"), call("start_lvmlockd"), call("stop_lvmlockd")),
-        **{kind: _volume_layer(kind) for kind in parse.VOLUME_READERS},
+        "lvmlockd": make_systemd_layer_driver(
+            debian_unit_of("lvmlockd"), call("start_lvmlockd"), call("stop_lvmlockd")
+        ),
+        **{kind: _make_volume_layer_driver(kind) for kind in parse.VOLUME_READERS},
     },
     look_script=read_scripts("layers/gfs2/look.sh"),
     act_script=read_scripts("layers/gfs2/act.sh"),
-    look_calls=lambda expected: map(steps.look_at_volume, expected.volumes),
+    look_calls=lambda expected: map(steps.volume_probe_argv, expected.volumes),
     files=files.lvm_files,
     programs=files.gfs2_programs,
-    boot_links=lambda _: systemd_boot_links("lvmlocks.service"),
+    boot_links=lambda _: systemd_wants_symlink_patterns("lvmlocks.service"),
 )

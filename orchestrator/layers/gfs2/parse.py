@@ -8,9 +8,9 @@ from collections.abc import Callable
 from attrs import frozen
 
 from orchestrator.layers.cluster.parse import stopped_lockspaces
-from orchestrator.layers.expected import ExpectedVolume
-from orchestrator.layers.readers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.expected_volume_and_service import ExpectedVolume
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import lvm_size_in_bytes
-from orchestrator.layers.expected import ExpectedVolume
-from orchestrator.layers.subject import Call, LayerStep
+from orchestrator.layers.expected_volume_and_service import ExpectedVolume
+from orchestrator.layers.layer_driver_types import Call, LayerStep
 from states.model.step_kinds import Action
 
 MIN_ADDED_JOURNAL_MIB = 32
@@ -21,12 +21,12 @@ def expected_volume(config: Config, name: str, node: str) -> ExpectedVolume:
     return ExpectedVolume(name, vg, lv, section.mount, minor, disk, f"{config.cluster.name}:{name}", size)
 
 
-def look_at_volume(one: ExpectedVolume) -> Call:
+def volume_probe_argv(one: ExpectedVolume) -> Call:
     """The call that looks at all layers of a file system."""
     return "look_volume", one.name, one.vg, one.lv, one.mount, str(one.minor), one.disk, str(one.size)
 
 
-def volume_step(kind: str, to: LayerStep) -> Call:
+def volume_step_argv(kind: str, to: LayerStep) -> Call:
     """The call that starts or stops one layer of a file system. Raises KeyError if the layer has none."""
     section, one = to.config.filesystem[to.instance], expected_volume(to.config, to.instance, to.step.node)
     vg, lv, minor = one.vg, one.lv, str(one.minor)

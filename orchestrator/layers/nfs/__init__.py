@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from orchestrator.layers.layer_driver_types import LayerDriver, Subject, call
 from orchestrator.layers.nfs.parse import nfs_server_state
-from orchestrator.layers.readers import fact_reader
-from orchestrator.layers.subject import LayerDriver, Subject, call
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.layers.state_reader_helpers import fact_reader
+from orchestrator.text.read_shell_scripts import read_scripts
 
 NFS = Subject(
     layers={"nfs": LayerDriver(fact_reader(nfs_server_state), call("start_nfs"), call("stop_nfs"), "nfs-server")},

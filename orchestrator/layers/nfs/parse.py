@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.layers.readers import DOWN, UNKNOWN, UP, StateAndDetail
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.state_reader_helpers import DOWN, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 
 

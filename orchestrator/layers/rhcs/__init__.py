@@ -7,14 +7,14 @@ is started, what LVM is asked.
 from __future__ import annotations
 
 from orchestrator.layers.gfs2 import GFS2
-from orchestrator.layers.readers import StateReader, fact_reader
+from orchestrator.layers.layer_driver_types import LayerDriver, StepCall, Subject, call
 from orchestrator.layers.rhcs import files, parse, steps
-from orchestrator.layers.samba.steps import start_samba
-from orchestrator.layers.subject import LayerDriver, StepCall, Subject, call
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.layers.samba.steps import start_samba_argv
+from orchestrator.layers.state_reader_helpers import StateReader, fact_reader
+from orchestrator.text.read_shell_scripts import read_scripts
 
 
-def _daemon_layer(layer: str, running: StateReader, start: StepCall) -> LayerDriver:
+def _make_daemon_layer_driver(layer: str, running: StateReader, start: StepCall) -> LayerDriver:
     read = fact_reader(parse.rhcs_daemon_state_reader(layer, running))
     return LayerDriver(read, start, call(f"stop_{layer}"), parse.PROCESSES[layer])
 
@@ -22,20 +22,20 @@ def _daemon_layer(layer: str, running: StateReader, start: StepCall) -> LayerDri
 RHCS = Subject(
     layers={
         "packages": LayerDriver(fact_reader(parse.rhcs_packages_state)),
-        "hosts": LayerDriver(fact_reader(parse.host_names_state)),
-        "files": LayerDriver(fact_reader(parse.rhcs_config_files_state), steps.write_checked_files),
-        "lvmconf": LayerDriver(fact_reader(parse.lvm_conf_state), steps.edit_lvm_conf),
-        "cman": _daemon_layer("cman", parse.cman_state, steps.start_cman),
+        "hosts": LayerDriver(fact_reader(parse.host_name_resolution_state)),
+        "files": LayerDriver(fact_reader(parse.rhcs_config_files_state), steps.write_config_files_argv),
+        "lvmconf": LayerDriver(fact_reader(parse.lvm_conf_state), steps.edit_lvm_conf_argv),
+        "cman": _make_daemon_layer_driver("cman", parse.cman_state, steps.start_cman_argv),
         "version": LayerDriver(fact_reader(parse.config_version_state), call("start_version")),
-        "fenced": _daemon_layer("fenced", parse.fence_daemon_state, call("start_fenced")),
-        "clvmd": _daemon_layer("clvmd", parse.clvmd_state, call("start_clvmd")),
+        "fenced": _make_daemon_layer_driver("fenced", parse.fence_daemon_state, call("start_fenced")),
+        "clvmd": _make_daemon_layer_driver("clvmd", parse.clvmd_state, call("start_clvmd")),
         **{kind: GFS2.layers[kind] for kind in ("vg", "lv", "active", "gfs2", "mount")},
-        "rgmanager": _daemon_layer("rgmanager", parse.rgmanager_state, call("start_rgmanager")),
-        "samba": _daemon_layer("samba", parse.samba_state, start_samba),
+        "rgmanager": _make_daemon_layer_driver("rgmanager", parse.rgmanager_state, call("start_rgmanager")),
+        "samba": _make_daemon_layer_driver("samba", parse.samba_state, start_samba_argv),
     },
     look_script=read_scripts("layers/rhcs/look.sh"),
     act_script=read_scripts("layers/rhcs/act.sh"),
-    look_calls=steps.rhcs_look_calls,
+    look_calls=steps.rhcs_probe_argvs,
     files=lambda config, _: files.rhcs_config_files(config),
     programs=lambda config, _: files.rhcs_required_programs(config),
     boot_links=lambda _: (f"/etc/rc[2-5].d/S[0-9][0-9]{name}" for name in parse.BOOT_LINKS),

@@ -8,7 +8,7 @@ from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.layers.samba.files import render_samba_conf
-from orchestrator.text.file_templates import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
+from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
 from states.advice.boot_order import lvm_reject_pattern
 
 FENCE_SCRIPT = Path(__file__).with_name("fence.sh").read_text("utf-8")

@@ -12,18 +12,8 @@ from collections.abc import Callable
 
 from orchestrator.config import replication_address
 from orchestrator.layers.cluster.parse import lockspace_names, orphaned_lockspaces_state, stopped_lockspaces
+from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.node_file import NodeFile, summarize_file_diff
-from orchestrator.layers.readers import (
-    DOWN,
-    FAILED,
-    HUNG,
-    STARTING,
-    TIMED_OUT_CODE,
-    UNKNOWN,
-    UP,
-    StateAndDetail,
-    is_daemon_running,
-)
 from orchestrator.layers.rhcs.clustat import parse_clustat
 from orchestrator.layers.rhcs.cluster_conf import (
     cluster_conf_problems,
@@ -35,7 +25,17 @@ from orchestrator.layers.rhcs.cman import CmanStatus, parse_cman_status, parse_f
 from orchestrator.layers.rhcs.files import render_lvm_filter
 from orchestrator.layers.samba.parse import smbd_state
 from orchestrator.layers.setup.parse import installed_packages_state
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.state_reader_helpers import (
+    DOWN,
+    FAILED,
+    HUNG,
+    STARTING,
+    TIMED_OUT_CODE,
+    UNKNOWN,
+    UP,
+    StateAndDetail,
+    is_daemon_running,
+)
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import package_of_rhel_6
 
@@ -45,7 +45,7 @@ BOOT_LINKS = ("cman", "clvmd", "gfs2", "rgmanager", "smb", "nmb")
 """Services that must not start at boot. DRBD's own script is always looked for."""
 
 
-def host_names_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+def host_name_resolution_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     """Each node's name has to lead to its replication address, because cman looks up its own name. Often it leads
     to 127.0.0.1."""
     text = sections.get("hosts")

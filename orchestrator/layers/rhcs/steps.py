@@ -6,17 +6,17 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from orchestrator.layers.gfs2.steps import look_at_volume
-from orchestrator.layers.node_file import file_arguments
+from orchestrator.layers.gfs2.steps import volume_probe_argv
+from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
+from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.rhcs.cluster_conf import with_config_version
 from orchestrator.layers.rhcs.files import CLUSTER_CONF, render_lvm_filter, rhcs_config_files
-from orchestrator.layers.subject import Call, ExpectedStack, LayerStep
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
 from states.rules.stack_layers import parse_cluster_conf_version
 
 
-def rhcs_look_calls(expected: ExpectedStack) -> Iterator[Call]:
+def rhcs_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
     """The calls that look at all layers of a node. No file system grows here, so its size is not asked for."""
     yield (
         "look_stack",
@@ -25,24 +25,24 @@ def rhcs_look_calls(expected: ExpectedStack) -> Iterator[Call]:
         " ".join(expected.config.storage_nodes),
     )
     yield "look_files", *(file.path for file in expected.files)
-    yield from (look_at_volume(evolve(one, size=0)) for one in expected.volumes)
+    yield from (volume_probe_argv(evolve(one, size=0)) for one in expected.volumes)
 
 
-def write_checked_files(to: LayerStep) -> Call:
+def write_config_files_argv(to: LayerStep) -> Call:
     """Write all files, cluster.conf with its next version."""
     version = next_config_version(to.context.facts)
-    return "write_checked", *file_arguments(
+    return "write_checked", *files_as_shell_arguments(
         evolve(file, text=with_config_version(file.text, version)) if file.path == CLUSTER_CONF else file
         for file in rhcs_config_files(to.config)
     )
 
 
-def edit_lvm_conf(to: LayerStep) -> Call:
+def edit_lvm_conf_argv(to: LayerStep) -> Call:
     """Set LVM's locking and its filter."""
     return "start_lvmconf", render_lvm_filter(to.config, to.step.node)
 
 
-def start_cman(to: LayerStep) -> Call:
+def start_cman_argv(to: LayerStep) -> Call:
     """Start cman, which must not wait for nodes that are off."""
     return "start_cman", *(name for name in to.config.node_names if name in to.context.facts.nodes_known_off)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config, replication_address
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.text.file_templates import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 
 WHY_NOT_REALTIME = (
     "# with it, a starting ctdb was seen to stall a small node for two seconds, long enough for corosync to lose it"

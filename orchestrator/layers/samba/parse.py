@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from orchestrator.layers.readers import STARTING, TIMED_OUT_CODE, UP, StateAndDetail
+from orchestrator.layers.state_reader_helpers import STARTING, TIMED_OUT_CODE, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from orchestrator.layers.layer_driver_types import Call, LayerStep
 from orchestrator.layers.samba.files import ctdb_recovery_lock_path
-from orchestrator.layers.subject import Call, LayerStep
 
 
-def start_ctdb(to: LayerStep) -> Call:
+def start_ctdb_argv(to: LayerStep) -> Call:
     """Start ctdb, and make the folder of its recovery lock."""
     return "start_ctdb", ctdb_recovery_lock_path(to.config)
 
 
-def start_samba(to: LayerStep) -> Call:
+def start_samba_argv(to: LayerStep) -> Call:
     """Start smbd. With ctdb, the shares in these mounts get the module fileid."""
     shared = to.config.samba.clustering == "ctdb"
     return "start_samba", to.config.samba.smb_conf, *(one.mount for one in to.config.filesystem.values() if shared)

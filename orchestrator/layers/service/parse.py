@@ -6,9 +6,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator
 
-from orchestrator.layers.expected import ExpectedService
-from orchestrator.layers.readers import DOWN, FAILED, HUNG, STARTING, UNKNOWN, UP, StateAndDetail
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.expected_volume_and_service import ExpectedService
+from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, STARTING, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import program_providing_unit
 from states.model.facts import LayerFact
@@ -168,7 +168,7 @@ def _volume_group_state(text: str, one: ExpectedService) -> StateAndDetail:
     return UP, f"{one.group} is active"
 
 
-def _mount_point_seal_state(text: str, one: ExpectedService) -> StateAndDetail:
+def _mount_point_protection_state(text: str, one: ExpectedService) -> StateAndDetail:
     said = _value_after_keyword(text, "sealed")
     if said == "no":
         return DOWN, f"{one.mount} can be written to while nothing is mounted there"
@@ -259,7 +259,7 @@ def _service_address_state(text: str, one: ExpectedService) -> StateAndDetail:
 
 READERS: dict[str, Callable[[str, ExpectedService], StateAndDetail]] = {
     "packages": _prerequisites_state,
-    "sealed": _mount_point_seal_state,
+    "sealed": _mount_point_protection_state,
     "formatted": _file_system_state,
     "group": _volume_group_state,
     "mount": _service_mount_state,
@@ -268,7 +268,7 @@ READERS: dict[str, Callable[[str, ExpectedService], StateAndDetail]] = {
 }
 
 
-def expected_service_layer_fact(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
+def service_layer_fact_by_name(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
     """The layer of this name, such as "units files", among all services of a node."""
     service = name.partition(" ")[2]
     return service_layer_fact(name, sections, next(one for one in expected.moving if one.name == service))

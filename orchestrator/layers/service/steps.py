@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
-from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.expected_volume_and_service import ExpectedService
+from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
 from orchestrator.layers.service.parse import HUNG_SECONDS
-from orchestrator.layers.subject import Call, ExpectedStack, LayerStep
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.profiles import NEARLY_FULL_PERCENT
 from states.model.step_kinds import Action
 
@@ -39,7 +39,7 @@ def expected_service(config: Config, name: str, node: str) -> ExpectedService:
     )
 
 
-def service_look_calls(expected: ExpectedStack) -> Iterator[Call]:
+def service_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
     """The calls that look at all services of a node."""
     yield ("look_serving",)
     yield "look_files", *(file.path for file in expected.files)
@@ -69,7 +69,7 @@ def service_watch_script(config: Config) -> str:
     return "\n".join((WATCH_SCRIPT, *map(shlex.join, calls)))
 
 
-def service_step(kind: str, to: LayerStep) -> Call:
+def service_step_argv(kind: str, to: LayerStep) -> Call:
     """The call that starts or stops one layer of a service. Raises KeyError if the layer has none."""
     section, forced = to.config.service[to.instance], to.step.forced
     number = to.config.minor_of(section.resource, to.step.node)

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from orchestrator.layers.node_file import file_arguments
-from orchestrator.layers.readers import fact_reader
+from orchestrator.layers.layer_driver_types import Call, LayerDriver, LayerStep, Subject, systemd_wants_symlink_patterns
+from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.setup.parse import config_files_state, packages_state
-from orchestrator.layers.subject import Call, LayerDriver, LayerStep, Subject, systemd_boot_links
+from orchestrator.layers.state_reader_helpers import fact_reader
 from orchestrator.layers.unit_names_script import UNIT_NAMES_SCRIPT
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 
 
-def _write_files(to: LayerStep) -> Call:
-    return "write_files", *file_arguments(to.profile.files(to.config, to.step.node))
+def _write_files_argv(to: LayerStep) -> Call:
+    return "write_files", *files_as_shell_arguments(to.profile.files(to.config, to.step.node))
 
 
 SETUP = Subject(
     layers={
         "packages": LayerDriver(fact_reader(packages_state)),
-        "files": LayerDriver(fact_reader(config_files_state), _write_files),
+        "files": LayerDriver(fact_reader(config_files_state), _write_files_argv),
     },
     look_script=UNIT_NAMES_SCRIPT + read_scripts("layers/look.sh", "layers/setup/look.sh"),
     act_script=read_scripts("layers/act.sh", "layers/setup/act.sh"),
@@ -25,5 +25,5 @@ SETUP = Subject(
         ("look_files", *(file.path for file in expected.files)),
         ("look_stack", " ".join(expected.programs), " ".join(expected.services)),
     ],
-    boot_links=lambda expected: systemd_boot_links(*(f"{unit}.service" for unit in expected.services)),
+    boot_links=lambda expected: systemd_wants_symlink_patterns(*(f"{unit}.service" for unit in expected.services)),
 )

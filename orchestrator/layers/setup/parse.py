@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.node_file import LVM_CONF, summarize_file_diff
-from orchestrator.layers.readers import DOWN, FAILED, UNKNOWN, UP, StateAndDetail
-from orchestrator.layers.subject import ExpectedStack
+from orchestrator.layers.state_reader_helpers import DOWN, FAILED, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import DEBIAN, parse_os_release
 

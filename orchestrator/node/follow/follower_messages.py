@@ -131,7 +131,7 @@ PROBE = "probe"
 NEEDS_LOOK_KINDS = ("units", "mounts", "locks", "fence", "events-ended", PROBE)
 
 
-def defer_drbd_line(node: str, line: str) -> UnparsedDrbdLine | None:
+def wrap_unparsed_drbd_line(node: str, line: str) -> UnparsedDrbdLine | None:
     """Wrap a line of DRBD, to parse it when the cluster has time for it. None for any other line."""
     return None if line.startswith(("==", "[")) else UnparsedDrbdLine(node, line[:MAX_LINE_CHARACTERS])
 
@@ -139,7 +139,7 @@ def defer_drbd_line(node: str, line: str) -> UnparsedDrbdLine | None:
 def parse_follower_line(node: str, line: str) -> FollowerMessage | None:
     """Parse one line of a follower. None if it says nothing; NeedsLook if it cannot be read."""
     if line.startswith("=="):
-        return _parse_script_line(node, line[2:]) or NeedsLook(node, UNREADABLE, line[:KEPT_CHARACTERS])
+        return _parse_follower_status_line(node, line[2:]) or NeedsLook(node, UNREADABLE, line[:KEPT_CHARACTERS])
     if line.startswith("["):
         trouble = classify_log_line(line)
         return None if trouble is None else KernelTroubleLogged(node, trouble)
@@ -149,7 +149,7 @@ def parse_follower_line(node: str, line: str) -> FollowerMessage | None:
     return None if line.split()[-2:] in ([], ["exists", "-"]) else NeedsLook(node, UNREADABLE, line[:KEPT_CHARACTERS])
 
 
-def _parse_script_line(node: str, line: str) -> FollowerMessage | None:
+def _parse_follower_status_line(node: str, line: str) -> FollowerMessage | None:
     name, _, rest = line.partition(" ")
     words = rest.split()
     if name in NEEDS_LOOK_KINDS:

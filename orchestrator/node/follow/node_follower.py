@@ -24,8 +24,8 @@ from orchestrator.node.follow.follower_messages import (
     NeedsLook,
     OtherSupervisorFound,
     StreamBroken,
-    defer_drbd_line,
     parse_follower_line,
+    wrap_unparsed_drbd_line,
 )
 from orchestrator.node.follow.message_queues import NodeMessageQueues
 from orchestrator.node.follow.periodic_probes import PeriodicProbe
@@ -177,7 +177,7 @@ class NodeFollower:
 
     def _parse_and_enqueue_line(self, line: str) -> bool:
         """Pass a line on. Returns False if the intake is full."""
-        said = defer_drbd_line(self.node, line) or parse_follower_line(self.node, line)
+        said = wrap_unparsed_drbd_line(self.node, line) or parse_follower_line(self.node, line)
         if isinstance(said, FollowerStarted):
             self._began_at = self._signed_at = anyio.current_time()
             self._over = NO_HOLDER

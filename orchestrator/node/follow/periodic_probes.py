@@ -12,7 +12,7 @@ from attrs import frozen
 from orchestrator.config import Config
 from orchestrator.layers.service.steps import service_watch_script
 from orchestrator.node import look
-from orchestrator.text.shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts
 
 GUARDS_SCRIPT = "\n".join((look.SCRIPT, read_scripts("drbd/look_guards.sh"), "look_guards"))
 """Notices that somebody has changed DRBD's quorum or fencing."""

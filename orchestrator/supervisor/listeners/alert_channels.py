@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.advice_output import add_config_option
+from orchestrator.advice_output import add_config_flag_to_commands
 from orchestrator.config import Config
 from orchestrator.names.resolve import resolve_host
 from orchestrator.supervisor.listeners.alerts import (
@@ -35,7 +35,7 @@ from orchestrator.supervisor.listeners.alerts import (
     alert_id,
     format_iso_time,
 )
-from orchestrator.supervisor.listeners.local_program import run_local_program
+from orchestrator.supervisor.listeners.subprocess_with_timeout import run_local_program
 from orchestrator.text.redact import redact_secrets
 from orchestrator.text.sanitize import decode_and_sanitize
 from states.model.alarm import Severity
@@ -268,7 +268,7 @@ def mail_body(message: AlertMessage) -> str:
         parts.append(
             f"{message.dropped} older alerts were dropped: too many waited. `orchestrate status` says what is."
         )
-    return add_config_option("\n\n".join(parts) + "\n", message.file)
+    return add_config_flag_to_commands("\n\n".join(parts) + "\n", message.file)
 
 
 def _short_hash(words: str) -> str:

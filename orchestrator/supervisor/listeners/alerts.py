@@ -17,7 +17,7 @@ import anyio
 from anyio import to_thread
 from attrs import evolve, frozen
 
-from orchestrator.advice_output import add_config_option, advice_to_json
+from orchestrator.advice_output import add_config_flag_to_commands, advice_to_json
 from orchestrator.backoff import backoff_seconds
 from orchestrator.durable_files import write_atomically
 from states.model.alarm import Alarm, Severity
@@ -78,7 +78,7 @@ class AlertMessage:
                 "since": format_iso_time(one.since),
                 "at": format_iso_time(one.at),
                 **_alarm_as_json(one.alarm),
-                "remedy": add_config_option(one.alarm.remedy, self.file),
+                "remedy": add_config_flag_to_commands(one.alarm.remedy, self.file),
                 "advice": advice_to_json(one.alarm.advice, self.file),
                 "corrected": one.corrected,
             }
@@ -380,7 +380,7 @@ def load_alert_state(
     cleared after STARTUP_GRACE_SECONDS at the earliest. If the file cannot be read, that is logged and its alarms are
     sent again."""
     try:
-        found = _check_state_version(json.loads(memory.read_bytes()))
+        found = _require_state_file_version(json.loads(memory.read_bytes()))
         standing = tuple(_raised_alarm_from_json(now, **row) for row in found["standing"])
         return standing, {
             name: tuple(_alert_from_json(**row) for row in rows) for name, rows in found.get("waiting", {}).items()
@@ -392,7 +392,7 @@ def load_alert_state(
         return (), {}
 
 
-def _check_state_version(found: dict[str, Any]) -> dict[str, Any]:
+def _require_state_file_version(found: dict[str, Any]) -> dict[str, Any]:
     if found["version"] != STATE_FILE_VERSION:
         raise ValueError(f"its version is {found['version']}, and this program knows {STATE_FILE_VERSION}")
     return found

@@ -7,7 +7,7 @@ from typing import Any
 
 import anyio
 
-from orchestrator.advice_output import add_config_option
+from orchestrator.advice_output import add_config_flag_to_commands
 from states.machines.state_tracker import TABLES
 from states.model.alarm import Alarm, Severity
 from states.watch.alert_schedule import alarm_text_for_comparison
@@ -60,7 +60,7 @@ class LogListener:
         elif move.event is None:
             self._log.warning("surprise", **said, why="no row of its table leads there")
         else:
-            self._log.info("moved", **said, row=move.event, why=reason_for_move(move))
+            self._log.info("moved", **said, row=move.event, why=reason_for_state_change(move))
 
     def _log_alarm_changes(self, alarms: tuple[Alarm, ...]) -> None:
         now = {alarm.key: alarm for alarm in alarms}
@@ -76,7 +76,7 @@ class LogListener:
                     "severity": alarm.severity.value,
                     "what": alarm.what,
                     "evidence": alarm.evidence,
-                    "remedy": add_config_option(alarm.remedy, self._file),
+                    "remedy": add_config_flag_to_commands(alarm.remedy, self._file),
                 }
                 getattr(self._log, _LEVEL[alarm.severity])(event, **said)
         for key, alarm in self._alarms.items():
@@ -85,7 +85,7 @@ class LogListener:
         self._alarms = now
 
 
-def reason_for_move(move: StateTransition) -> str:
+def reason_for_state_change(move: StateTransition) -> str:
     """The reason that the table gives for this move; "" if it says no more than the row's name."""
     rows = TABLES.get(type(move.after), ())
     return next(

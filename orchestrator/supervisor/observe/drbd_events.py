@@ -11,7 +11,7 @@ from orchestrator.node.follow.follower_messages import ProcDrbdLine
 from orchestrator.run.fact_store import FactStore, event_reported_state
 from states.model.facts import NodeFacts, merge_volume_sides
 from states.model.fast_evolve import evolve
-from states.model.volume_views import has_unread_identifiers
+from states.model.per_volume_facts import has_unread_identifiers
 
 FIELDS_UNKNOWN_IF_UNPARSED = (("device", "disk"), ("connection", "connection"), ("peer-device", "replication"))
 """What a line that cannot be read may have changed. All of that is unknown until the next look."""

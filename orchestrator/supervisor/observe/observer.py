@@ -45,20 +45,20 @@ from orchestrator.node.follow.periodic_probes import probes_for_node, service_mo
 from orchestrator.node.lease import describe_other_run, is_holder_dead
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fact_store import FactStore
-from orchestrator.run.move_tracker import MoveTracker
+from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.supervisor.observe import counter_names
 from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
 from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
-from orchestrator.supervisor.observe.move_history import MoveHistory
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
+from orchestrator.supervisor.observe.state_change_history import MoveHistory
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger
+from states.model.per_volume_facts import has_unread_identifiers, identifiers_per_volume
 from states.model.state_enums import Layer, Node, Resource
-from states.model.volume_views import has_unread_identifiers, identifiers_per_volume
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 
 EVENT_LOOK_DELAY_SECONDS = 0.2
@@ -84,7 +84,7 @@ UNSETTLED = frozenset({Resource.UNKNOWN, Resource.SUSPECT, Resource.CONNECTING, 
 COPYING = frozenset({Resource.SYNCING, Resource.SYNC_STALLED})
 
 
-def _discard_record(**record: Any) -> None:
+def _skip_journal_write(**record: Any) -> None:
     """Write nothing, if there is no journal."""
 
 
@@ -98,7 +98,7 @@ class Observer:
     goal: Goal
     clock: Callable[[], float]
     holder: str = NO_HOLDER
-    write: Callable[..., None] = _discard_record
+    write: Callable[..., None] = _skip_journal_write
     ledger: RunLedger = field(factory=RunLedger)
     is_dead: Callable[[str], bool] = is_holder_dead
     counts: dict[str, int] = field(factory=lambda: dict.fromkeys(counter_names.ALL, 0))

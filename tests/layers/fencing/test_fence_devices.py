@@ -10,7 +10,7 @@ import pytest
 from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
-from orchestrator.layers.fencing.files import FENCE_FOLDER, node_only_addresses, render_fence_files
+from orchestrator.layers.fencing.files import FENCE_FOLDER, addresses_unique_to_node, render_fence_files
 from orchestrator.layers.node_file import NodeFile
 from tests.layers.fencing.test_fence_script import VICTIM, fence
 
@@ -200,7 +200,7 @@ def test_a_wrong_device_is_a_mistake(tmp_path, section, why):
 def test_an_address_at_which_another_machine_may_answer_is_not_tested(tmp_path, line):
     path = written(tmp_path, BMC)
     path.write_text(path.read_text().replace('address = "192.0.2.2"', line))
-    assert node_only_addresses(load(path), VICTIM) == ("198.51.100.2",)
+    assert addresses_unique_to_node(load(path), VICTIM) == ("198.51.100.2",)
 
 
 def test_a_secret_that_looks_like_a_variable_is_noted_and_not_shown(tmp_path):

@@ -11,11 +11,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.config import Config
+from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
 from orchestrator.layers.rhcs import RHCS
 from orchestrator.layers.rhcs.files import rhcs_config_files
 from orchestrator.layers.rhcs.parse import NETWORK_MANAGER_ADVICE
-from orchestrator.layers.subject import ExpectedStack
 from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer
 from tests.layers.rhcs.test_proc_drbd import damaged

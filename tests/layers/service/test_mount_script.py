@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from attrs import define
 
-from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.service.parse import service_layer_fact
 from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.layers.expected import ExpectedService
+from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.profiles import layer_step_argv
 from orchestrator.layers.service.parse import service_layer_fact
 from orchestrator.layers.step_context import StepContext

@@ -12,8 +12,8 @@ from fixtures.situations import NAMES
 from orchestrator.cli import up_down
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.layers.expected import ExpectedService
-from orchestrator.layers.profiles import expected_stack, stack_look_calls
+from orchestrator.layers.expected_volume_and_service import ExpectedService
+from orchestrator.layers.profiles import expected_stack, stack_probe_shell_text
 from orchestrator.layers.service.parse import service_layer_state
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
@@ -231,7 +231,7 @@ def test_a_unit_that_starts_at_boot_is_found_under_its_escaped_name(tmp_path, un
     link = tmp_path / "multi-user.target.wants" / f"{unit}.service"
     link.parent.mkdir()
     link.touch()
-    calls = stack_look_calls(expected_stack(config, ONE)).replace("/etc/systemd/system", str(tmp_path))
+    calls = stack_probe_shell_text(expected_stack(config, ONE)).replace("/etc/systemd/system", str(tmp_path))
     script = f'{calls}\nfor unit in $more_units; do [ ! -e "$unit" ] || printf "%s\\n" "$unit"; done'
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout == f"{link}\n"
 

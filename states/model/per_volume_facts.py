@@ -53,7 +53,7 @@ def _node_facts_per_volume(node: NodeFacts, resource: str, numbers: tuple[int, .
     return [node.with_side(resource, known.get(number) or side.of_volume(number)) for number in numbers]
 
 
-def merge_volume_views(views: tuple[ClusterFacts, ...], resource: str) -> ClusterFacts:
+def merge_per_volume_facts(views: tuple[ClusterFacts, ...], resource: str) -> ClusterFacts:
     """The facts again that `facts_per_volume` has taken apart, after something has changed in them. The nodes' own are
     those of the first."""
     if len(views) == 1:

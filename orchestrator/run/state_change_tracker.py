@@ -17,8 +17,8 @@ from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import CAUGHT_UP_IDENTIFIERS, SERVED_ALONE_IDENTIFIERS, Identifiers
 from states.model.goal import Goal, RunLedger, RunState, WantedResource
-from states.model.link_views import facts_for_link
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.watch.resync_progress import ResyncProgress
 
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})
@@ -59,7 +59,9 @@ class MoveTracker:
     def update_state_machines(self, facts: ClusterFacts, ledger: RunLedger) -> None:
         """Fire the events of everything that has moved."""
         for node in facts.nodes:
-            for state in _node_loss_stages_between(self.machines.last_state(node.name), node_state(node, facts)):
+            for state in _node_loss_stages_between(
+                self.machines.last_state(node.name), node_reachability_state(node, facts)
+            ):
                 self._set_machine_state(node.name, state)
         for wanted in self._goal.resources:
             self._update_resource_state(facts, ledger, wanted)
@@ -173,7 +175,7 @@ def _are_peers_up_to_date(side: Side) -> bool:
     )
 
 
-def node_state(node: NodeFacts, facts: ClusterFacts) -> Node:
+def node_reachability_state(node: NodeFacts, facts: ClusterFacts) -> Node:
     """The state of a node as the reachable nodes know it: one that cannot be reached is Fenced if another knows it to
     be off."""
     if node.reachable:
@@ -195,7 +197,7 @@ def _latest_out_of_sync_kib(facts: ClusterFacts, wanted: WantedResource) -> int:
     """KiB out of sync as the node that was seen last counts them: both count the same blocks, and only one is asked. Of
     several connections, the one on which blocks are copied counts."""
     for link in wanted.node_pair_links:
-        view = facts_for_link(facts, link)
+        view = facts_narrowed_to_node_pair(facts, link)
         if any(view.node(name).side(link.name).replication in COPYING for name in link.nodes):
             facts, wanted = view, link
             break

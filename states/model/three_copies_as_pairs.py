@@ -14,7 +14,7 @@ from states.model.goal import WantedResource
 from states.model.state_enums import ConnectionState, DiskState
 
 
-def facts_for_link(facts: ClusterFacts, link: WantedResource) -> ClusterFacts:
+def facts_narrowed_to_node_pair(facts: ClusterFacts, link: WantedResource) -> ClusterFacts:
     """The view of one link. Of a pair: the facts as they are."""
     if not link.is_link:
         return facts
@@ -26,7 +26,7 @@ def facts_for_link(facts: ClusterFacts, link: WantedResource) -> ClusterFacts:
     return facts.views[key][0]
 
 
-def link_for_consent(wanted: WantedResource, consent: Consent) -> WantedResource:
+def node_pair_of_consent(wanted: WantedResource, consent: Consent) -> WantedResource:
     """The link that a consent is about. Of a pair: the pair itself."""
     return next((link for link in wanted.node_pair_links if consent.is_about_nodes(link.nodes)), wanted)
 
@@ -41,7 +41,7 @@ def _with_third_node_as_voter(node: NodeFacts, link: WantedResource) -> NodeFact
     )
 
 
-def merge_link_view(facts: ClusterFacts, view: ClusterFacts, link: WantedResource) -> ClusterFacts:
+def merge_node_pair_facts_back(facts: ClusterFacts, view: ClusterFacts, link: WantedResource) -> ClusterFacts:
     """The facts after something has changed in the view of a link."""
     for name in link.nodes:
         node, side = facts.node(name), view.node(name).side(link.name)

@@ -12,7 +12,7 @@ from functools import cached_property
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.layers.expected import ExpectedService, ExpectedVolume
+from orchestrator.layers.expected_volume_and_service import ExpectedService, ExpectedVolume
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.layers.step_context import StepContext
 from orchestrator.text.output_sections import OutputSections
@@ -75,7 +75,7 @@ class LayerDriver:
     daemon: str = ""
 
 
-def _nothing(*_: object) -> tuple[()]:
+def _return_empty_tuple(*_: object) -> tuple[()]:
     return ()
 
 
@@ -86,18 +86,18 @@ class Subject:
     layers: Mapping[str, LayerDriver] = field(factory=dict)
     look_script: str = ""
     act_script: str = ""
-    look_calls: Callable[[ExpectedStack], Iterable[Call]] = _nothing
-    files: Callable[[Config, str], Iterable[NodeFile]] = _nothing
+    look_calls: Callable[[ExpectedStack], Iterable[Call]] = _return_empty_tuple
+    files: Callable[[Config, str], Iterable[NodeFile]] = _return_empty_tuple
     """The files of one node."""
-    programs: Callable[[Config, str], Iterable[str]] = _nothing
+    programs: Callable[[Config, str], Iterable[str]] = _return_empty_tuple
     """The programs and libraries that one node needs. `states/model/distributions.py` has their packages."""
-    boot_links: Callable[[ExpectedStack], Iterable[str]] = _nothing
+    boot_links: Callable[[ExpectedStack], Iterable[str]] = _return_empty_tuple
     """Patterns for the node's shell, of links by which a boot would start the layers."""
-    boot_link_calls: Callable[[ExpectedStack], Iterable[Call]] = _nothing
+    boot_link_calls: Callable[[ExpectedStack], Iterable[Call]] = _return_empty_tuple
     """Calls that find further such links on the node."""
 
 
-def systemd_boot_links(*units: str) -> tuple[str, ...]:
+def systemd_wants_symlink_patterns(*units: str) -> tuple[str, ...]:
     """The links by which a boot starts these units, each given with its kind."""
     patterns = (unit.replace("\\", r"\\") for unit in units)  # a pattern for the node's shell, as `*` is
     return tuple(f"/etc/systemd/system/*.wants/{pattern}" for pattern in patterns)

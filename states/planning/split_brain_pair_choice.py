@@ -12,36 +12,38 @@ from states.model.discard_consent import hash_identifiers
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger, WantedResource
-from states.model.link_views import facts_for_link
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.split_brain_assessment import resumable_recovery_record
 from states.rules.split_brain_recovery import refuse_if_third_node_primary
 
 
-def goal_narrowed_to_link(goal: Goal, link: WantedResource) -> Goal:
+def goal_narrowed_to_node_pair(goal: Goal, link: WantedResource) -> Goal:
     """The goal with a link in the place of its resource. Which node is Primary is decided later, for all three."""
     return evolve(goal, resources=goal.resources.with_item(evolve(link, primaries=0))) if link.is_link else goal
 
 
-def links_to_recover(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> tuple[WantedResource, ...]:
+def node_pairs_to_recover(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> tuple[WantedResource, ...]:
     """The link whose recovery has begun; else those that can be recovered now; else the worst one. Of a pair: the pair
     itself."""
     if not wanted.node_pair_links:
         return (wanted,)
     for link in wanted.node_pair_links:
         if (
-            resumable_recovery_record(goal_narrowed_to_link(goal, link), facts_for_link(facts, link), wanted.name)
+            resumable_recovery_record(
+                goal_narrowed_to_node_pair(goal, link), facts_narrowed_to_node_pair(facts, link), wanted.name
+            )
             is not None
         ):
             return (link,)
-    return _recoverable_split_links(facts, wanted) or (worst_pair(facts, wanted, RunLedger()).wanted,)
+    return _recoverable_split_node_pairs(facts, wanted) or (worst_pair(facts, wanted, RunLedger()).wanted,)
 
 
-def links_matching_victim(
+def node_pairs_matching_victim(
     goal: Goal, facts: ClusterFacts, wanted: WantedResource, victim: str | None, token: str | None
 ) -> tuple[WantedResource, ...]:
     """The links that an operator can mean by this victim and this token. Several only if their other nodes hold
     different data."""
-    links = links_to_recover(goal, facts, wanted)
+    links = node_pairs_to_recover(goal, facts, wanted)
     if victim is None or not wanted.node_pair_links:
         return links[:1]
     own = [link for link in links if victim in link.nodes]
@@ -51,18 +53,26 @@ def links_matching_victim(
         if hash_identifiers(wanted.name, split_brain_recovery.identifiers_of_both_sides(facts, link)) == token
     ]
     others = next(link for link in wanted.node_pair_links if victim not in link.nodes)
-    alike = split_brain_recovery.is_volume_in_sync(worst_pair(facts_for_link(facts, others), others, RunLedger()))
+    alike = split_brain_recovery.is_volume_in_sync(
+        worst_pair(facts_narrowed_to_node_pair(facts, others), others, RunLedger())
+    )
     return tuple(named or (own[:1] if alike else own))
 
 
-def _recoverable_split_links(facts: ClusterFacts, wanted: WantedResource) -> tuple[WantedResource, ...]:
+def _recoverable_split_node_pairs(facts: ClusterFacts, wanted: WantedResource) -> tuple[WantedResource, ...]:
     """A Primary stands for the node that gets its writes."""
     split = tuple(
         link
         for link in wanted.node_pair_links
-        if split_brain_recovery.is_any_volume_split((worst_pair(facts_for_link(facts, link), link, RunLedger()),))
+        if split_brain_recovery.is_any_volume_split(
+            (worst_pair(facts_narrowed_to_node_pair(facts, link), link, RunLedger()),)
+        )
     )
     return (
-        tuple(link for link in split if refuse_if_third_node_primary(facts_for_link(facts, link), link) is None)
+        tuple(
+            link
+            for link in split
+            if refuse_if_third_node_primary(facts_narrowed_to_node_pair(facts, link), link) is None
+        )
         or split
     )

@@ -11,7 +11,11 @@ from itertools import permutations
 
 from states.machines import drift, node_record
 from states.machines.resource import classify_pair, worst_pair
-from states.model.config_drift import describe_missing_guards, kernel_setting_differences, recorded_missing_guards
+from states.model.config_drift import (
+    describe_quorum_fencing_drift,
+    kernel_setting_differences,
+    recorded_quorum_fencing_drift,
+)
 from states.model.facts import ClusterFacts, Side
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -23,15 +27,12 @@ from states.model.goal import (
     Step,
     WantedResource,
 )
+from states.model.per_volume_facts import map_volumes
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.running_config import ADDRESS_SETTING, RecordsOnNode, SettingDifference
 from states.model.state_enums import ConnectionState, Direction, Layer, Resource, Role
 from states.model.step_kinds import Action
-from states.model.volume_views import map_volumes
-from states.planning.gate import (
-    admit_optional_steps,
-    admit_steps,
-)
+from states.planning.step_safety_gate import admit_optional_steps, admit_steps
 from states.rules.other_cluster_managers import find_resource_manager
 
 QUORUM_SETTINGS = ("quorum", "on-no-quorum")
@@ -50,8 +51,8 @@ def record_missing_safeguard_steps(run: RunState) -> tuple[Step, ...]:
             side = other.side(wanted.name)
             if keeper.kept is None or (side.in_force is None and side.configured is not False):
                 continue
-            words = describe_missing_guards(side, wanted)
-            if words != recorded_missing_guards(keeper, wanted.name, other.name):
+            words = describe_quorum_fencing_drift(side, wanted)
+            if words != recorded_quorum_fencing_drift(keeper, wanted.name, other.name):
                 gaps = {
                     "other": other.name,
                     "found": f"runs with {words}" if words else "has its quorum and fencing again",

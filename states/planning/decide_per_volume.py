@@ -13,12 +13,10 @@ from states.model.goal import (
     RunState,
     WantedResource,
 )
+from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.step_kinds import Action, ActsOn
-from states.model.volume_views import facts_per_volume, volume_numbers
-from states.planning.gate import (
-    admit_steps,
-)
-from states.planning.merge import merge_part_decisions, ready_steps_of
+from states.planning.merge_decisions import merge_part_decisions, ready_steps_of
+from states.planning.step_safety_gate import admit_steps
 
 Ask = Callable[[RunState, WantedResource], Decision]
 """Decides about a resource as if it had only the volume that the run's facts have."""

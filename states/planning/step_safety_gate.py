@@ -23,7 +23,7 @@ from states.model.state_enums import Direction, Layer
 from states.model.state_table import OnNodes, Row
 from states.model.step_kinds import Action, ActsOn, WaitsFor
 from states.rules.invariants import find_step_violation
-from states.rules.rule import advise_install_or_repair, advise_repair_on_node
+from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
 from states.rules.stack_layers import find_layer_step_violation
 
 ExplainFailure = Callable[[RunState, Step, str], Refused]
@@ -60,7 +60,7 @@ def admit_steps(
     planner sees it; None for layers of the stack."""
     ready, lacking = [], None
     for step in steps:
-        if is_held_back(run, step):
+        if must_wait_for_step_in_flight(run, step):
             continue
         said = run.ledger.failure_of(step.key)
         refused = refuse_if_rule_violated(run, wanted, step) if said is None else explain_failure(run, step, said)
@@ -83,7 +83,7 @@ def admit_optional_steps(run: RunState, steps: Iterable[Step]) -> tuple[Step, ..
     return tuple(step for answer in answers if isinstance(answer, ReadySteps) for step in answer.steps)
 
 
-def is_held_back(run: RunState, step: Step) -> bool:
+def must_wait_for_step_in_flight(run: RunState, step: Step) -> bool:
     """A step is under way that changes what this one stands on."""
     ledger = run.ledger
     if not ledger.in_flight:

@@ -26,13 +26,10 @@ from states.model.goal import (
 from states.model.state_enums import Direction, Resource
 from states.model.state_table import next_row_towards_goal
 from states.model.step_kinds import Action
-from states.planning.gate import (
-    admit_steps,
-    step_for_side,
-)
+from states.planning.step_safety_gate import admit_steps, step_for_side
 from states.rules import stale_copy
 from states.rules.invariants import RULES
-from states.rules.rule import RuleContext
+from states.rules.rule_context_and_violation import RuleContext
 
 
 def decide_without_peer(run: RunState, wanted: WantedResource, moves: tuple[Step, ...]) -> Decision:

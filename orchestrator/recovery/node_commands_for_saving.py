@@ -56,7 +56,7 @@ ProgressCallback = Callable[[int], None]
 
 async def read_extents_while_down(remote: NodeScriptRunner, request: SaveRequest, node: str) -> ChangedBlocks:
     """The blocks that a side has changed; it has to be Down. Raises RefusedError, SaveFailedError."""
-    words = ["own", *_side_arguments(request, node), *_lease_arguments(request, node)]
+    words = ["own", *_script_arguments_for_node(request, node), *_lease_arguments(request, node)]
     doing = f"reading what {node} changed of {request.volume_name}"
     said = await _run_script(
         remote, node, _script_with_call(request, node, words), CommandEffect.IDEMPOTENT, 300.0, doing
@@ -64,7 +64,7 @@ async def read_extents_while_down(remote: NodeScriptRunner, request: SaveRequest
     return await _changed_blocks_from_dump(remote, request, node, said)
 
 
-async def flush_and_read_extents(remote: NodeScriptRunner, request: SaveRequest) -> ChangedBlocks:
+async def flush_and_read_survivor_extents(remote: NodeScriptRunner, request: SaveRequest) -> ChangedBlocks:
     """The blocks that the survivor has changed. A Primary of DRBD 8.3 cannot tell them, so all count as changed. Raises
     RefusedError, SaveFailedError."""
     node = request.survivor
@@ -73,7 +73,7 @@ async def flush_and_read_extents(remote: NodeScriptRunner, request: SaveRequest)
     only = remote.config.resource_placement(request.resource, request.victim).address if request.third else ""
     words = [
         "flush",
-        *_side_arguments(request, node),
+        *_script_arguments_for_node(request, node),
         *_lease_arguments(request, node),
         str(place.port),
         family,
@@ -163,13 +163,13 @@ def stream_victim_blocks(
     skip, count = run[0] * chunk // MEBIBYTE, run[1] * chunk // MEBIBYTE
     words = [
         "read_view",
-        *_side_arguments(request, request.victim),
+        *_script_arguments_for_node(request, request.victim),
         sum_,
         str(size // SECTOR_BYTES),
         str(skip),
         str(count),
     ]
-    return remote.transport.stream_bytes(_read_command(request, request.victim, words, length), length)
+    return remote.transport.stream_bytes(_make_read_only_command(request, request.victim, words, length), length)
 
 
 async def hash_blocks(
@@ -183,13 +183,13 @@ async def hash_blocks(
     words = [
         "hash_view",
         "view" if node == request.victim else "lent_view",
-        *_side_arguments(request, node),
+        *_script_arguments_for_node(request, node),
         sum_,
         str(size // SECTOR_BYTES),
     ]
     found = ""
     async with remote.transport.stream_bytes(
-        _read_command(request, node, words, extents.size_kib * 1024), MAX_DUMP_BYTES
+        _make_read_only_command(request, node, words, extents.size_kib * 1024), MAX_DUMP_BYTES
     ) as pulled:
         async for line in _stream_lines(pulled):
             word, _, value = line.partition(" ")
@@ -207,7 +207,8 @@ async def check_victim_down_and_tidy(remote: NodeScriptRunner, request: SaveRequ
     """The victim is as it was when we began; what we left on the nodes is cleared away. Raises RefusedError,
     SaveFailedError."""
     script = (
-        f"{_script_with_call(request, request.victim, ['down_now', *_side_arguments(request, request.victim)])} && tidy"
+        f"{_script_with_call(request, request.victim, ['down_now', *_script_arguments_for_node(request, request.victim)])} "
+        "&& tidy"
     )
     again = f"looking at {request.volume_name} on {request.victim} again"
     await _run_script(remote, request.victim, script, CommandEffect.IDEMPOTENT, 60.0, again)
@@ -230,7 +231,7 @@ async def _stream_lines(pulled: OutputByteStream) -> AsyncIterator[str]:
             yield decode_and_sanitize(line)
 
 
-def _read_command(request: SaveRequest, node: str, words: list[str], length: int) -> Command:
+def _make_read_only_command(request: SaveRequest, node: str, words: list[str], length: int) -> Command:
     return Command(
         node,
         ("sh", "-c", _script_with_call(request, node, words)),
@@ -242,7 +243,7 @@ def _read_command(request: SaveRequest, node: str, words: list[str], length: int
 # -- common ------------------------------------------------------------------------------------------------------------
 
 
-def _side_arguments(request: SaveRequest, node: str) -> list[str]:
+def _script_arguments_for_node(request: SaveRequest, node: str) -> list[str]:
     return [request.resource, str(request.minor_of(node)), request.backing_disk_of(node), request.identifiers_of(node)]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from states.handshake import HandshakeVerdict
 from states.machines.quorum import tie_breaker_is_primary
-from states.model.config_drift import nodes_missing_guards
+from states.model.config_drift import nodes_lacking_quorum_or_fencing
 from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
 from states.model.facts import ClusterFacts, DefinitionFact, DrbdGeneration
 from states.model.goal import Goal, Refused, Step, WantedResource
@@ -12,7 +12,7 @@ from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestr
 from states.model.state_enums import Role
 from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
-from states.rules.rule import Check, RuleContext, SafetyRule, make_rule
+from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule, make_rule
 from states.rules.split_brain_recovery import is_connect_covered_by_consent
 
 UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")
@@ -27,7 +27,7 @@ NO_SPLIT = frozenset(
 """Meetings in which no policy has a say. An owner's own policy matters only in the others."""
 
 
-def _make_definition_check(name: str) -> Check:
+def _make_resource_definition_rule(name: str) -> Check:
     def refuse_unusable_definition(asked: RuleContext) -> tuple[str, str | Advice] | None:
         found = _first_refused_definition(asked.facts, asked.wanted, name)
         return None if found is None else (found.seen, _edit_config_advice(found.remedy))
@@ -206,7 +206,7 @@ def _refuse_if_quorum_or_fencing_off(asked: RuleContext) -> tuple[str, Advice] |
     nothing."""
     if asked.peer_side.node in asked.goal.skipped_off_nodes(asked.facts):
         return None
-    for node, words in nodes_missing_guards(asked.facts, asked.wanted):
+    for node, words in nodes_lacking_quorum_or_fencing(asked.facts, asked.wanted):
         if asked.facts.node(node).reachable:
             return f"DRBD on {node} runs with {words}", Advice("to put the setting into force again", UP)
         return f"DRBD on {node} was last seen with {words}, so it may still be writing", Advice(
@@ -231,7 +231,7 @@ def _refuse_primary_tie_breaker(asked: RuleContext) -> tuple[str, Advice] | None
 
 RULES: tuple[SafetyRule, ...] = (
     *(
-        make_rule(name, _make_definition_check(name), *set(Action) - {Action.NOTE_GUARDS})
+        make_rule(name, _make_resource_definition_rule(name), *set(Action) - {Action.NOTE_GUARDS})
         for name in UNUSABLE_DEFINITION_RULES
     ),
     make_rule("keep-definition", _refuse_replacing_definition, Action.START_LAYER),

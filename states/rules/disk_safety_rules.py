@@ -17,7 +17,7 @@ from states.rules.backing_disk_repair import (
     untrusted_disk_advice,
     why_overwrite_would_lose_data,
 )
-from states.rules.rule import RuleContext, SafetyRule, make_rule
+from states.rules.rule_context_and_violation import RuleContext, SafetyRule, make_rule
 
 Found = tuple[str, str | Advice] | None
 LOOK_AGAIN = Advice("look again", STATUS)
@@ -191,7 +191,10 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
     ):
         seen = f"{format_size(marked)} are marked as out of sync, and DRBD 9 would forget the marks when it connects"
         whole = any(side.disk is not DiskState.INCONSISTENT for side in pair.sides)
-        return seen, f"""orchestrate explain {"suspect" if whole else "'both inconsistent'"}"""
+        task = ManualTask(ManualTaskKind.DECIDE, "decide which side has the right data")
+        return seen, Advice(
+            command=orchestrate_command("explain", "suspect" if whole else "both inconsistent"), first=task
+        )
     return None
 
 
@@ -226,7 +229,7 @@ def _refuse_disk_used_outside_drbd(asked: RuleContext) -> Found:
     return None
 
 
-def _refuse_release_of_used_volumes(asked: RuleContext) -> Found:
+def _refuse_deactivating_used_lvs(asked: RuleContext) -> Found:
     if asked.own_side.attached:
         return "DRBD uses the disk", LOOK_AGAIN
     return None if is_held_only_by_device_mapper(asked.own_side) else _refuse_backing_disk_in_use(asked)
@@ -262,7 +265,7 @@ RULES: tuple[SafetyRule, ...] = (
     make_rule("skip-only-zeros", _refuse_skip_sync_unless_zeroed, Action.CLEAR_BITMAP),
     make_rule("look-before-connect", _refuse_unsafe_connect, Action.CONNECT, Action.ATTACH),
     make_rule("no-lvm-under-drbd", _refuse_backing_disk_in_use, Action.CREATE_METADATA, Action.ATTACH),
-    make_rule("only-unused-volumes", _refuse_release_of_used_volumes, Action.RELEASE),
+    make_rule("only-unused-volumes", _refuse_deactivating_used_lvs, Action.RELEASE),
     make_rule("peer-has-all", _refuse_lossy_invalidate, Action.DISTRUST),
     make_rule(
         "backing-touched",

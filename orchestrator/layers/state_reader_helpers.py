@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from orchestrator.layers.subject import ExpectedStack, FactReader, LayerDriver, StepCall
+from orchestrator.layers.layer_driver_types import ExpectedStack, FactReader, LayerDriver, StepCall
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import UNITS
 from states.model.facts import LayerFact
@@ -36,7 +36,7 @@ def debian_unit_of(layer: str) -> str:
     return UNITS[layer][0].split()[0]
 
 
-def daemon_layer(
+def make_systemd_layer_driver(
     unit: str,
     start: StepCall,
     stop: StepCall,

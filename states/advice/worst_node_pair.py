@@ -5,11 +5,11 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.diagnosis import Diagnosis, diagnose
-from states.machines.resource import link_severity_rank, worst_pair
+from states.machines.resource import node_pair_severity_rank, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger, WantedResource
-from states.model.link_views import facts_for_link
+from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 
 
 def pairs_worst_first(facts: ClusterFacts, wanted: WantedResource) -> tuple[Pair, ...]:
@@ -18,13 +18,16 @@ def pairs_worst_first(facts: ClusterFacts, wanted: WantedResource) -> tuple[Pair
         return (worst_pair(facts, wanted, RunLedger()),)
     return tuple(
         sorted(
-            (worst_pair(facts_for_link(facts, link), link, RunLedger()) for link in wanted.node_pair_links),
-            key=link_severity_rank,
+            (
+                worst_pair(facts_narrowed_to_node_pair(facts, link), link, RunLedger())
+                for link in wanted.node_pair_links
+            ),
+            key=node_pair_severity_rank,
         )
     )
 
 
-def diagnose_worst_link(facts: ClusterFacts, wanted: WantedResource) -> Diagnosis:
+def diagnose_worst_node_pair(facts: ClusterFacts, wanted: WantedResource) -> Diagnosis:
     """What is wrong with the worst link."""
     pair = pairs_worst_first(facts, wanted)[0]
     found = diagnose(pair, facts)

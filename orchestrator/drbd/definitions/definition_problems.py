@@ -9,7 +9,7 @@ from attrs import frozen
 
 from orchestrator.drbd.definitions.parse_dump import DefinedHost, DefinedResource, DefinedVolume
 from orchestrator.drbd.definitions.parse_syntax import parse_drbd_config
-from orchestrator.text.file_templates import FENCE_PATH
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 
 
 @frozen

@@ -144,7 +144,7 @@ def _explain_wrong_way_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     )
 
 
-def _explain_older_primary(case: PairUnderDiagnosis) -> SummaryAndAdvice:
+def _explain_primary_with_older_data(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     old = case.side_with_older_data
     if old is None:
         return (
@@ -349,7 +349,7 @@ def _explain_enlarged_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     ), BRING_UP
 
 
-def _explain_other_drbd_device(case: PairUnderDiagnosis) -> SummaryAndAdvice:
+def _explain_drbd_device_mismatch(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     found = describe_device_mismatch(case.pair.wanted.name, case.sides)
     return _explain_unknown_cause(case) if found is None else (found[0], as_advice(found[1]))
 
@@ -378,7 +378,7 @@ def _explain_disk_used_outside_drbd(case: PairUnderDiagnosis) -> SummaryAndAdvic
     return untrusted_disk_advice(case.pair.wanted.drbdadm_name, bad[0])
 
 
-def _explain_peer_down(case: PairUnderDiagnosis) -> SummaryAndAdvice:
+def _explain_resource_down_on_node(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     gone = tuple(side for side in case.sides if is_drbd_down(side))
     return f"{case.pair.wanted.name} is down on {_join_node_names(gone)}", BRING_UP
 
@@ -616,7 +616,7 @@ EXPLAINER_BY_CAUSE: dict[Cause, Callable[[PairUnderDiagnosis], SummaryAndAdvice]
     Cause.SPLIT_BRAIN: _explain_split_brain,
     Cause.SPLIT_BRAIN_HISTORY: _explain_old_split_brain,
     Cause.WRONG_WAY: _explain_wrong_way_resync,
-    Cause.DIVERGED: _explain_older_primary,
+    Cause.DIVERGED: _explain_primary_with_older_data,
     Cause.UNRELATED: _explain_unrelated_data,
     Cause.SUSPECT: _explain_connected_but_different,
     Cause.UNREACHABLE: _explain_unreachable_node,
@@ -634,9 +634,9 @@ EXPLAINER_BY_CAUSE: dict[Cause, Callable[[PairUnderDiagnosis], SummaryAndAdvice]
     Cause.BACKING: _explain_disk_used_outside_drbd,
     Cause.NEW_OVER_DATA: _explain_new_metadata_over_data,
     Cause.NO_METADATA: _explain_missing_metadata,
-    Cause.OTHER_DEVICE: _explain_other_drbd_device,
+    Cause.OTHER_DEVICE: _explain_drbd_device_mismatch,
     Cause.GROWN: _explain_enlarged_disk,
-    Cause.PEER_DOWN: _explain_peer_down,
+    Cause.PEER_DOWN: _explain_resource_down_on_node,
     Cause.DOWN: lambda case: (f"{case.pair.wanted.name} is down on both nodes", BRING_UP),
     Cause.LIVELOCK: _explain_handshake_livelock,
     Cause.NEVER_SYNCED: _explain_missing_initial_sync,

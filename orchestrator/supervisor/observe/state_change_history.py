@@ -45,14 +45,14 @@ class MoveHistory:
         event = None if moved.is_unexpected else moved.event
         self.moves.append(
             StateTransition(
-                now, moved.machine, moved.before, moved.after, event, self._evidence_for_move(moved.machine)
+                now, moved.machine, moved.before, moved.after, event, self._evidence_for_state_change(moved.machine)
             )
         )
         if moved.before is not None:
             self.counts[MOVES] += 1
             self.counts[SURPRISES] += moved.is_unexpected
 
-    def _evidence_for_move(self, machine: str) -> str:
+    def _evidence_for_state_change(self, machine: str) -> str:
         facts = self.facts()
         layer, _, place = machine.rpartition(" on ")
         if layer:

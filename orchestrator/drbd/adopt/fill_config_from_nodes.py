@@ -56,7 +56,7 @@ def definitions_by_resource(surveys: Iterable[NodeSurvey]) -> dict[str, DefinedR
     return found
 
 
-def is_surveyed_node(host: DefinedHost, survey: NodeSurvey) -> bool:
+def host_matches_surveyed_node(host: DefinedHost, survey: NodeSurvey) -> bool:
     """A definition means this node, by its name or by an address that it has."""
     return is_same_host_name(host.name, survey.name) or _split_address_and_port(host.address)[0] in survey.addresses
 
@@ -68,7 +68,7 @@ def peer_hosts_of(survey: NodeSurvey) -> list[str]:
         for one in survey.defined
         if not (one.ignored or one.stacked)
         for host in one.hosts
-        if not is_surveyed_node(host, survey)
+        if not host_matches_surveyed_node(host, survey)
     ]
     return sorted(
         {_split_address_and_port(host.address)[0] if host.name == host.address else host.name for host in hosts}
@@ -84,7 +84,7 @@ def hosts_by_node_name(
     rest = [host for host in defined.hosts if host not in found.values()]
     for survey in surveys:
         for host in rest:
-            if survey.name in nodes and survey.name not in found and is_surveyed_node(host, survey):
+            if survey.name in nodes and survey.name not in found and host_matches_surveyed_node(host, survey):
                 found[survey.name] = host
     left, unnamed = [node for node in nodes if node not in found], [host for host in rest if host not in found.values()]
     if len(left) == 1 == len(unnamed) and unnamed[0].name == unnamed[0].address:

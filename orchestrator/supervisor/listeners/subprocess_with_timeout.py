@@ -30,12 +30,12 @@ async def run_local_program(argv: tuple[str, ...], stdin: bytes, seconds: float)
             with anyio.fail_after(seconds + 2 * KILL_AFTER_SECONDS):
                 async with anyio.create_task_group() as group:
                     group.start_soon(_write_and_close, process.stdin, stdin)
-                    group.start_soon(_keep_end, process.stdout, stdout)
-                    group.start_soon(_keep_end, process.stderr, stderr)
+                    group.start_soon(_read_keeping_last_bytes, process.stdout, stdout)
+                    group.start_soon(_read_keeping_last_bytes, process.stderr, stderr)
                     code = await process.wait()
                     group.cancel_scope.deadline = anyio.current_time() + LINGER_SECONDS
         finally:
-            await _end_process_group(process)
+            await _terminate_process_group(process)
     if code in TIMED_OUT_CODES:
         raise TimeoutError
     return code, bytes(stdout), bytes(stderr)
@@ -48,14 +48,14 @@ async def _write_and_close(stream: ByteSendStream | None, data: bytes) -> None:
             await stream.aclose()
 
 
-async def _keep_end(stream: ByteReceiveStream | None, kept: bytearray) -> None:
+async def _read_keeping_last_bytes(stream: ByteReceiveStream | None, kept: bytearray) -> None:
     if stream is not None:
         async for chunk in stream:
             kept += chunk
             del kept[:-KEPT_BYTES]
 
 
-async def _end_process_group(process: Process) -> None:
+async def _terminate_process_group(process: Process) -> None:
     """Send TERM and then KILL, if the program still runs. This takes a bounded time, also when it is cancelled."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         if process.returncode is None:
