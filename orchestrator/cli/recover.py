@@ -33,6 +33,7 @@ from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, Ste
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
 from orchestrator.recovery.assessment_json import assessment_as_json
+from orchestrator.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.recovery.compare_files import approximate_file_report
 from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
 from orchestrator.recovery.file_changes import FileReport
@@ -41,7 +42,6 @@ from orchestrator.recovery.print_file_report import print_file_table
 from orchestrator.recovery.report import FinishedRecovery, records_since_consent, unreported_recovery, write_report
 from orchestrator.recovery.save_request import VictimAndSurvivor
 from orchestrator.recovery.victim_saver import VictimSaver
-from orchestrator.recovery.withdraw_victim import withdraw_victim
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine

@@ -16,7 +16,7 @@ from typing import Any
 
 from attrs import AttrsInstance, Factory, fields, frozen, has
 
-from orchestrator.config.section_types import named_section_class, section_key_types
+from orchestrator.config.section_introspection import named_section_class, section_key_types
 
 
 @frozen

@@ -8,7 +8,7 @@ from functools import cache
 from attrs import AttrsInstance, fields
 
 from orchestrator.config.key_locations import strip_comment
-from orchestrator.config.section_types import section_classes_by_heading
+from orchestrator.config.section_introspection import section_classes_by_heading
 from orchestrator.text.did_you_mean import closest_names
 from orchestrator.text.redact import HIDDEN
 

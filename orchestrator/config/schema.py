@@ -13,7 +13,7 @@ from typing import Any
 from attrs import NOTHING, AttrsInstance, fields, has
 
 from orchestrator.config.key_descriptions import KeyDescription, describe_section
-from orchestrator.config.section_types import named_section_class, section_key_types
+from orchestrator.config.section_introspection import named_section_class, section_key_types
 from orchestrator.config.sections import Config, VolumeSection
 from orchestrator.documentation_search import LINK
 

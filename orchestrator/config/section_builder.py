@@ -10,7 +10,7 @@ from attrs import NOTHING, AttrsInstance, define, field, fields, has
 
 from orchestrator.config.errors import ConfigMistake
 from orchestrator.config.key_locations import Key, KeyLocator
-from orchestrator.config.section_types import (
+from orchestrator.config.section_introspection import (
     BOOLEANS,
     named_section_class,
     section_classes_by_heading,

@@ -7,7 +7,7 @@ import ipaddress
 
 from attrs import Factory, evolve, frozen
 
-from orchestrator.config.service_checks import CheckSection
+from orchestrator.config.health_check_section import CheckSection
 from states.model.profiles import (
     SERVICE,
     LayerSpec,

@@ -13,7 +13,7 @@ from orchestrator.config.decode_and_normalize import join_multiline_inline_table
 from orchestrator.config.errors import ConfigMistake
 from orchestrator.config.key_locations import MOST_PARTS, line_of_overlong_key, strip_comment
 from orchestrator.config.mask_secrets import line_with_secrets_masked
-from orchestrator.config.section_types import BOOLEANS, possible_types_of_key, section_classes_by_heading
+from orchestrator.config.section_introspection import BOOLEANS, possible_types_of_key, section_classes_by_heading
 
 MAX_CORRECTED_CHARACTERS, MOST_COLUMNS = 1 << 18, 4096
 """Characters of a text, and of one line. In a longer one, only the first mistake is explained."""

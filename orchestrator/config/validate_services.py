@@ -6,9 +6,9 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from orchestrator.config.health_check_section import check_section_problems
 from orchestrator.config.sections import Config
 from orchestrator.config.service import FILE_SYSTEMS, ServiceSection, full_systemd_unit_name
-from orchestrator.config.service_checks import check_section_problems
 from orchestrator.config.stack_sections import LVM_NAME
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}")

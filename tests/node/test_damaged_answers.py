@@ -25,7 +25,7 @@ from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import OrchestrateError
 from orchestrator.layers.firewall.parse import firewall_state_of_ports
 from orchestrator.node.boot_facts_parser import parse_boot_facts
-from orchestrator.node.follow import log_events
+from orchestrator.node.follow import classify_log_lines
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.recovery import dump_md, lvm_metadata
@@ -99,7 +99,7 @@ CASES = {
         ),
         LOGS,
     ),
-    "kernel log, lines": Case(lines(log_events.classify_log_line), LOGS),
+    "kernel log, lines": Case(lines(classify_log_lines.classify_log_line), LOGS),
     "verify": Case(
         lambda text: (
             online_verify.parse_verify_result(text, "r0", 1),

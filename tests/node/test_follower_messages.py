@@ -7,6 +7,7 @@ import pytest
 from fixtures.situations import HEALTHY
 from orchestrator.drbd.events2 import apply_drbd_event
 from orchestrator.drbd.proc_events import events_from_proc_line, out_of_sync_event
+from orchestrator.node.follow.classify_log_lines import LogEventKind, classify_log_line
 from orchestrator.node.follow.follower_messages import (
     FollowerMessage,
     FollowerStarted,
@@ -19,7 +20,6 @@ from orchestrator.node.follow.follower_messages import (
     ProcDrbdLine,
     parse_follower_line,
 )
-from orchestrator.node.follow.log_events import LogEventKind, classify_log_line
 from states.model.facts import Side
 from states.model.fast_evolve import evolve
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role

@@ -120,7 +120,7 @@ def _moved(config: Config) -> Any:
 
     with (
         mock.patch.object(move, "connect_and_look_at_nodes", look),
-        mock.patch.object(move, "run_to_goal", return_value=(None, None, 0)),
+        mock.patch.object(move, "run_to_goal", return_value=(GoalReached(), None, 0)),
     ):
         return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
 

@@ -19,7 +19,7 @@ from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
 from orchestrator.config import supervise as supervise_config
 from orchestrator.config.key_descriptions import describe_section
-from orchestrator.config.section_types import section_classes_by_heading
+from orchestrator.config.section_introspection import section_classes_by_heading
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.model import distributions
 from states.model.goal import RefusalKind

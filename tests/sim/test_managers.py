@@ -24,7 +24,7 @@ from fixtures.situations.simulated import furnish, make
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.withdraw_victim import withdraw_victim
+from orchestrator.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.machines import split_brain_recovery

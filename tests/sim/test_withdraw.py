@@ -19,7 +19,7 @@ from fixtures.situations import HERE, load
 from fixtures.situations.simulated import furnish, make
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.withdraw_victim import withdraw_victim
+from orchestrator.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from attrs import frozen
 
+from orchestrator.config.health_check_section import URL
 from orchestrator.config.service import ServiceSection, full_systemd_unit_name
-from orchestrator.config.service_checks import URL
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
 
 SCRIPT = Path(__file__).with_name("health_checks.sh").read_text("utf-8")

@@ -11,8 +11,8 @@ import math
 from attrs import frozen
 
 from orchestrator.drbd.events2 import parse_events2_line
+from orchestrator.node.follow.classify_log_lines import NodeLogEvent, classify_log_line
 from orchestrator.node.follow.event_streams import DrbdEventReceived
-from orchestrator.node.follow.log_events import NodeLogEvent, classify_log_line
 
 
 @frozen

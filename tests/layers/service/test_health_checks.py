@@ -12,8 +12,8 @@ import time
 import pytest
 from attrs import evolve
 
+from orchestrator.config.health_check_section import CheckSection, check_section_problems
 from orchestrator.config.service import ServiceSection
-from orchestrator.config.service_checks import CheckSection, check_section_problems
 from orchestrator.layers.service import health_checks
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
