@@ -402,7 +402,7 @@ async def test_never_twice(new_sshd: NewSshd, tmp_path: Path, seed: int) -> None
         assert ran[number] == 0 or not isinstance(outcome, CommandNotSent), outcome
         assert isinstance(outcome, CommandExited | KilledBySignal | CommandNotSent | OutcomeUnknown)
     print(f"seed {seed}: {dict(kinds)}")
-    assert kinds["Exited"] >= 5
+    assert kinds[CommandExited.__name__] >= 5
 
 
 async def test_it_is_not_slower(sshd: Sshd) -> None:
