@@ -98,9 +98,10 @@ async def fence_node(remote: NodeScriptRunner, facts: ClusterFacts, victim: str)
         if code == 0:
             await _fail_if_victim_still_runs(remote, facts, shooter, victim)
             return shooter
-    raise StepFailedError(
-        f"{victim} could not be switched off.\n  seen: {said}\n  next: {manual_power_off_advice(victim)}"
-    )
+    by_hand = manual_power_off_advice(victim)
+    error = StepFailedError(f"{victim} could not be switched off.\n  seen: {said}\n  next: {by_hand}")
+    error.advice = by_hand
+    raise error
 
 
 async def _refuse_if_running_but_plug_off(

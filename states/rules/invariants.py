@@ -150,7 +150,8 @@ def _refuse_unsafe_dual_primary(asked: RuleContext) -> Found:
         for name, needed in (("allow-two-primaries", "yes"), ("protocol", "C")):
             if running.get(name) != needed:
                 seen = f"DRBD on {side.node} runs with {name} {running.get(name, 'not set')}"
-                if dict(side.due or wanted.net).get(name, needed) != needed:  # a restart would not change that
+                # a restart would not change that
+                if wanted.primaries == 2 and dict(side.due or wanted.net).get(name, needed) != needed:
                     words = (
                         f"write primaries = 1 in [resource.{wanted.name}] of cluster.toml, because two Primaries need "
                         f"{name} {needed}"

@@ -173,3 +173,19 @@ def test_steps_that_were_not_begun_are_not_logged():
         for step, code in zip((shoot, promote), codes, strict=True):
             telling.on_step_finished(step.key, code, 1.0)
     assert told == [f"repairing: {step.description}" for step in (shoot, shoot, promote)]
+
+
+def test_after_a_failed_agent_the_next_step_is_a_value():
+    async def agent(call):
+        await call.process.spend(0.5)
+        return 1
+
+    async def act(scene):
+        scene.world.power_off(0)
+        scene.world.machines[1].tools["fence_ipmilan"] = agent
+        remote = remote_of(scene)
+        with pytest.raises(StepFailedError) as failed:
+            await fence_node(remote, await look_at_all_nodes(remote), ONE)
+        assert failed.value.advice.command == orchestrate_command("fence-ack", ONE)
+
+    served(0, act)
