@@ -69,6 +69,7 @@ def _to_json_without_defaults(value: object) -> object:
 
 
 def _field_default_value(default: object) -> object:
+    # attrs declares Factory as a function for type checkers, but it is a class
     if isinstance(default, Factory):  # type: ignore[arg-type]
         return NOTHING if default.takes_self else default.factory()  # type: ignore[attr-defined]
     return default

@@ -92,6 +92,7 @@ def _read_ssh_config(
                 port=() if "port" in left else target.port,
                 tunnel=None,
                 client_keys=None,
+                # these options only read the configuration, and connect to nothing
                 known_hosts=None,
                 x509_trusted_certs=None,
             )
