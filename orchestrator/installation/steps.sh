@@ -24,6 +24,8 @@ unpack_over() { # each file of the upload takes its place in $ON_NODE whole, and
 
 # -- the program ---------------------------------------------------------------------------------------------------------
 
+LEAN='-OO -X no_debug_ranges' # without docstrings and column numbers, the supervisor takes 3 MiB less
+
 copy_program() { # OWNER DIGEST
 	note owner "$1" && rm -f $ON_NODE/program $ON_NODE/settings || return
 	for python in python3 python3.13 python3.12 python3.11 ''; do
@@ -37,6 +39,7 @@ copy_program() { # OWNER DIGEST
 	# Written by orchestrate up. The lock keeps this version from being removed while it runs.
 	exec 7<$folder && flock -s 7
 	export PYTHONPATH=$folder
+	[ "\$1 \$2" != 'supervise --standby' ] || exec $python -P $LEAN -m orchestrator "\$@"
 	exec $python -P -m orchestrator "\$@"
 	END
 	chmod 755 $PROGRAMS/orchestrate.new && env sync -f $PROGRAMS && mv $PROGRAMS/orchestrate.new $PROGRAMS/orchestrate || return
@@ -51,7 +54,7 @@ copy_program() { # OWNER DIGEST
 }
 
 can_import() { # from $folder, with $python. Our cryptography may be compiled for another processor
-	imports() { PYTHONPATH=$folder "$python" -P -c 'import orchestrator.cli.supervise, asyncssh' 2>&1; }
+	imports() { PYTHONPATH=$folder "$python" -P $LEAN -c 'import orchestrator.cli.supervise, asyncssh' 2>&1; }
 	ours=$(imports) && return
 	rm -rf "$folder"/cryptography*
 	imports >/dev/null && return
