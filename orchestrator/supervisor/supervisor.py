@@ -31,6 +31,7 @@ from orchestrator.supervisor.repair import (
     was_sole_primary_just_lost,
 )
 from orchestrator.supervisor.service_checker import ServiceChecker
+from states.advice.service_status import service_statuses
 from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
@@ -472,6 +473,11 @@ class Supervisor:
         for that."""
         self._doing, confirmed, self._pending = text, self._pending, ()
         if self._picture is not None:
+            waited = any(map(is_outage_alarm, self._verdict.alarms))
+            if waited and all(one.runs for one in service_statuses(self._picture.goal, seen)):
+                # the run may still wait for a node that is shutting down, until the outage would count as lasting
+                self.observer.suspend_looks(0)
+                self.observer.request_look()
             facts = facts_with_maintenance(self._picture)
             # DRBD's events can come before the news that their node is shutting down
             for name in (node.name for node in seen.nodes if node.leaving):
