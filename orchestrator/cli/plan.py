@@ -10,20 +10,25 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, look_at_all_nodes, read_config
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
 from orchestrator.config import Config
+from orchestrator.config.service_move_goal import goals_to_restart_node
+from orchestrator.drbd.definitions.checksum_line import without_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
 from orchestrator.render import print_plan
 from states.advice.rhcs_migration import TARGET_PROFILES
 from states.model.facts import ClusterFacts
+from states.model.goal import Goal, Refused
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
-from states.planning.plan import Plan, PlanItem
+from states.planning.drbd_upgrade import next_node_to_upgrade
+from states.planning.plan import Plan, PlanItem, append_plan
 from states.planning.plan import build_plan as make_plan
 
 
@@ -54,7 +59,7 @@ def plan(
         )
     goal = config.build_goal(Direction.DOWN if down else Direction.UP, apply_config)
     facts = anyio.run(_read_cluster_facts, config)
-    found = make_plan(goal, facts)
+    found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts))
     if as_json:
         click.echo(json.dumps(plan_to_json(found, facts), indent=2))
     else:
@@ -66,6 +71,17 @@ def plan(
         error.in_result = as_json
         raise error
     return 10 if found.items else 0
+
+
+def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> Plan:
+    """The plan, and then the restart of each node that has to go to DRBD 9."""
+    for _ in config.storage_nodes:
+        node = "" if found.refused else next_node_to_upgrade(goal, found.after)
+        if isinstance(node, Refused):
+            return evolve(found, refused=node)
+        for one in goals_to_restart_node(config, goal, node, found.after) if node else ():
+            found = found if found.refused else append_plan(found, make_plan(one, found.after))
+    return found
 
 
 async def _read_cluster_facts(config: Config) -> ClusterFacts:
@@ -96,7 +112,8 @@ def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
     def mask_secret(match: re.Match[str]) -> str:
         return match[1] + numbers.setdefault(match[2], f"(secret {len(numbers) + 1}, not shown)")
 
-    old, new = (SECRET.sub(mask_secret, text).splitlines(keepends=True) for text in (defined.old, defined.new))
+    texts = (without_checksum(text).rstrip("\n") for text in (defined.old, defined.new))
+    old, new = (SECRET.sub(mask_secret, text).splitlines(keepends=True) for text in texts)
     path = f"{item.node}:{defined.place.rpartition(':')[0] or resource_file_path(item.resource)}"
     lines = difflib.unified_diff(old, new, path, f"{path} (new)")
     return "".join(line if line.endswith("\n") else f"{line}\n" for line in lines)

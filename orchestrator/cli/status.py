@@ -28,6 +28,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
 from orchestrator.drbd.forecasts import forecast_to_json, loss_of_serving_node
 from orchestrator.node.records import drill_to_json
+from orchestrator.node.verify_records import parse_verify_record
 from orchestrator.run.verify_results import VerifyResultReader
 from states.advice.service_status import service_statuses
 from states.advice.serving_summary import summarize_serving
@@ -75,7 +76,7 @@ def status(
         return _status_of_folder(path, as_json, why)
     config = anyio.run(_discover_config_from_nodes, nodes) if nodes else read_config(obj)
     facts = anyio.run(_read_facts_with_checks, config, as_json)
-    verified = _read_verify_results(config)
+    verified = _read_verify_results(config, facts)
     if as_json:
         click.echo(json.dumps(status_to_json(config, facts, verified, nodes), indent=2))
     else:
@@ -100,13 +101,16 @@ async def _read_facts_with_checks(config: Config, quiet: bool) -> ClusterFacts:
     return await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
 
 
-def _read_verify_results(config: Config) -> Mapping[str, VerifyResult]:
+def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
+    """The newest one of each resource, from this machine's journal or from a node."""
     verifications = VerifyResultReader(journal_path(config))
     try:
         verifications.read_new_records()
     except OSError as error:
         click.echo(f"The result of the last verify cannot be read: {error.filename}: {error.strerror}", err=True)
-    return verifications.last
+    kept = (parse_verify_record(*one).last for node in facts.nodes if node.kept for one in node.kept.verifies)
+    found = (*filter(None, kept), *verifications.last.values())
+    return {one.resource: one for one in sorted(found, key=lambda one: one.at)}
 
 
 def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
@@ -119,7 +123,7 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
         facts = await ImpatientLook(config).read_facts()
-        details = {"status": status_to_json(config, facts, _read_verify_results(config))} if as_json else {}
+        details = {"status": status_to_json(config, facts, _read_verify_results(config, facts))} if as_json else {}
         return evolve(row_from_facts(config, facts), details=details)
 
     return show_overview(Overview.read(folder), make_row, "status", as_json)

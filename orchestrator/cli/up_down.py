@@ -26,7 +26,7 @@ from orchestrator.cli.common import (
     wall_clock,
 )
 from orchestrator.config import Config
-from orchestrator.config.service_move_goal import goal_for_service_move
+from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.render import make_console, print_status_and_next_step, print_wrapped
@@ -34,11 +34,11 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
-from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
 from states.model.state_enums import Direction
+from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.next_step_advice import next_step
 from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.rules.stale_copy import RISK_FLAG
@@ -76,8 +76,23 @@ def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, risks: b
                 raise
             _confirm_old_data_risk(error.refused)
             outcome = run_to_goal(config, evolve(goal, risks_old_data=True), journal, screen)
+        outcome = outcome if degraded else _upgrade_running_nodes(config, goal, outcome, journal, screen)
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
     return 0
+
+
+def _upgrade_running_nodes(
+    config: Config, goal: Goal, outcome: Outcome, journal: Journal, screen: ProgressScreen
+) -> Outcome:
+    """Restart each node that has to go to DRBD 9. Raises RefusedError."""
+    for _ in config.storage_nodes:
+        node = next_node_to_upgrade(goal, outcome[1])
+        if isinstance(node, Refused):
+            raise RefusedError(node)
+        if node:
+            screen.show_message(f"Upgrading {node} to DRBD 9.")
+            outcome = _restart_node(config, goal, node, outcome, journal, screen, reboot=False)
+    return outcome
 
 
 def _confirm_old_data_risk(refused: Refused) -> None:
@@ -138,18 +153,25 @@ def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: b
         if reboot:
             anyio.run(_require_drbd_in_next_kernels, config)
         # a node is stopped only if the other one can serve alone
-        outcome = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
-        sent = outcome[2]
+        goal = config.build_goal(Direction.UP)
+        outcome = run_to_goal(config, goal, journal, screen)
         for node in (*config.storage_nodes, *config.quorum_only_nodes):
-            sent += _move_services_off_node(config, node, outcome[1], journal, screen)
-            sent += run_to_goal(config, config.build_goal(Direction.DOWN, only=frozenset({node})), journal, screen)[2]
-            if reboot:
-                screen.show_message(f"Rebooting {node}.")
-                anyio.run(_reboot_node, config, node)
-            outcome = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
-            sent += outcome[2]
-    print_run_outcome(config, *outcome[:2], sent, as_json=as_json, quiet=quiet)
+            outcome = _restart_node(config, goal, node, outcome, journal, screen, reboot=reboot)
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
     return 0
+
+
+def _restart_node(
+    config: Config, goal: Goal, node: str, before: Outcome, journal: Journal, screen: ProgressScreen, *, reboot: bool
+) -> Outcome:
+    """Stop one node while the other one serves, and reach `goal` again. The steps of `before` count, too."""
+    sent = before[2] + _move_services_off_node(config, node, before[1], journal, screen)
+    sent += run_to_goal(config, config.build_goal(Direction.DOWN, only=frozenset({node})), journal, screen)[2]
+    if reboot:
+        screen.show_message(f"Rebooting {node}.")
+        anyio.run(_reboot_node, config, node)
+    reached, facts, more = run_to_goal(config, goal, journal, screen)
+    return reached, facts, sent + more
 
 
 @contextmanager
@@ -202,18 +224,14 @@ def _move_services_off_node(
 ) -> int:
     """Have the other node serve what this one serves, which is to be stopped. Returns how many steps were sent."""
     sent = 0
-    for name in config.service:
-        goal = goal_for_service_move(config, name)
-        (wanted,) = goal.resources
-        if node_to_run_service(goal, facts, wanted) == node:
-            other = next(one for one in wanted.nodes if one != node)
-            try:
-                sent += run_to_goal(config, goal_for_service_move(config, name, other), journal, screen)[2]
-            except RefusedError:
-                screen.show_message(f"{name} cannot run on {other}. It is to run on {node}, as before.")
-                with suppress(OrchestrateError):  # why it could not leave is what matters
-                    run_to_goal(config, goal_for_service_move(config, name, node), journal, screen)
-                raise
+    for name, other in services_to_move_off(config, node, facts):
+        try:
+            sent += run_to_goal(config, goal_for_service_move(config, name, other), journal, screen)[2]
+        except RefusedError:
+            screen.show_message(f"{name} cannot run on {other}. It is to run on {node}, as before.")
+            with suppress(OrchestrateError):  # why it could not leave is what matters
+                run_to_goal(config, goal_for_service_move(config, name, node), journal, screen)
+            raise
     return sent
 
 

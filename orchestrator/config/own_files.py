@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.config.sections import Config
+from orchestrator.config.sections import DLM_CONF, Config
 
-DLM_CONF = "/etc/dlm/dlm.conf"
 OWNABLE_FILES = (
     "/etc/corosync/corosync.conf",
     DLM_CONF,

@@ -40,6 +40,7 @@ class ResourcePlacement:
     volumes: tuple[VolumePlacement, ...]
     address: str
     port: int
+    node_id: int | None = None  # as a definition that others made has it
 
     @property
     def minors(self) -> tuple[int, ...]:

@@ -48,6 +48,7 @@ DLM_PORT, CTDB_PORT = 21064, 4379
 
 FREEZE = "resource-and-stonith"
 """The value of DRBD's `fencing` with which a Primary confirms no write until a handler has dealt with its lost peer."""
+DLM_CONF = "/etc/dlm/dlm.conf"
 
 TOKEN_COEFFICIENT_MS = 650
 """Milliseconds."""
@@ -74,6 +75,14 @@ class ClusterSection:
     own_files: tuple[str, ...] = ()
     """Files of a [file server that you made yourself](adopting.md#a-file-server-with-gfs2). `up` never changes them.
     Values: paths on the nodes."""
+    drbd_version: int = 0
+    """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](drbd-9-upgrade.md). With 0, they keep the DRBD that they
+    have. Values: 0, 9."""
+
+    @property
+    def wants_drbd_9(self) -> bool:
+        """The owner has agreed that the metadata of DRBD 8.4 is converted."""
+        return self.drbd_version == 9
 
     @property
     def uses_cman(self) -> bool:
@@ -291,6 +300,12 @@ class Config:
             return next((name for name in self.quorum_only_nodes if name in self.found.get(resource, {})), "")
         return next(iter(self.quorum_only_nodes), "")
 
+    def drbd_node_id(self, resource: str, node: str) -> int:
+        """The number by which DRBD 9 knows a node: that of a definition which others made, else its place here."""
+        place = self.found.get(resource, {}).get(node)
+        found = None if place is None else place.node_id
+        return (*self.storage_nodes, *self.quorum_only_nodes).index(node) if found is None else found
+
     def no_quorum_policy(self, resource: str) -> str:
         """What becomes of writes without quorum; "" if the resource does without a quorum."""
         section = self.resource[resource]
@@ -499,6 +514,7 @@ class Config:
             self.cluster.accept_no_fencing,
             self.quorum_only_nodes,
             STACKS[self.cluster.profile],
+            owner_fences=DLM_CONF in self.cluster.own_files,
         )
 
     def wanted_sizes(self, resource: str) -> WantedSizes:
@@ -548,6 +564,7 @@ class Config:
             on_no_quorum=self.no_quorum_policy(name),
             sizes=self.wanted_sizes(name),
             data_on=section.data_on,
+            upgrades=self.cluster.wants_drbd_9,
         )
 
 

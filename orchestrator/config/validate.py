@@ -48,6 +48,10 @@ MOST_RESOURCES = 1000
 def find_config_problems(config: Config) -> list[str]:
     """Every mistake as `key: what was expected`, the most important first."""
     found = [*_node_problems(config)]
+    if config.cluster.drbd_version not in (0, 9):
+        found.append(f"cluster.drbd_version: 9 or 0 was expected, found {config.cluster.drbd_version}")
+    if config.cluster.wants_drbd_9 and config.cluster.uses_cman:
+        found.append("cluster.drbd_version: not possible with profile rhcs, whose nodes have DRBD 8.3")
     if config.cluster.profile not in STACKS:
         found.append(f"cluster.profile: {' or '.join(STACKS)} was expected, found {config.cluster.profile!r}")
     found += [

@@ -6,7 +6,7 @@ from orchestrator.layers.step_context import StepContext
 from states.machines import drift
 from states.model.config_drift import kernel_setting_differences
 from states.model.goal import Step
-from states.model.running_config import ADDRESS_SETTING
+from states.model.running_config import ADDRESS_SETTING, TIE_BREAKER_SETTING
 from states.model.step_kinds import Action
 
 ACTIONS = frozenset({*(row.step for row in drift.TABLE), Action.NOTE_GUARDS, Action.RECORD_SERVICE})
@@ -24,7 +24,10 @@ def adjust_step_argv(step: Step, sender: StepContext) -> list[str]:
         return ["leave_address", _peer_address(moved.runs), _peer_address(moved.wished), *moved.place]
     options: dict[tuple[str, ...], list[str]] = {}
     for one in (one for one in found if one.name in step.says.split()):
-        options.setdefault(one.place, []).append(f"--{one.name}={one.wished}")
+        # a tie-breaker comes last, when the quorum no longer needs its vote
+        options.setdefault(one.place, []).extend(
+            [] if one.name == TIE_BREAKER_SETTING else [f"--{one.name}={one.wished}"]
+        )
     return ["in_turn", "\n".join(" ".join(("set_options", *place, *given)) for place, given in options.items())]
 
 

@@ -25,7 +25,9 @@ def parse_backing_disk_facts(text: str, peer: int = 0) -> dict[str, Any]:
     drbd = re.search(r"^drbd (.+)", text, re.MULTILINE)
     ordinary = re.search(r"^one node (.+)", text, re.MULTILINE)
     alone = re.search(r"^alone since ([0-9A-F]{16})$", text, re.MULTILINE)
+    foreign = re.search(r"^metadata of (8\.4|9)$", text, re.MULTILINE)
     found: dict[str, Any] = {
+        "metadata_of": foreign[1] if foreign else "",
         "holders": holders,
         "users": users,
         "touched": "\ntouched" in text,

@@ -91,11 +91,7 @@ def _render_syncer_section(section: ResourceSection) -> str:
 
 def _render_host_section(config: Config, name: str, node: str, generation: DrbdGeneration) -> str:
     place = config.resource_placement(name, node)
-    number = (
-        f"node-id {(*config.storage_nodes, *config.quorum_only_nodes).index(node)};"
-        if generation is DrbdGeneration.V9
-        else ""
-    )
+    number = f"node-id {config.drbd_node_id(name, node)};" if generation is DrbdGeneration.V9 else ""
     host = f"ipv6 [{place.address}]" if ":" in place.address else place.address
     address = f"address {host}:{place.port};"
     if len(place.volumes) == 1 and place.volumes[0].number == 0:

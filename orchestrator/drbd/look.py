@@ -12,7 +12,12 @@ from attrs import frozen
 from orchestrator.config.resource_on_node import VolumePlacement, volumes_with_drbdadm_names
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.connection_log import parse_connection_log
-from orchestrator.drbd.definitions.compare_with_config import DefinitionComparison, DefinitionTexts, compare_definition
+from orchestrator.drbd.definitions.compare_with_config import (
+    DefinitionComparison,
+    DefinitionTexts,
+    compare_definition,
+    with_origin_of_file,
+)
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
 from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
 from orchestrator.drbd.device_growth import device_growth_from_log
@@ -62,6 +67,7 @@ class ExpectedResource:
     as_found: bool = False  # others defined it
     # its volumes, if there are several or the only one is not as `minor` and `disk` say
     places: tuple[VolumePlacement, ...] = ()
+    upgrades: bool = False  # cluster.toml wants DRBD 9
 
     @property
     def labelled_volumes(self) -> tuple[tuple[str, VolumePlacement], ...]:
@@ -121,7 +127,7 @@ def read_resource_definition(
         links,
         sections.get(f"source {one.resource}") or "",
     )
-    return compare_definition(
+    read = compare_definition(
         node,
         one.resource,
         told,
@@ -130,6 +136,7 @@ def read_resource_definition(
         frozenset(str(place.number) for _, place in one.labelled_volumes),
         one.as_found,
     )
+    return with_origin_of_file(read, file) if one.upgrades else read
 
 
 def _start_at_boot_layer_fact(text: str | None) -> LayerFact:

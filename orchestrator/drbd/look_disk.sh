@@ -38,11 +38,15 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 	code=$?
 	case $code$found in
 	1 | 255 | *'No valid meta data found'*) # drbdmeta before 9.4 and since 9.32 exits with 255 where others exit with 1
-		if where_it_ended "$2"; then code=0; printf 'metadata moved\n'; else printf 'metadata missing\n'; fi ;;
+		if where_it_ended "$2"; then code=0; printf 'metadata moved\n'
+		elif of_other_drbd; then printf 'metadata of %s\ngi %s\n' "$theirs" "$found"; return
+		else printf 'metadata missing\n'; fi ;;
 	[!0]*) case $(blkid -p -o export "$disk" 2>/dev/null) in *TYPE=drbd*) printf 'metadata there\n' ;; esac ;; # somebody has the disk
 	esac
 	printf 'gi %s\n' "$found"
-	[ $code != 0 ] || for copy in ${copies:-}; do # NAME=NODE-ID of each of several peers: the metadata has a bitmap for each
+	[ $code != 0 ] || for copy in ${copies:-}; do # RESOURCE:NAME=NODE-ID of each of several peers: the metadata has a bitmap for each
+		[ "${copy%%:*}" = "${resource:-}" ] || continue
+		copy=${copy#*:}
 		printf 'for %s %s\n' "${copy%=*}" "$(gi_of_disk "$2" "$disk" "${copy##*=}" 2>&1)"
 	done
 	if [ "$code" = 0 ] && [ "$index" != internal ]; then # the metadata stays when its disk is replaced
@@ -52,14 +56,24 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 	if [ "$code$index" = 0internal ]; then look_contents "$disk" 0 "$sys" head; else look_contents "$disk" "$3" "$sys"; fi # new metadata may lie over data
 }
 
+of_other_drbd() { # after metadata_of: the metadata is that of the DRBD which this node does not have: into $theirs and $found
+	case $generation$old in
+	9*) theirs=8.4; set -- "$(drbdmeta - v08 "$where" "$index" get-gi 2>/dev/null)" ;;
+	8no) theirs=9; set -- "$(drbdmeta - v09 "$where" "$index" get-gi --node-id "${peer_id:-0}" 2>/dev/null)" ;;
+	*) return 1 ;;
+	esac
+	case $1 in *:*:*) found=$1 ;; *) return 1 ;; esac
+}
+
 where_it_ended() { # MINOR: the disk was enlarged while DRBD was down, and its metadata is at the old end: into $found. `drbdadm attach` moves it
 	[ "$index" = internal ] && [ -r "/var/lib/drbd/drbd-minor-$1.lkbd" ] && read -r ended _ <"/var/lib/drbd/drbd-minor-$1.lkbd" || return
 	read -r sectors <"$sys/size"
 	[ "$ended" -lt $((sectors * 512)) ] || { [ "$ended" = $((sectors * 512)) ] || printf 'ended %s\n' "$ended"; return 1; }
 	loop=$(losetup -f --show -r --sizelimit "$ended" "$disk") || return
 	found=$(gi_of_disk "$1" "$loop" 2>/dev/null)
-	set -- $?
+	set -- $? "$1"
 	losetup -d "$loop"
+	metadata_of "$2" "$disk"
 	return "$1"
 }
 

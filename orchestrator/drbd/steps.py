@@ -11,14 +11,16 @@ from orchestrator.config import Config
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
 from orchestrator.config.sections import floating_ip_of_resource
 from orchestrator.drbd import adjust_steps
+from orchestrator.drbd.definitions.checksum_line import is_unchanged, with_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.room import room_step_argv
+from orchestrator.drbd.upgrade import upgrade_step_argv
 from orchestrator.layers.firewall.parse import firewall_state_of_ports
 from orchestrator.layers.profiles import fence_file_arguments
 from orchestrator.layers.step_context import StepContext
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.machines import room
+from states.machines import room, upgrade
 from states.machines.quorum import has_quorum_and_peer_io_fails
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.goal import Step
@@ -67,6 +69,8 @@ def resource_step_argv(step: Step, sender: StepContext) -> list[str]:
         return adjust_steps.adjust_step_argv(step, sender)
     if step.do in room.ACTIONS:
         return room_step_argv(step, sender)
+    if step.do in upgrade.ACTIONS:
+        return upgrade_step_argv(step, sender)
     words = _single_volume_step_argv(step, sender)
     seen = sender.facts.node(step.node).side(step.resource)
     named = sender.config.resource[step.resource].data_on == step.node and not seen.has_several_volumes
@@ -235,11 +239,9 @@ def _prerequisite_step_argv(step: Step, sender: StepContext) -> list[str]:
     match step.layer:
         case "config":
             side = node.side(step.resource)
-            text = (
-                side.defined.new
-                if side.defined is not None
-                else render_resource_file(sender.config, step.resource, node.generation)
-            )
+            own = render_resource_file(sender.config, step.resource, node.generation)
+            old, text = (side.defined.old, side.defined.new) if side.defined is not None else ("", own)
+            text = with_checksum(text) if is_unchanged(old) or text.split() == own.split() else text
             file = side.defined.place.rpartition(":")[0] if side.defined is not None else ""
             return [
                 "define",

@@ -88,6 +88,7 @@ def node_facts_from_sections(
         _parse_step_claims(sections.get("claims") or ""),
         ties=tuple([side for one, side in seen if one.tie == name]),
         off=tuple((sections.get("off") or "").split()),
+        off_since=parse_seconds(sections.get("off-since") or "") / 100,
         **_parse_recovery_records(sections.get("recovery") or ""),
         **installed,
         fencing=parse_fencing_records(sections.get("fencing") or ""),
@@ -99,6 +100,7 @@ def node_facts_from_sections(
         sessions=count_smb_sessions(sections),
         watcher=parse_supervisor_lock(sections.get("watcher") or ""),
         user=head.get("user", ""),
+        next_version=head.get("next_version", ""),
         to_install=_package_install_command(sections, bool(expected), stack, lacks),
         unwatched=resources_not_in_config(
             name, sections, {place.minor for one in expected for _, place in one.labelled_volumes}, read

@@ -15,6 +15,7 @@ look_node() {
 	printf 'boot_id '; first /proc/sys/kernel/random/boot_id
 	printf 'hostname '; first /proc/sys/kernel/hostname
 	[ ! -e /proc/1/environ ] || [ -r /proc/1/environ ] || printf 'user %s\n' "$(id -un)" # root alone may read that
+	[ "${wants_9:-no}$generation" != yes8 ] || printf 'next_version %s\n' "$(modinfo -F version drbd 2>/dev/null)"
 	say os # whose names packages and units have here (os-release(5))
 	[ ! -r /etc/os-release ] || while read -r line; do
 		case $line in ID=* | ID_LIKE=* | VERSION_ID=*) printf '%s\n' "$line" ;; esac

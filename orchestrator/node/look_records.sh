@@ -1,7 +1,11 @@
-# The records of services, of peers that run without their guards, and of the last drill. After look.sh and look_managers.sh. Reads only.
+# The records of services, of peers that run without their guards, and of the last drill and verify. After look.sh and look_managers.sh. Reads only.
 look_kept() { # $named: " RESOURCE:KIND:NAME ... ", the parts that cluster.toml names. Only the others are asked whether they run
 	say kept
 	[ ! -r /var/lib/orchestrate/drill/last ] || { printf 'drill '; first /var/lib/orchestrate/drill/last || echo; }
+	for record in /var/lib/orchestrate/verified/*; do
+		case $record in *.new) continue ;; esac
+		[ -r "$record" ] && { printf 'verified %s ' "${record##*/}"; first "$record" || echo; }
+	done
 	for record in /var/lib/orchestrate/unguarded/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'unguarded '; first "$record"; }

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 import anyio
-from attrs import Factory, define
+from attrs import Factory, define, evolve
 
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -35,7 +35,8 @@ async def fetch_next_kernels(remote: NodeScriptRunner, nodes: Iterable[str]) -> 
     async with anyio.create_task_group() as group:
         for node in asked:
             group.start_soon(ask, node)
-    return tuple(kernel for node in asked if (kernel := found[node]) is not None)
+    wanted = remote.config.cluster.wants_drbd_9
+    return tuple(evolve(kernel, wants_drbd_9=wanted) for node in asked if (kernel := found[node]) is not None)
 
 
 def parse_next_kernel(node: str, text: str) -> NextKernel | None:

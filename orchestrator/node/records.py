@@ -26,6 +26,7 @@ def parse_node_records(text: str | None) -> RecordsOnNode | None:
         tuple(filter(None, map(_parse_service_record, services))),
         tuple((words[1], words[2], words[3]) for words in lines if len(words) == 4 and words[0] == "unguarded"),
         _parse_drill_record(notes),
+        tuple(re.findall(r"^verified (\S+) (.*)$", notes, re.MULTILINE)),
     )
 
 

@@ -21,6 +21,7 @@ from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
 from orchestrator.drbd.room import room_scripts, sized_devices_variable
+from orchestrator.drbd.upgrade import upgrade_scripts
 from orchestrator.errors import StepFailedError
 from orchestrator.installation.archive import pack
 from orchestrator.installation.parse import ExpectedInstallation
@@ -177,6 +178,7 @@ class NodeScriptRunner:
                 further[name],
                 name in self.config.found,
                 self.config.resource_placement(name, node).volumes,
+                config.cluster.wants_drbd_9,
             )
             for name, section in self.config.resource.items()
             if node in (*config.storage_nodes, ties[name])
@@ -199,8 +201,13 @@ class NodeScriptRunner:
         above = stack_probe_shell_text(self._stacks[node])
         others = [number for number, name in enumerate(self.config.storage_nodes) if name != node]
         peer_id = f"peer_id={others[0]}; " if node in self.config.storage_nodes else ""
-        if peer_id and len(others) > 1 and not self.config.found:
-            copies = " ".join(f"{self.config.storage_nodes[number]}={number}" for number in others)
+        if peer_id and len(others) > 1:
+            copies = " ".join(
+                f"{name}:{peer}={self.config.drbd_node_id(name, peer)}"
+                for name in self.config.resource
+                for peer in self.config.storage_nodes
+                if peer != node
+            )
             peer_id += f"copies={shlex.quote(copies)}; "
         parts = " ".join(
             f"{one.resource}:{part.kind}:{part.name}"
@@ -210,6 +217,7 @@ class NodeScriptRunner:
         above += f"named={shlex.quote(f' {parts} ')}; " if parts else ""
         above += sized_devices_variable(self.config, node)
         above += "on_nodes=yes; " if self.config.supervise.on_nodes else ""
+        above += "wants_9=yes; " if self.config.cluster.wants_drbd_9 else ""
         tie_breaker = drbd.tie_breaker_shell_variables(self.config, node)
         return f"{above}{peer_id}{tie_breaker}{drbd.external_metadata_variable(self.config, node)}{shlex.join(words)}"
 
@@ -334,6 +342,7 @@ class NodeScriptRunner:
             *([read_scripts("installation/steps.sh")] if installs else []),
             *([witness.witness_step_script()] if any(step.do in witness.ACTIONS for step, _ in steps) else []),
             *room_scripts(step for step, _ in steps),
+            *upgrade_scripts(step for step, _ in steps),
             f"{places}which_generation",
             shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-")),
         ]

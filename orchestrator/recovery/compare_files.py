@@ -71,7 +71,9 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
     async with open_both_disks(remote, request, SHORT_STALL_SECONDS) as (victim, survivor):
         bitmaps = {}
         for site, peer in ((victim, survivor), (survivor, victim)):
-            bitmaps[site.node] = await _read_on_disk_bitmap(site, remote.config.storage_nodes.index(peer.node))
+            bitmaps[site.node] = await _read_on_disk_bitmap(
+                site, remote.config.drbd_node_id(request.resource, peer.node)
+            )
         return await _compare_both_sides(victim, survivor, bitmaps[victim.node], bitmaps[survivor.node], exact=False)
 
 

@@ -132,7 +132,8 @@ async def _fetch_metadata_dump(remote: NodeScriptRunner, request: SaveRequest, n
     stdout_or_raise(pulled.outcome, doing)
     try:
         return parse_metadata_dump(
-            decode_and_sanitize(gunzip(bytes(packed))), remote.config.storage_nodes.index(request.peer_of(node))
+            decode_and_sanitize(gunzip(bytes(packed))),
+            remote.config.drbd_node_id(request.resource, request.peer_of(node)),
         )
     except (DumpError, TreeError) as error:
         raise SaveFailedError(f"{doing}: {error}") from error

@@ -16,6 +16,7 @@ from states.model.alarm import RUN_AGAIN_TEXT
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Role
 from states.planning.split_brain_assessment import SideSummary, SplitBrainAssessment, VictimOption
+from states.rules.config_safety_rules import is_only_watched
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 Document = dict[str, Any]
@@ -38,8 +39,7 @@ def split_brains_to_json(shown: PublishedPicture, now: WallAndMonotonicTime) -> 
     picture = shown.picture
     found = []
     serving = {node["name"] for node in nodes_to_json(shown) if node["serving"]}
-    # the others are only looked at
-    names = tuple(one.name for one in picture.goal.resources if not (one.nodes_if_more_than_two and one.as_found))
+    names = tuple(one.name for one in picture.goal.resources if not is_only_watched(picture.facts, one))
     for about in assess_resources(picture.goal, picture.facts, names, shown.config.nodes_with_fence_agent):
         if about.split and about.known:
             here = [

@@ -340,6 +340,7 @@ def _warn_of_weak_fencing(goal: Goal, facts: ClusterFacts) -> Iterator[Finding]:
         return
     if stack.fencing == "none":
         what = "there is none, so both nodes go on writing if they lose each other"
+        what = "it is left to your own dlm.conf, which `orchestrate` cannot test" if stack.owner_fences else what
         yield Finding(
             FindingSeverity.DANGER,
             "fencing",

@@ -17,6 +17,7 @@ WEIGHTS = {
     DriftKind.LEFTOVER: (FindingSeverity.NOTE, "a part of a service was taken out of cluster.toml, and still runs"),
     DriftKind.RESOURCE: (FindingSeverity.NOTE, "a resource was taken out of cluster.toml, and still runs"),
     DriftKind.STALE_SIZE: (FindingSeverity.DANGER, "a node has the old size of a shared volume"),
+    DriftKind.OLD_DRBD: (FindingSeverity.NOTE, "it is not upgraded to DRBD 9 yet"),
     DriftKind.ROOM: (FindingSeverity.NOTE, "its disks have room that it does not use"),
 }
 DISKLESS_PRIMARY_FIXED_IN = {(9, 2): 19, (9, 3): 3}

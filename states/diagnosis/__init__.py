@@ -22,10 +22,11 @@ from states.diagnosis.evidence import evidence_lines
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.rules.config_safety_rules import is_only_watched
 from states.rules.other_cluster_managers import find_resource_manager
 
 REPAIR_BY_HAND_TEXT = (
-    "repair it with drbdadm: `orchestrate` only looks at a resource of more than two copies that it did not define"
+    "repair it with drbdadm: of more than two copies, `orchestrate` changes only three with one volume and protocol C"
 )
 
 
@@ -59,7 +60,7 @@ def diagnose_without_evidence(pair: Pair, facts: ClusterFacts) -> tuple[Cause, s
 def _cause_summary_and_advice(case: PairUnderDiagnosis) -> tuple[Cause, str, Advice]:
     cause = first_matching_cause(case)
     summary, advice = EXPLAINER_BY_CAUSE[cause](case)
-    if case.pair.wanted.is_link and cause is not Cause.HEALTHY and case.pair.wanted.as_found:
+    if cause is not Cause.HEALTHY and is_only_watched(case.facts, case.pair.wanted):
         return cause, summary, Advice(first=ManualTask(ManualTaskKind.DECIDE, REPAIR_BY_HAND_TEXT))
     found = find_resource_manager(case.facts, case.pair.wanted.name)
     if found is None or "orchestrate up" not in str(advice):

@@ -197,7 +197,8 @@ def _explain_connected_but_different(case: PairUnderDiagnosis) -> SummaryAndAdvi
     marked = [side for side in case.sides if side.out_of_sync]
     amount = format_size(max((side.out_of_sync or 0 for side in marked), default=0))
     mend = _read_manual_page_advice("suspect", "decide which side has the wrong data")
-    if case.common_drbd_generation is DrbdGeneration.V84 and case.pair.primary_sides:
+    repairs = case.common_drbd_generation in (DrbdGeneration.V84, DrbdGeneration.V9) and not case.pair.wanted.is_link
+    if repairs and case.pair.primary_sides:
         wrong = next((side for side in case.sides if side.role is not Role.PRIMARY), case.sides[1]).node
         mend = Advice(
             f"if it is {wrong}",

@@ -15,6 +15,7 @@ from states.machines import (
     room,
     split_brain_recovery,
     tie_breaker,
+    upgrade,
     witness,
 )
 from states.model.state_table import Row
@@ -28,6 +29,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "recovery": (*split_brain_recovery.TABLE, *split_brain_recovery.ON_REQUEST),
     "drift": drift.TABLE,
     "room": room.TABLE,
+    "upgrade": upgrade.TABLE,
     "record": node_record.TABLE,
     "installation": installation.TABLE,
     "layer": layer.TABLE,

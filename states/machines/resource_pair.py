@@ -115,13 +115,24 @@ def predict_pair_handshake(
         return _unknown_prediction(
             "identifiers were not read on " + " and ".join(s.node for s in (one, other) if s.identifiers is None)
         )
-    if len(generations) != 1 or DrbdGeneration.UNKNOWN in generations:
-        if DrbdGeneration.UNKNOWN in generations:
-            return _unknown_prediction("a node's version of DRBD could not be read")
-        return _unknown_prediction(
-            f"the nodes run different versions of DRBD, {' and '.join(sorted(one.value for one in generations))}"
-        )
-    return handshake.predict(first, second, configured_handshake_settings(wanted, generations.pop()))
+    if DrbdGeneration.UNKNOWN in generations:
+        return _unknown_prediction("a node's version of DRBD could not be read")
+    each = [
+        handshake.predict(first, second, configured_handshake_settings(wanted, generation))
+        for generation in sorted(generations, key=lambda one: one.value)
+    ]
+    upgrading = wanted.upgrades and wanted.primaries < 2 and generations == {DrbdGeneration.V84, DrbdGeneration.V9}
+    if len(each) == 1 or (upgrading and _agree_on_harmless_outcome(*each)):
+        return each[0]
+    return _unknown_prediction(
+        f"the nodes run different versions of DRBD, {' and '.join(sorted(one.value for one in generations))}"
+    )
+
+
+def _agree_on_harmless_outcome(old: HandshakePrediction, new: HandshakePrediction) -> bool:
+    """During an upgrade, each kernel judges the meeting by its own rules."""
+    harmless = (HandshakeVerdict.IN_SYNC, HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC)
+    return (old.verdict, old.source) == (new.verdict, new.source) and old.verdict in harmless
 
 
 def _unknown_prediction(why: str) -> HandshakePrediction:

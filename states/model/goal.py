@@ -60,6 +60,7 @@ class WantedResource:
     witnessed: bool = False  # it is ticketed, and a witness decides which node goes on alone
     sizes: WantedSizes = NO_SIZES
     data_on: str = ""  # the node whose disk has data before the pair is made
+    upgrades: bool = False  # it goes to DRBD 9, so a node with 9 may meet one with 8.4
 
     def for_volume(self, number: int) -> WantedResource:
         """The same, as a question about one of its volumes."""
@@ -136,6 +137,11 @@ class Goal:
     named: tuple[ServiceRecord, ...] = ()  # the parts of every service in cluster.toml
     on_nodes: bool = False  # the nodes with storage run a supervisor each
     hand_over: bool = False  # they stop their layers in order when they shut down
+
+    @property
+    def wants_drbd_9(self) -> bool:
+        """Nodes with DRBD 8.4 are to be upgraded."""
+        return bool(self.resources) and self.resources[0].upgrades
 
     def leaves_layer_alone(self, layer: str, node: str) -> bool:
         """That layer is not started there."""

@@ -238,6 +238,7 @@ class LayerStack:
     nodes: tuple[str, ...] = ()
     fencing: str = "none"
     accept_no_fencing: bool = False
+    owner_fences: bool = field(default=False, kw_only=True)  # dlm.conf is the owner's, and may name fence agents
     voters: tuple[str, ...] = ()
     profile: Profile = MODERN_PROFILE
     _needed_by: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)

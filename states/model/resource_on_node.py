@@ -46,7 +46,8 @@ class DefinitionFact:
 
     `state`: Down: there is none; Up: it will do; Failed: `detail` says what differs. `place`: the file and line it is
     written at. `rule`: the rule that this definition breaks, "" if none, with what was `seen` and the `remedy`. `old`,
-    `new`: the text of its file, and the one that would replace it.
+    `new`: the text of its file, and the one that would replace it. `follows_config`: `up` may replace it unasked,
+    because it is as `orchestrate` wrote it, and the change takes away no disk and no safeguard.
     """
 
     state: Layer
@@ -57,6 +58,8 @@ class DefinitionFact:
     remedy: str = ""
     old: str = field(default="", repr=False)
     new: str = field(default="", repr=False)
+    follows_config: bool = False
+    written_for_84: bool = False  # `orchestrate` wrote the file, for DRBD 8.4
 
 
 @frozen
@@ -105,6 +108,7 @@ class DrbdVolume:
     # the backing disk
     backing_size: int | None = None
     metadata: MetadataState = MetadataState.UNKNOWN
+    metadata_of: str = ""  # "8.4" or "9", if the node has the other DRBD, which cannot read it
     metadata_on: str = ""  # the device that has the metadata, if that is not the disk
     bitmaps: tuple[tuple[str, int], ...] = ()  # the identifier for each of several peers, while DRBD is down
     grown: bool = False  # it was enlarged while DRBD was down, and its metadata is where it used to end

@@ -11,6 +11,8 @@ WRITE_GUARD_SETTINGS = ("quorum", "on-no-quorum", "fencing")
 """Settings that keep a node which is cut off from writing."""
 ADDRESS_SETTING = "address"
 """The name of a difference in the addresses or ports of a connection."""
+TIE_BREAKER_SETTING = "tie-breaker"
+"""That of a connection to a node without a disk, which the definition no longer has."""
 
 
 @frozen
@@ -94,3 +96,4 @@ class RecordsOnNode:
     started: tuple[ServiceRecord, ...] = ()
     unguarded: tuple[tuple[str, str, str], ...] = ()
     drill: DrillRecord | None = None
+    verifies: tuple[tuple[str, str], ...] = ()  # a resource, and the text of its record

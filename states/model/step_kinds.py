@@ -105,6 +105,10 @@ class Action(Enum):
     GROW_GROUP      = "grow-volume-group",   StepKind(120, ONE, RESOURCE, destructive=True, manager_only=True)
     EXTEND_VOLUME   = "extend-volume",       StepKind(120, ONE, RESOURCE, destructive=True, manager_only=True)
     GROW_FILE_SYSTEM = "grow-file-system",   StepKind(300, ONE, RESOURCE, destructive=True, manager_only=True)
+    UNLOAD_MODULE   = "unload-module",       StepKind(60, NONE, WaitsFor.ALL, manager_only=True)
+    REWRITE_FILE    = "rewrite-file",        StepKind(60, NONE, manager_only=True)
+    CONVERT_METADATA = "convert-metadata",   StepKind(300, ONE, destructive=True, manager_only=True)
+    RENEW_IDENTIFIER = "renew-identifier",   StepKind(30, ONE, RESOURCE)
     NOTE_GUARDS     = "note-guards",         StepKind(30, NONE, ITSELF, only_records=True)
     RECORD_SERVICE  = "record-service",      StepKind(30, NONE, ITSELF, only_records=True)
     RETIRE          = "stop-leftovers",      StepKind(600, NONE, WaitsFor.ALL)  # a unit may take minutes to stop

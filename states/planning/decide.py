@@ -54,6 +54,7 @@ from states.planning.adjust_running_settings import (
 )
 from states.planning.decide_per_volume import decide_across_volumes
 from states.planning.drbd_prerequisites import prerequisite_start_steps
+from states.planning.drbd_upgrade import conversion_steps, decide_module_and_files, renewal_steps
 from states.planning.drift_remarks import standing_remarks
 from states.planning.existing_data import needs_metadata_by_hand, steps_to_keep_existing_data
 from states.planning.growth import add_growth_steps
@@ -103,6 +104,8 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
     run = RunState(goal, facts, ledger)
     if any(key.action is Action.NOTE_USE for key in ledger.in_flight):
         return wait_for_answers()  # a refusal follows that record, and nothing is prepared on the way to a refusal
+    if (upgrading := decide_module_and_files(run)) is not None:
+        return upgrading
     notes = record_missing_safeguard_steps(run)
     if notes:
         return ReadySteps(notes)
@@ -244,6 +247,9 @@ def _decide_resource(run: RunState, wanted: WantedResource) -> Decision:
     if stopping is not None:
         return stopping
     ours = manager is None or manager.fact.paused
+    converting = conversion_steps(run, wanted)
+    if converting and not goal.wants_drbd_9:  # the cause of whatever else is wrong there, such as an unreadable file
+        return admit_steps(run, wanted, converting)
     moves = (
         prerequisite_start_steps(run, wanted, goal.participating_nodes(wanted.nodes, facts), wanted.layers)
         if goal.direction is Direction.UP and ours
@@ -251,6 +257,9 @@ def _decide_resource(run: RunState, wanted: WantedResource) -> Decision:
     )
     if moves and isinstance(admitted := admit_steps(run, wanted, moves), Refused):
         return admitted
+    if upgrading := renewal_steps(run, wanted) or converting:
+        unsent = _steps_not_in_flight(moves, ledger)
+        return ReadySteps(unsent) if unsent else admit_steps(run, wanted, upgrading)
     recovering = decide_recovery_step(run, wanted, _steps_not_in_flight(moves, ledger))
     if recovering is not None:
         return recovering

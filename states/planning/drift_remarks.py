@@ -22,6 +22,7 @@ from states.model.size_format import format_size
 from states.model.state_enums import Layer, Role
 from states.planning.growth import sides_of_each_volume, unused_kib
 from states.rules.other_cluster_managers import find_resource_manager
+from states.rules.upgrade_rules import nodes_with_drbd_84, why_upgrade_cannot_begin
 
 
 class DriftKind(Enum):
@@ -33,6 +34,7 @@ class DriftKind(Enum):
     RESOURCE = "dropped-resource"
     ROOM = "unused-room"
     STALE_SIZE = "stale-size"
+    OLD_DRBD = "old-drbd"
 
 
 STANDING_KINDS = (DriftKind.STALE_SIZE, DriftKind.RESOURCE, DriftKind.ROOM)
@@ -56,6 +58,7 @@ def all_drift_remarks(goal: Goal, facts: ClusterFacts) -> tuple[DriftRemark, ...
         *(one for wanted in goal.resources for one in missing_safeguard_remarks(facts, wanted)),
         *(one for wanted in goal.resources for one in _differing_settings_remarks(facts, wanted)),
         *_leftover_service_remarks(goal, facts),
+        *_old_drbd_remarks(goal, facts),
         *standing_remarks(goal, facts),
     )
 
@@ -67,6 +70,14 @@ def standing_remarks(goal: Goal, facts: ClusterFacts) -> tuple[DriftRemark, ...]
         *_dropped_resource_remarks(goal, facts),
         *_unused_room_remarks(goal, facts),
     )
+
+
+def _old_drbd_remarks(goal: Goal, facts: ClusterFacts) -> Iterator[DriftRemark]:
+    for node in nodes_with_drbd_84(goal, facts):
+        refused = why_upgrade_cannot_begin(goal, facts)
+        said = f"{node.name} runs DRBD {node.version}, and cluster.toml wants DRBD 9"
+        advice = Advice("to upgrade one node after the other", UP) if refused is None else refused[1]
+        yield DriftRemark(DriftKind.OLD_DRBD, goal.resources[0].name, node.name, said, advice)
 
 
 def _stale_size_remarks(goal: Goal, facts: ClusterFacts) -> Iterator[DriftRemark]:

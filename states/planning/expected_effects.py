@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from itertools import groupby
 
 from states.handshake import HandshakeVerdict
-from states.machines import room, tie_breaker
+from states.machines import room, tie_breaker, upgrade
 from states.machines.quorum import is_primary_without_quorum
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair, only_activity_log_is_dirty
@@ -26,6 +26,7 @@ from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, merge_node_pair_facts_back
 from states.model.witness import RoundOutcome
 from states.planning.adjust_running_settings import facts_after_settings_step
+from states.planning.drbd_upgrade import facts_after_upgrade_step
 from states.planning.growth import facts_after_growth_step
 from states.planning.installation_steps import facts_after_installation_step
 from states.planning.service_leftovers import facts_after_service_record
@@ -182,7 +183,7 @@ def _after_demote(
             ids, current=ids.current & ~1, flags=ids.flags - {MetadataFlag.PRIMARY, MetadataFlag.UNCLEAN_PRIMARY}
         )
     )
-    return side.changed(role=Role.SECONDARY, identifiers=calm), _with_peer_role(peer, Role.SECONDARY)
+    return side.changed(role=Role.SECONDARY, identifiers=calm, ordinary=""), _with_peer_role(peer, Role.SECONDARY)
 
 
 def _after_take_down(
@@ -271,6 +272,8 @@ def facts_after_step(
         return facts_after_service_record(facts, step)
     if step.do.kind.installs:
         return facts_after_installation_step(facts, step)
+    if step.do in upgrade.ACTIONS:
+        return facts_after_upgrade_step(facts, step)
     if step.do in ROUND_ACTIONS:
         return facts_after_round_step(facts, step)
     if step.do in (Action.GIVE_TICKET, Action.ASK_POWER, Action.SHUT_OUT):
@@ -347,7 +350,7 @@ def facts_after_steps(
         return (
             step.resource
             if step.volume is not None
-            and step.do not in (Action.RELEASE, *room.ACTIONS)
+            and step.do not in (Action.RELEASE, *room.ACTIONS, *upgrade.ACTIONS)
             and not wanted[step.resource].node_pair_links
             else ""
         )

@@ -12,10 +12,12 @@ from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, 
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
+from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
 from states.planning.plan_summary import describe_plan_purpose
+from states.rules.config_safety_rules import is_only_watched
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
@@ -57,7 +59,16 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
         return next(one.advice for one in troubles if one.kind in SPLIT_BRAIN_CAUSES)
     if found.refused is not None and not _is_healthy_under_other_manager(found.refused, troubles, goal, facts):
         return reword_advice_for_status(found.refused.advice)
-    return reword_advice_for_status(troubles[0].advice) if troubles else _advice_if_no_primary_wanted(goal, facts)
+    if troubles:
+        return reword_advice_for_status(troubles[0].advice)
+    return _advice_if_upgrade_is_due(goal, facts) or _advice_if_no_primary_wanted(goal, facts)
+
+
+def _advice_if_upgrade_is_due(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    node = next_node_to_upgrade(goal, facts)
+    if isinstance(node, Refused):
+        return node.advice
+    return Advice("to take one node after the other to DRBD 9", UP) if node else None
 
 
 def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:
@@ -80,10 +91,8 @@ def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diag
 def _is_healthy_under_other_manager(
     refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts
 ) -> bool:
-    """Another program is in charge, or the owner of a resource with three copies is, and nothing is wrong."""
-    only_watched = refused.rule == "cannot-describe" and any(
-        one.nodes_if_more_than_two and one.as_found for one in goal.resources
-    )
+    """Another program is in charge, or the owner of a resource with many copies is, and nothing is wrong."""
+    only_watched = refused.rule == "cannot-describe" and any(is_only_watched(facts, one) for one in goal.resources)
     return (
         (refused.rule == OTHER_MANAGER or only_watched)
         and not troubles

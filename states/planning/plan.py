@@ -12,7 +12,7 @@ from attrs import define, evolve, field, frozen
 from states.diagnosis.formatting import describe_awaited_event
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.machines import resource as resources
-from states.machines import split_brain_recovery
+from states.machines import split_brain_recovery, upgrade
 from states.machines.resource import worst_pair
 from states.model.copy_age import ledger_preferring_last_primary
 from states.model.facts import ClusterFacts, DrbdGeneration
@@ -268,8 +268,11 @@ def _stack_step_dependencies(step: Step, draft: PlanBuilder, goal: Goal) -> tupl
 def resource_step_dependencies(step: Step, draft: PlanBuilder, wanted: WantedResource) -> tuple[str, ...]:
     """Keys of the earlier items this step waits for: its layers, and what came last on its own node or on both."""
     if step.do is Action.START_LAYER:
-        return tuple(key for key in _drbd_layer_start_keys(step, layer_spec_by_name(step.layer).needs) if key in draft)
-    row = next((row for row in (*resources.TABLE, *split_brain_recovery.TABLE) if row.event == step.event), None)
+        unloaded = [Step(Action.UNLOAD_MODULE, step.node, step.resource).key] if step.layer == "module" else []
+        before = (*_drbd_layer_start_keys(step, layer_spec_by_name(step.layer).needs), *unloaded)
+        return tuple(key for key in before if key in draft)
+    rows = (*resources.TABLE, *split_brain_recovery.TABLE, *upgrade.TABLE)
+    row = next((row for row in rows if row.event == step.event), None)
     if row is None:  # a step of a side that starts alone: one after the other
         return draft.latest_item_keys(step.resource, (step.node,))
     alone = row.on is OnNodes.EACH and row.when is None
@@ -310,3 +313,17 @@ def describe_step(step: Step) -> str:
     what = layer_spec_by_name(step.layer).stop if step.do is Action.STOP_LAYER else step.do.value.replace("-", " ")
     what += f" to {step.peer}" if step.peer and step.do is Action.CONNECT else ""
     return what if step.volume is None else f"{what} (volume {step.volume})"
+
+
+def append_plan(earlier: Plan, later: Plan) -> Plan:
+    """One plan of two runs, of which the second begins when the first has ended. A key that comes again gets its place
+    in the plan as a suffix."""
+    taken = {item.key for item in earlier.items}
+    last = tuple(item.key for item in earlier.items[-1:])
+    keys: dict[str, str] = {}
+    items = list(earlier.items)
+    for item in later.items:
+        needs = tuple(keys[key] for key in item.needs) or last
+        keys[item.key] = f"{item.key}:{len(items) + 1}" if item.key in taken else item.key
+        items.append(evolve(item, key=keys[item.key], needs=needs))
+    return evolve(later, items=tuple(items))

@@ -45,6 +45,7 @@ def _describe_copy_to_new_disk(steps: list[Step]) -> str:
 
 def _describe_main_outcome(steps: list[Step]) -> str:
     promoted = [step for step in steps if step.do in PROMOTES]
+    converted = [step for step in steps if step.do is Action.CONVERT_METADATA]
     started = [step for step in steps if step.do is Action.START_LAYER and not step.resource]
     connected = [step for step in steps if step.do is Action.CONNECT]
     if promoted:
@@ -63,6 +64,8 @@ def _describe_main_outcome(steps: list[Step]) -> str:
             else join_with_and(each)
         )
         return f"make {roles}{', and to start what uses it' if started else ''}"
+    if converted:
+        return f"take {_join_names_abbreviated(converted, lambda step: step.node)} to DRBD 9"
     if copy := _describe_copy_to_new_disk(steps):
         return copy
     if connected:

@@ -50,6 +50,12 @@ def find_unusable_definition(facts: ClusterFacts, wanted: WantedResource) -> Def
     return _first_refused_definition(facts, wanted, *UNUSABLE_DEFINITION_RULES)
 
 
+def is_only_watched(facts: ClusterFacts, wanted: WantedResource) -> bool:
+    """Others have defined more than two copies, in a way that `orchestrate` does not change."""
+    several = wanted.is_link or bool(wanted.nodes_if_more_than_two)
+    return several and wanted.as_found and _first_refused_definition(facts, wanted, "cannot-describe") is not None
+
+
 def refuse_unsupported_definition(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
     """Refuse a resource whose definition on the nodes cannot be written in cluster.toml, before anything is changed."""
     found = find_unusable_definition(facts, wanted)
@@ -148,10 +154,11 @@ APPLY_CONFIG_ADVICE = "to keep what the node has, change cluster.toml; to replac
 
 
 def _refuse_config_drift(asked: RuleContext) -> tuple[str, Advice] | None:
-    if asked.goal.apply_config:
+    goal, defined = asked.goal, asked.own_side.defined if asked.step.layer == "config" else None
+    is_up = not (goal.unasked or goal.consents or asked.wanted.to)
+    if goal.apply_config or (is_up and defined is not None and defined.follows_config):
         return None
     fact = asked.facts.node(asked.step.node).layer_for_resource(asked.step.layer, asked.step.resource)
-    defined = asked.own_side.defined if asked.step.layer == "config" else None
     remedy = defined.remedy if defined is not None else ""
     return f"{fact.detail}", Advice(first=ManualTask(ManualTaskKind.DECIDE, remedy or APPLY_CONFIG_ADVICE))
 

@@ -276,7 +276,9 @@ RULES: tuple[SafetyRule, ...] = (
     make_rule("no-force-primary", _refuse_force_primary_over_data, Action.FORCE_PRIMARY, Action.CLEAR_BITMAP),
     make_rule("skip-only-zeros", _refuse_skip_sync_unless_zeroed, Action.CLEAR_BITMAP),
     make_rule("look-before-connect", _refuse_unsafe_connect, Action.CONNECT, Action.ATTACH),
-    make_rule("no-lvm-under-drbd", _refuse_backing_disk_in_use, Action.CREATE_METADATA, Action.ATTACH),
+    make_rule(
+        "no-lvm-under-drbd", _refuse_backing_disk_in_use, Action.CREATE_METADATA, Action.CONVERT_METADATA, Action.ATTACH
+    ),
     make_rule("only-unused-volumes", _refuse_deactivating_used_lvs, Action.RELEASE),
     make_rule("peer-has-all", _refuse_lossy_invalidate, Action.DISTRUST),
     make_rule(

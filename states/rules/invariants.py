@@ -34,7 +34,7 @@ from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.model.tickets import may_take_over_by_ticket
 from states.rules import config_safety_rules as config_rules
 from states.rules import disk_safety_rules as disk_rules
-from states.rules import size_rules, stale_copy, ticket_rules, witness_rules
+from states.rules import size_rules, stale_copy, ticket_rules, upgrade_rules, witness_rules
 from states.rules import split_brain_recovery as losses
 from states.rules.fence_running_node import may_fence_running_peer
 from states.rules.guarded_machine import GuardedMachines
@@ -374,6 +374,7 @@ RULES: dict[str, SafetyRule] = {
             *set(Action) - {Action.VERIFY, Action.NOTE_GUARDS},
         ),
         make_rule("one-node-file-system", _refuse_promote_if_peer_mounted, Action.PROMOTE),
+        *upgrade_rules.RULES,
         *disk_rules.RULES,
         *config_rules.RULES,
         *size_rules.RULES,

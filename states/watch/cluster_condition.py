@@ -147,7 +147,7 @@ def when_condition_began(
         if turned < added and now - added <= MAX_BACKDATE_SECONDS:
             return added
         ended = max((started.get(name, -math.inf) for name in new.nodes), default=-math.inf)
-        ended = max(ended, command_ended)
+        ended = max(ended, command_ended, _when_writes_went_on(new, before, picture))
         if turned < ended and now - ended <= MAX_LOOK_DELAY_SECONDS:
             return ended
     signs = [at for name, at in silent.items() if name in new.lost and name not in before.lost]
@@ -159,6 +159,12 @@ def _when_last_address_was_added(new: Condition, picture: ClusterSnapshot) -> fl
     nodes = map(picture.facts.node, new.nodes)
     ages = [node.ended - one.serves_since for node in nodes for one in node.layers if one.serves_since]
     return new.at - max(0.0, min(ages, default=math.inf))
+
+
+def _when_writes_went_on(new: Condition, before: Condition, picture: ClusterSnapshot) -> float:
+    """A Primary that DRBD has frozen goes on as soon as it has recorded that its peer is off."""
+    nodes = [node for node in map(picture.facts.node, new.nodes) if node.off_since and not before.off]
+    return new.at - max(0.0, min((node.ended - node.off_since for node in nodes), default=math.inf))
 
 
 def _when_change_happened(change: UnseenChange, picture: ClusterSnapshot) -> float:

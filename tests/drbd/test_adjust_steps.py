@@ -40,6 +40,7 @@ EIGHT = OutputSections.parse(
     (Path(__file__).parents[2] / "fixtures/captures/drbd-8.4.11/look-healthy.nas01.txt").read_text()
 ).get("show r0")
 ENDS = ((ONE, "10.98.0.11:7789"), (OTHER, "10.98.0.12:7789"))
+VOTER = (THIRD, "10.98.0.13:7789")
 
 
 def changed(facts, node, **changes):
@@ -60,16 +61,20 @@ def shown(facts, node, text):
     ],
 )
 def test_a_difference_names_the_object_that_has_the_option(text, name, place):
-    assert [
-        (one.name, one.place) for one in compare_running_settings(text, ONE, ((name, "77"),), ENDS).differences
-    ] == [(name, place)]
+    found = compare_running_settings(text, ONE, ((name, "77"),), (*ENDS, VOTER) if text is NINE else ENDS)
+    assert [(one.name, one.place) for one in found.differences] == [(name, place)]
+
+
+def test_a_tie_breaker_that_the_definition_lacks_goes_after_the_quorum():
+    found = compare_running_settings(NINE, ONE, (("quorum", "off"),), ENDS)
+    assert [one.place for one in found.differences] == [("resource-options", "r0"), ("del-peer", "r0", "2")]
 
 
 def test_another_spelling_is_no_difference():
-    assert not compare_running_settings(NINE, ONE, (("resync-rate", "100M"),), ENDS).differences
+    assert not compare_running_settings(NINE, ONE, (("resync-rate", "100M"),), (*ENDS, VOTER)).differences
     six = NINE.replace("ipv4 10.98.0.11", "ipv6 [fd00::1]").replace("ipv4 10.98.0.12", "ipv6 [fd00::2]")
     assert not compare_running_settings(
-        six, ONE, (), ((ONE, "[FD00:0::1]:7789"), (OTHER, "[fd00::02]:7789"))
+        six, ONE, (), ((ONE, "[FD00:0::1]:7789"), (OTHER, "[fd00::02]:7789"), VOTER)
     ).differences
 
 

@@ -1,9 +1,9 @@
-"""Three copies that others defined: what recorded nodes of DRBD 9.2.18 said, and what a user is told. They are only
-looked at."""
+"""Three copies that others defined: what recorded nodes of DRBD 9.2.18 said, and what a user is told."""
 
 from __future__ import annotations
 
 import io
+import re
 from pathlib import Path
 
 import pytest
@@ -19,6 +19,7 @@ from orchestrator.render import print_status_and_next_step
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused
 from states.model.state_enums import Direction, Node
+from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.rules.node_reachability import evidence_node_is_running
 
@@ -33,7 +34,7 @@ def cluster():
     )[0]
 
 
-def seen(state):
+def seen(state, dump=None):
     config, nodes = cluster(), []
     for name in NAMES:
         events = RECORDED / state / f"{name}.events2.txt"
@@ -52,7 +53,7 @@ def seen(state):
             "version: 9.2.18 (api:2/proto:118-123)\n"
             "\n"
             "==definitions\n"
-            f"{(RECORDED / 'dump.txt').read_text()}\n"
+            f"{dump or (RECORDED / 'dump.txt').read_text()}\n"
             "\n"
             "==resource r0\n"
             "\n"
@@ -92,7 +93,7 @@ def test_the_worst_link_is_the_state(state, worst, links):
     out = io.StringIO()
     print_status_and_next_step(config, facts, out)
     assert all(name in out.getvalue() for name in NAMES)
-    assert ("it with drbdadm" in out.getvalue()) is (worst != "Primary")
+    assert ("recover-splitbrain r0" in out.getvalue()) is (worst == "SplitBrain")
 
 
 def test_a_node_that_is_off():
@@ -104,8 +105,10 @@ def test_a_node_that_is_off():
     assert evidence_node_is_running(facts, "linux-nas03") == ""
 
 
-def test_nothing_is_changed():
-    config, facts = seen("02-link-nas01-nas02-cut")
+def test_nothing_is_changed_with_another_protocol():
+    dump = (RECORDED / "dump.txt").read_text()
+    config, facts = seen("02-link-nas01-nas02-cut", re.sub(r"protocol\s+C;", "protocol A;", dump))
+    assert "it with drbdadm" in str(next_step(config.build_goal(Direction.UP), facts))
     for direction in Direction:
         refused = build_plan(config.build_goal(direction), facts).refused
         assert isinstance(refused, Refused)

@@ -10,7 +10,7 @@ from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
-from states.machines import degraded, failover, room, tie_breaker, witness
+from states.machines import degraded, failover, room, tie_breaker, upgrade, witness
 from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
@@ -19,7 +19,7 @@ from states.model.state_enums import Direction, DiskContents, DiskState, Layer, 
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
-from states.rules import size_rules, witness_rules
+from states.rules import size_rules, upgrade_rules, witness_rules
 from states.rules.invariants import RULES
 from states.rules.stack_layers import LAYER_RULES
 from tests.goldens.test_situations import planned
@@ -44,8 +44,10 @@ RULES_NEVER_REFUSED |= {"promote-after-return", "one-disk-needs-ticket"}
 RULES_NEVER_REFUSED |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
 # Those about sizes are in tests/sim/test_routine_work.py and tests/states/test_stack_layer_rules.py.
 RULES_NEVER_REFUSED |= {rule.name for rule in size_rules.RULES} | {"all-have-the-disk"}
+RULES_NEVER_REFUSED |= {rule.name for rule in upgrade_rules.RULES}  # tests/sim/test_drbd_9_upgrade.py
 STEPS_NEVER_PLANNED = {
-    *room.ACTIONS,  # the same
+    *upgrade.ACTIONS,  # the same
+    *room.ACTIONS,  # tests/sim/test_routine_work.py
     *(row.step for row in witness.TABLE),  # tests/witness/test_decisions.py
     *(one for one in Action if one.kind.installs or one in (Action.GIVE_TICKET, Action.ASK_POWER)),  # the same
     Action.VERIFY,

@@ -73,8 +73,7 @@ def made(tmp_path_factory):
         started = pair.sh(N1, "systemctl show -p MainPID notes")
         pair.on_nodes = True
         with pair.losing_nothing("on_nodes is switched on"):
-            assert "--apply-config" in pair.up(code=3).err
-            pair.up("--apply-config", timeout=600)
+            pair.up(timeout=600)
         assert pair.sh(N1, "systemctl show -p MainPID notes") == started
         yield pair
 
@@ -165,7 +164,6 @@ def test_both_shut_down_and_both_come_back(pair):
     assert "recovery complete" not in "".join(pair.both("dmesg | grep drbd1").values())
 
 
-@pytest.mark.long
 def later_version(folder):
     """The words that start a copy of this program, which differs in a comment."""
     for package in ("orchestrator", "states"):
@@ -175,6 +173,7 @@ def later_version(folder):
     return "env", f"PYTHONPATH={folder}", sys.executable, "-P", "-m", "orchestrator"
 
 
+@pytest.mark.long
 def test_an_upgrade_and_a_restart_of_the_units_stop_nothing(pair, tmp_path):
     serving = pair.serving()
     started = pair.sh(serving, "systemctl show -p MainPID notes")

@@ -132,3 +132,38 @@ def test_one_node_after_the_other_is_restarted(voted, storage):
         said = voted.run(*words)
         assert said.code == 0, said
     assert voted.image(N1) == voted.image(N2)
+
+
+BY_HAND = """sed -i 's/usage-count yes/usage-count no/' /etc/drbd.d/global_common.conf
+echo 'resource r0 {
+  device /dev/drbd1; disk /dev/ubdb; meta-disk internal;
+  options { quorum majority; on-no-quorum io-error; }
+  disk { c-plan-ahead 0; resync-rate 100M; }
+  net { ping-int 1; ping-timeout 30; }
+  on linux-nas01 { node-id 4; address 10.98.0.11:7789; }
+  on linux-nas02 { node-id 0; address 10.98.0.12:7789; }
+  on linux-nas03 { node-id 1; address 10.98.0.13:7789; }
+  connection-mesh { hosts linux-nas01 linux-nas02 linux-nas03; }
+}' >/etc/drbd.d/r0.res
+drbdadm create-md --force r0; drbdadm up r0"""
+
+
+def test_three_copies_that_were_made_by_hand_are_recovered(voted):
+    """Their numbers are not those that `orchestrate` would give."""
+    nodes = voted.lab.config_path.read_text().partition("[resource.r0]")[0].replace("storage = false", "")
+    voted.at = voted.lab.config_path.with_name("by-hand.toml")
+    voted.at.write_text(
+        f"{nodes}[resource.r0]\nprimaries = 1\n".replace("journal.jsonl", str(voted.folder / "j.jsonl"))
+    )
+    for node in ALL:
+        voted.do(node, BY_HAND)
+    voted.do(N1, "drbdadm wait-connect r0; drbdadm new-current-uuid --clear-bitmap r0; drbdadm primary r0")
+    files = [voted.sh(node, "cat /etc/drbd.d/r0.res") for node in ALL]
+    voted.split()
+    voted.meet()
+    lost, kept = voted.image(N1), voted.image(N2)
+    assert "recover-splitbrain r0" in voted.run("status").out
+    voted.recover(N1, N2)
+    all_have(voted, kept)
+    assert voted.restored(N1, N2) == lost != kept
+    assert [voted.sh(node, "cat /etc/drbd.d/r0.res") for node in ALL] == files

@@ -34,8 +34,9 @@ from orchestrator.supervisor.supervisor import OUTAGE_SECONDS, Supervisor
 from states.model.facts import LayerFact
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
+from states.watch.cluster_condition import condition_of, when_condition_began
 from states.watch.history_periods import start_of_open_outage
-from states.watch.history_records import WRITES_WAITED, SignOfLife
+from states.watch.history_records import WRITES_WAITED, Served, SignOfLife
 from states.watch.incident_words import describe_cause, incident_events, summarize_incident
 from states.watch.incidents import IncidentKind, history_from_records
 from tests.sim.test_service import served
@@ -225,6 +226,25 @@ def test_a_late_look_dates_the_end_by_the_nodes_record_of_its_address(tmp_path):
         late = node.with_layer(evolve(added, serves_since=node.ended - 7))
         (served_again,) = tracker.new_conditions(evolve(seen, facts=seen.facts.with_node(late)), seen.at + 20)
         assert served_again.at == pytest.approx(seen.at + 13)
+
+    served(1, act)
+
+
+def test_a_late_look_dates_the_end_of_a_freeze_by_the_nodes_record_that_its_peer_is_off(tmp_path):
+    async def act(scene):
+        async with recording(scene, tmp_path) as found:
+            before = found.watchman.told.pictures[-1]
+            scene.stack.cut(0)
+            await sleep(60)
+            seen = found.watchman.told.pictures[-1]
+        node = seen.facts.node(OTHER)
+        assert 0 < node.off_since < node.ended
+        old = node.with_layer(evolve(node.layer("address files"), serves_since=0.0))
+        frozen = evolve(condition_of(before, command=False), served=Served.NO, nodes=())
+        late = evolve(seen, facts=seen.facts.with_node(evolve(old, off_since=node.ended - 4)))
+        new = condition_of(late, command=False)
+        began = when_condition_began(new, frozen, late, turned=new.at - 15, started={}, link_timeout=3)
+        assert began == pytest.approx(new.at - 4)
 
     served(1, act)
 

@@ -29,11 +29,13 @@ from fixtures.sim.routine_work import (
     with_keys,
     with_two_disks,
 )
-from fixtures.sim.runs import KILLED, Life, Moment
+from fixtures.sim.runs import KILLED, Life, Moment, Said
 from fixtures.sim.seeds import NAMES
+from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.files import render_resource_file
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction
+from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.drift_remarks import all_drift_remarks
 from states.planning.plan import build_plan
 from tests.sim.test_service import client
@@ -67,6 +69,17 @@ async def refused(scene: Scene, rule: str, words: str) -> None:
 # -- every job -----------------------------------------------------------------------------------------------------------
 
 
+async def up_and_upgrade(scene: Scene, life: Life) -> Said:
+    """The runs of one `up`."""
+    config = scene.world.config
+    goal = config.build_goal(Direction.UP)
+    said = await scene.operator.go(goal, life)
+    while said.code == 0 and (node := next_node_to_upgrade(goal, said.facts)):
+        for one in goals_to_restart_node(config, goal, node, said.facts):
+            said = said if said.code else await scene.operator.go(one, life)
+    return said
+
+
 def carried_out(name: str, generation: DrbdGeneration, life: Life) -> None:
     """The job's first `up` lives that long. The second one has to finish it, and a third one finds nothing to do."""
     job = JOBS[name]
@@ -79,10 +92,9 @@ def carried_out(name: str, generation: DrbdGeneration, life: Life) -> None:
             else:
                 for index in (0, 1):
                     group.start_soon(scene.writer, index, index, 0.5)
-            flags = {"apply_config": name == "new port"}
-            said = await scene.operator.run(life=life, **flags)
+            said = await up_and_upgrade(scene, life)
             assert said.code == (0 if life.ends_at is None else KILLED), said.text
-            said = await scene.operator.run(**flags) if life.killed else said
+            said = await up_and_upgrade(scene, Life()) if life.killed else said
             assert said.code == 0, said.text
             assert job.is_done(scene)
             assert (await scene.up()).sent == ()
@@ -105,7 +117,7 @@ def points_around_steps(name: str, generation: DrbdGeneration) -> list[int]:
     return points
 
 
-@pytest.mark.parametrize(("name", "generation"), list(zip(JOBS, (V9, V84) * 3, strict=True)))
+@pytest.mark.parametrize(("name", "generation"), list(zip(JOBS, (V9, V84, V9, V84, V9, V84, V84), strict=True)))
 def test_a_job_is_done_and_is_finished_by_the_next_up_if_it_is_killed_half_way(name, generation):
     points = points_around_steps(name, generation)
     carried_out(name, generation, Life(points[len(points) // 2]))

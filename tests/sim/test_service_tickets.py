@@ -293,6 +293,8 @@ def test_the_key_is_switched_on_and_off_while_clients_write(seed):
 def test_no_ticket_is_given_before_drbd_runs_with_the_key():
     async def act(scene):
         scene.world.config = with_fencing(scene.world.config)
+        for machine in scene.world.machines:
+            machine.files.write("/etc/drbd.d/r0.res", machine.files.read("/etc/drbd.d/r0.res") + "# a note\n")
         assert (await scene.up()).refused.rule == "config-drift"
         assert not has_ticket(scene, 1), "the Primary could still write alone"
 

@@ -31,7 +31,7 @@ from states.model.state_enums import (
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules import invariants, size_rules, ticket_rules, witness_rules
+from states.rules import invariants, size_rules, ticket_rules, upgrade_rules, witness_rules
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 from tests.states.test_recovery_rules import HANGS, LOSSES
@@ -563,6 +563,7 @@ def test_every_rule_is_asked_about_here() -> None:
     elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
     elsewhere |= {rule.name for rule in size_rules.RULES}  # tests/sim/test_routine_work.py
+    elsewhere |= {rule.name for rule in upgrade_rules.RULES}  # tests/sim/test_drbd_9_upgrade.py
     assert {name for name, *_ in PASSES} | elsewhere == set(RULES)
 
 

@@ -98,7 +98,7 @@ def volumes_and_address_of(host: DefinedHost) -> ResourcePlacement:
     volumes = tuple(
         VolumePlacement(int(one.number), int(one.minor or 0), one.disk, one.metadata) for one in host.volumes
     )
-    return ResourcePlacement(tuple(sorted(volumes, key=lambda one: one.number)), address, port)
+    return ResourcePlacement(tuple(sorted(volumes, key=lambda one: one.number)), address, port, host.node_id)
 
 
 def _split_address_and_port(text: str) -> tuple[str, int]:

@@ -11,7 +11,8 @@ import anyio
 from attrs import Factory, define, evolve, frozen
 
 from orchestrator.config import Config, NodeSection
-from orchestrator.config.own_files import DLM_CONF, OWNABLE_FILES
+from orchestrator.config.own_files import OWNABLE_FILES
+from orchestrator.config.sections import DLM_CONF
 from orchestrator.config.stack_sections import NAME, SHARE, SMB_SPECIAL, SambaSection
 from orchestrator.drbd.adopt.generate_config import quote_toml_key, quote_toml_string
 from orchestrator.drbd.adopt.node_survey import NodeSurvey

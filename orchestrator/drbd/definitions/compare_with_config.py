@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from attrs import frozen
 
 from orchestrator.drbd.definitions import definition_problems
+from orchestrator.drbd.definitions.checksum_line import is_unchanged
 from orchestrator.drbd.definitions.compare_with_kernel import (
     GUARD_OPTIONS,
     replication_addresses,
@@ -30,6 +31,7 @@ from orchestrator.drbd.definitions.parse_dump import (
 )
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
+from states.model.fast_evolve import evolve
 from states.model.resource_on_node import DefinitionFact, Settings
 from states.model.state_enums import Layer
 
@@ -53,6 +55,7 @@ KEYS: dict[Option, str] = {
 """The key of cluster.toml, below [resource.NAME], that sets an option."""
 NUMBERS = frozenset({"ping_timeout", "resync.max_buffers", "resync.c_plan_ahead"})
 TWO_PRIMARIES, SECRET, HASH = ("net", "allow-two-primaries"), ("net", "shared-secret"), ("net", "cram-hmac-alg")
+FENCING_84, FENCING_9 = ("disk", "fencing"), ("net", "fencing")
 ONLY_IF_CONFIGURED = frozenset(
     {SECRET, HASH, ("net", "verify-alg"), ("options", "quorum"), ("options", "on-no-quorum")}
 )
@@ -86,6 +89,13 @@ class DefinitionComparison:
     due: Settings = ()
     wished: Settings = ()
     ends: Settings = ()
+
+
+def with_origin_of_file(read: DefinitionComparison, file: str) -> DefinitionComparison:
+    """Note a file that `orchestrate` wrote for DRBD 8.4, also if drbdadm cannot read it."""
+    if GENERATED_FILE_NOTICE not in file.partition("\n")[0] or "node-id" in file:
+        return read
+    return evolve(read, defined=evolve(read.defined, old=file, written_for_84=True))
 
 
 def compare_definition(
@@ -242,7 +252,22 @@ def _compare_existing_definition(
         return _definition_with_obstacle(Layer.FAILED, same, hindrance)
     remedy = f"{keep}; or run again with --apply-config" if keep else "run again with --apply-config"
     new = wanted.rstrip("\n") if renumbered else apply_option_changes(text, mine.name, tuple(changes))
-    return DefinitionFact(Layer.FAILED, detail, where, remedy=remedy, old=text, new=new)
+    follows = written and is_unchanged(text) and not any(map(_could_cost_data, changes))
+    return DefinitionFact(Layer.FAILED, detail, where, remedy=remedy, old=text, new=new, follows_config=follows)
+
+
+def _could_cost_data(change: OptionChange) -> bool:
+    """It names other disks, or does away with a safeguard. A slip in cluster.toml is enough for that."""
+    kind, name = change.option
+    if kind in ("on", "volume"):
+        return name != "address"
+    if name.startswith("after-sb"):
+        return change.wants != "disconnect"
+    return (
+        not change.wants
+        or (name == "protocol" and change.wants != "C")
+        or (change.option, change.wants) in ((TWO_PRIMARIES, "yes"), (("options", "on-no-quorum"), "suspend-io"))
+    )
 
 
 def _volume_numbers_text(defined: DefinedResource) -> str:
@@ -261,12 +286,13 @@ def _option_changes(
     for option, wants in ours.options.items():
         has = mine.options.get(option, DEFAULTS.get(option, ""))
         if option in named and normalize_option_value(option, has) != normalize_option_value(option, wants):
-            yield OptionChange((), option, mine.options.get(option), wants)
+            new_on_9 = option == FENCING_84 and option not in mine.options and ours.hosts[0].node_id is not None
+            yield OptionChange((), FENCING_9 if new_on_9 else option, mine.options.get(option), wants)
     fences_no_more = (
         FENCE_PATH in mine.options.get(("handlers", "fence-peer"), "")
         and ("handlers", "fence-peer") not in ours.options
     )
-    fencing = {("handlers", "fence-peer"), ("disk", "fencing")} if fences_no_more else set()
+    fencing = {("handlers", "fence-peer"), FENCING_84} if fences_no_more else set()
     for option in sorted((ONLY_IF_CONFIGURED | fencing) if written else fencing):
         if option in mine.options and option not in ours.options:
             yield OptionChange((), option, mine.options[option], None)

@@ -16,7 +16,13 @@ from orchestrator.drbd.definitions.parse_dump import (
 from orchestrator.drbd.definitions.parse_syntax import DrbdConfigSection, parse_drbd_config
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.resource_on_node import Settings
-from states.model.running_config import ADDRESS_SETTING, WRITE_GUARD_SETTINGS, KernelSettings, SettingDifference
+from states.model.running_config import (
+    ADDRESS_SETTING,
+    TIE_BREAKER_SETTING,
+    WRITE_GUARD_SETTINGS,
+    KernelSettings,
+    SettingDifference,
+)
 
 GUARD_OPTIONS = frozenset(option for option in DEFAULTS if option[1] in WRITE_GUARD_SETTINGS)
 OptionSection = tuple[tuple[str, ...], str, DrbdConfigSection]
@@ -130,8 +136,8 @@ def _drbd84_endpoints(resource: DrbdConfigSection) -> tuple[str, ...]:
 def _connections_with_old_address(
     resource: DrbdConfigSection, node: str, ends: dict[str, str]
 ) -> Iterator[SettingDifference]:
-    """Connections that run between other addresses than the definition has. `place`: the words that take such a
-    connection away."""
+    """Connections that run between other addresses than the definition has, or to a tie-breaker that it lacks.
+    `place`: the words that take such a connection away."""
     own = next((name for name in ends if is_same_host_name(name, node)), "")
     others = [name for name in ends if name != own]
     old = _drbd84_endpoints(resource)
@@ -143,6 +149,9 @@ def _connections_with_old_address(
             tuple(_statement_value(path, kind).replace(" ", ":") for kind in ("_this_host", "_remote_host"))
             for path in link.subsections_of_kind("path")
         ]
+        if not peer and _statement_value(link, "bitmap") == "no":
+            name, number = _statement_value(link, "_name"), _statement_value(link, "_peer_node_id")
+            yield SettingDifference(TIE_BREAKER_SETTING, name, "none", ("del-peer", resource.words[1], number), name)
         if peer and len(paths) == 1:
             place = (resource.words[1], _statement_value(link, "_peer_node_id"), *paths[0])
             yield from _endpoint_difference(paths[0], (ends[own], ends[peer]), place, peer)

@@ -35,10 +35,11 @@ def unreadable_config_obstacle(node: str, words: str) -> DefinitionObstacle:
             f"{node} lacks an address that DRBD's configuration gives it: {said}",
             f"on {node}, bring up the network interface that has this address",
         )
+    moved = ". DRBD 9 has `fencing` in the section `net`, and 8.4 in `disk`" if "'fencing'" in said else ""
     return DefinitionObstacle(
         "keep-definition",
         f"drbdadm on {node} cannot read its files: {said}",
-        f"correct them until `drbdadm dump` works on {node}",
+        f"correct them until `drbdadm dump` works on {node}{moved}",
     )
 
 
@@ -59,14 +60,9 @@ def unsupported_layout_obstacle(
     """The definition has something that cluster.toml cannot describe. `ours`: None if only the definition itself is
     judged. `written`: by `orchestrate`, as cluster.toml said."""
     names = [host.name for host in mine.without_tie_breakers.hosts]
-    if len(names) > 2 and not mine.stacked and not written:
-        return DefinitionObstacle(
-            "cannot-describe",
-            f"{mine.name} has {len(names)} nodes: {', '.join(names)}",
-            "change it with drbdadm: `orchestrate` only looks at a resource of more than two nodes that others "
-            "defined, and verifies it",
-        )
-    votes = _tie_breaker_obstacle(node, mine, ours, where)
+    if len(names) > 2 and not mine.stacked and not written and (many := _several_copies_obstacle(mine, ours)):
+        return many
+    votes = _tie_breaker_obstacle(node, mine, None if written else ours, where)
     if votes is not None:
         return votes
     what = _describe_unsupported_layout(mine.without_tie_breakers, ours if ours is None else ours.without_tie_breakers)
@@ -78,11 +74,33 @@ def unsupported_layout_obstacle(
     )
 
 
+def _several_copies_obstacle(mine: DefinedResource, ours: DefinedResource | None) -> DefinitionObstacle | None:
+    """Others have defined more than two copies, and not as `orchestrate` could have."""
+    names = [host.name for host in mine.without_tie_breakers.hosts]
+    seen = f"{mine.name} has {len(names)} nodes: {', '.join(names)}"
+    protocol = mine.options.get(("net", "protocol"), "C")
+    if len(mine.hosts) > 3 or any(len(host.volumes) > 1 for host in mine.hosts) or protocol != "C":
+        return DefinitionObstacle(
+            "cannot-describe",
+            seen,
+            "change it with drbdadm: of more than two copies, `orchestrate` changes only three with one volume and "
+            "protocol C",
+        )
+    if ours is None or {(one.name, one.node_id) for one in mine.hosts} == {
+        (one.name, one.node_id) for one in ours.hosts
+    }:
+        return None
+    return DefinitionObstacle(
+        "cannot-describe",
+        seen,
+        f"write a [node.NAME] for each of them into cluster.toml, and take `disk` out of [resource.{mine.name}]",
+    )
+
+
 def _tie_breaker_obstacle(
     node: str, mine: DefinedResource, ours: DefinedResource | None, where: str
 ) -> DefinitionObstacle | None:
-    """The definition has another tie-breaker than cluster.toml. One that a file of `orchestrate` lacks is added to
-    it."""
+    """The definition has another tie-breaker than cluster.toml. A file of `orchestrate` follows cluster.toml."""
     unknown = [name for name in mine.tie_breaker_names if ours is not None and name not in ours.tie_breaker_names]
     if len(mine.tie_breaker_names) > 1:
         return DefinitionObstacle(

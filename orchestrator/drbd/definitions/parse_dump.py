@@ -27,7 +27,8 @@ RELOCATED_OPTIONS: dict[Option, Option] = {
     ("syncer", "c-min-rate"): ("disk", "c-min-rate"),
     ("net", "fencing"): ("disk", "fencing"),
 }
-"""Options that 8.3 had in another place, and one that 9 has moved. drbd-utils still read the old places."""
+"""Options that 8.3 had in another place, and one that 9 has moved. Each drbdadm reads `fencing` only in its own
+place."""
 
 DEFAULTS: dict[Option, str] = {
     **{("net", name): value for name, value in MUST_MATCH_DEFAULTS.items()},
@@ -67,6 +68,7 @@ class DefinedHost:
     name: str
     addresses: tuple[str, ...]
     volumes: tuple[DefinedVolume, ...]
+    node_id: int | None = None  # only DRBD 9 has one
 
     @property
     def address(self) -> str:
@@ -212,7 +214,10 @@ def _parse_hosts(resource: DrbdConfigSection) -> Iterator[DefinedHost]:
                 for one in link.all_statements()
                 if one.words[:2] == ("host", name)
             ]
-            yield DefinedHost(name, tuple(addresses or paths or [name]), volumes)
+            number = next((one.words[-1] for one in section.statements if one.option_name == "node-id"), "")
+            yield DefinedHost(
+                name, tuple(addresses or paths or [name]), volumes, int(number) if number.isdecimal() else None
+            )
 
 
 def _settings_by_volume(section: DrbdConfigSection) -> dict[str, dict[str, tuple[str, ...]]]:

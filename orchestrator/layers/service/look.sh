@@ -4,12 +4,14 @@ SEALS=/var/lib/orchestrate/sealed
 look_serving() { # the nodes that are known to be off
 	say kernel-locks
 	say off
+	off_since=''
 	for file in /run/orchestrate/off.*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot
 		[ -r "$file" ] && read -r at <"$file" && is_number "$at" || continue
 		if [ "${known:-no}${linked:-no}" = yesyes ] && [ $((${uptime%.*} * 100 - at)) -gt 6000 ]; then # DRBD talks to it: it runs again
 			[ -z "${tidy:-}" ] || rm -f "$file"
-		else printf '%s\n' "${file##*/off.}"; fi
+		else printf '%s\n' "${file##*/off.}"; off_since=$at; fi
 	done
+	[ -z "$off_since" ] || { say off-since; printf '%s\n' "$off_since"; }
 	[ ! -d /etc/orchestrate/node ] || say_fencing # only there DRBD waits for it
 }
 
