@@ -46,11 +46,11 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, last_known_identifiers
-from states.diagnosis import REPAIR_BY_HAND_TEXT, diagnose_without_evidence
+from states.diagnosis import diagnose_without_evidence
 from states.machines.resource import worst_pair
 from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
-from states.model.goal import Goal, GoalReached, Refused, RunLedger
+from states.model.goal import Goal, GoalReached, RunLedger
 from states.model.state_enums import Direction
 from states.planning.split_brain_assessment import (
     SplitBrainAssessment,
@@ -235,10 +235,6 @@ def _read_goal_and_facts(
     for name in names:
         wanted = config.wanted_resource_state(name)
         refused = refuse_unsupported_definition(goal, facts, wanted)
-        if refused is None and wanted.node_pair_links and wanted.as_found:
-            refused = Refused(
-                "cannot-describe", f"recover {name}", f"it has {len(wanted.nodes)} copies", REPAIR_BY_HAND_TEXT
-            )
         if refused is not None:
             raise RefusedError(refused)
     if not every:

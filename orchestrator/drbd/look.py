@@ -210,7 +210,7 @@ def _read_volume_state(
         room=parse_room(sections.get(f"room {label}") or "", shown, place.minor),
         growth=device_growth_from_log(sections.get("grown") or "", place.minor),
     )
-    # `get-gi` prints one line for each peer, without a name, in the order of the peers' numbers
+    # the look has one line for each peer, without a name, in the order of the peers' numbers
     for line, link in enumerate(sorted(side.several_peers, key=lambda link: link.node_id) or side.connections[:1]):
         told = _connection_facts_from_log(
             kernel,

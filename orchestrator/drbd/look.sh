@@ -8,6 +8,11 @@ gi_of_kernel() { # NAME MINOR
 	case $generation$old in 9*) $adm get-gi "$to" ;; *yes) $setup "$2" get-gi ;; *) $setup get-gi "$2" ;; esac
 }
 
+gi_for_each_peer() { # NAME[/VOLUME]: in the order of their numbers. drbdadm would take that of its file
+	case $1 in */*) volume=${1#*/} ;; *) volume=0 ;; esac
+	for copy in $copies; do [ "${copy%%:*}" != "$resource" ] || $setup get-gi "$resource" "${copy##*=}" "$volume"; done
+}
+
 look_resource() { # NAME[/VOLUME] MINOR DISK PORT ZEROS
 	if [ "${1%/*}" != "${resource:-}" ]; then # what its volumes share is read once
 		resource=${1%/*} events='' shown=no settings=''
@@ -31,7 +36,7 @@ look_resource() { # NAME[/VOLUME] MINOR DISK PORT ZEROS
 	esac
 	say disk "$1"
 	if [ $attached = yes ]; then
-		gi=$(gi_of_kernel "$1" "$2" 2>&1)
+		if [ -z "${copies:-}" ]; then gi=$(gi_of_kernel "$1" "$2" 2>&1); else gi=$(gi_for_each_peer "$1" 2>&1); fi
 		printf 'gi %s\n' "$gi"
 	fi
 	kept_as "$1"

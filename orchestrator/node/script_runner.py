@@ -205,7 +205,7 @@ class NodeScriptRunner:
             copies = " ".join(
                 f"{name}:{peer}={self.config.drbd_node_id(name, peer)}"
                 for name in self.config.resource
-                for peer in self.config.storage_nodes
+                for peer in sorted(self.config.storage_nodes, key=partial(self.config.drbd_node_id, name))
                 if peer != node
             )
             peer_id += f"copies={shlex.quote(copies)}; "
