@@ -134,9 +134,14 @@ def test_a_server_with_data_becomes_a_pair_and_lives_for_years(pair):
             renumber(pair)
         with job("a secret and a checksum", pair, writer):
             pair.resource(data_on, size, 'shared_secret = "one more"', 'verify_alg = "md5"')
-            pair.up("--apply-config")
+            pair.up()
             assert all("one more" in said for said in pair.both("drbdsetup show r0").values())
         with job("it is verified", pair, writer):
             said = pair.run("verify", "r0")
             assert said.code == 0, said
-    assert pair.sh(N2, f"sha256sum <{WHERE}/old") == checksum
+        with job("it is backed up", pair, writer):
+            said = pair.run("backup", "r0", "--freeze", "60", "--", "sh", "-c", "sha256sum <old")
+            assert (said.code, said.out) == (0, checksum), said
+        with job("a move, for comparison", pair, writer):
+            assert pair.run("move", "notes").code == 0
+    assert pair.sh(pair.serving(), f"sha256sum <{WHERE}/old") == checksum

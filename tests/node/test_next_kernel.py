@@ -99,3 +99,12 @@ def test_without_a_kernel_in_boot_the_module_on_the_disk_counts(tmp_path: Path) 
     finding = next_kernel_finding(asked(tmp_path, {"proc/drbd": "version: 8.4.11 (api:1)\n"}))
     assert finding is not None
     assert finding.what.endswith("has DRBD 9, but DRBD 8.4 runs")
+
+
+@pytest.mark.parametrize(
+    ("then", "wanted", "problem"), [("9.2.18", True, False), ("9.2.18", False, True), (None, True, True)]
+)
+def test_drbd_9_in_the_next_kernel_is_no_problem_if_cluster_toml_wants_it(then, wanted, problem) -> None:
+    found = next_kernel_finding(NextKernel("fs1", "6.12", then, "6.1", "8.4.11", wants_drbd_9=wanted))
+    assert (found is not None) is problem
+    assert ("drbd_version = 9" in str(found)) is (not wanted)

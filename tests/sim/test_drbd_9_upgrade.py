@@ -14,6 +14,8 @@ from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.routine_work import GFS2_CELL, install_drbd_9, runs_drbd_9
 from fixtures.sim.seeds import NAMES
 from states.model.facts import DrbdGeneration
+from states.model.state_enums import ConnectionState, Direction, DiskState, ReplicationState
+from states.planning.plan import build_plan
 from tests.sim.test_routine_work import judged, on_a_service
 from tests.sim.test_service import client
 
@@ -119,3 +121,26 @@ def test_two_primaries_are_upgraded_together():
         assert (runs_drbd_9(scene), scene.world.drbd.volumes[0].pair.primaries) == (True, 2)
 
     judged(play(1, act, stack_config(), cell_kib=GFS2_CELL, generation=DrbdGeneration.V84))
+
+
+def test_a_primary_with_drbd_9_gets_the_identifier_that_it_did_not_take_when_its_old_peer_left():
+    """The facts are as real kernels had them. The simulator's Primary takes one by itself."""
+
+    async def act(scene):
+        await install_drbd_9(scene)
+        goal = scene.world.config.build_goal(Direction.UP)
+        await scene.operator.run(Direction.DOWN)
+        facts = (await scene.operator.go(goal)).facts
+        for name, changes in (
+            (ONE, {"peer_disk": DiskState.INCONSISTENT, "out_of_sync": 916, "connection": ConnectionState.CONNECTING}),
+            (OTHER, {"disk": DiskState.OUTDATED, "connection": ConnectionState.STAND_ALONE}),
+        ):
+            side = facts.node(name).side("r0").changed(replication=ReplicationState.OFF, **changes)
+            facts = facts.with_node(facts.node(name).with_side("r0", side))
+        plan = build_plan(goal, facts)
+        assert ([item.key for item in plan.items][:2], plan.refused) == (
+            [f"renew-identifier:r0:{ONE}", f"connect:r0:{OTHER}"],
+            None,
+        )
+
+    on_a_service(act)
