@@ -83,7 +83,7 @@ def periods_from_records(records: Iterable[HistoryRecord], now: float) -> list[P
     for place, following in enumerate(watches[1:]):
         if lasts[place].watch in broke_off and ends[place] < following[0].at:
             ends[place] = _conclude_watch(watches[place], ends[place], lasts[place].wait, following[0])
-    return list(_judge_service(_merge_watches(watches, ends, broke_off, now)))
+    return list(_judge_service(_with_outage_of_cut_off_leader(_merge_watches(watches, ends, broke_off, now))))
 
 
 def start_of_open_outage(records: Iterable[HistoryRecord], now: float) -> float | None:
@@ -150,6 +150,20 @@ def _finds_no_answer(found: Condition, serving: Condition) -> bool:
     if found.served is not Served.NO or not serving.nodes or not set(serving.off) <= set(found.lost):
         return False
     return set(serving.nodes) <= set(found.lost) - set(found.off)
+
+
+def _with_outage_of_cut_off_leader(periods: list[Period]) -> list[Period]:
+    """A supervisor whose node has lost its clients' cable sees its service run, and its peer lost although DRBD is
+    connected. If the peer's checks then get no answer, clients have not been served since that loss."""
+    found = list(periods)
+    for place in reversed(range(len(found) - 1)):
+        one, then = found[place], found[place + 1].condition
+        seen = one.condition
+        if seen is None or then is None or seen.served is not Served.YES or one.seconds > BRIDGE_SECONDS:
+            continue
+        if seen.lost and not seen.off and seen.copies is CopiesState.EQUAL and _finds_no_answer(then, seen):
+            found[place] = evolve(one, condition=then)
+    return found
 
 
 def _is_served(period: Period) -> bool:

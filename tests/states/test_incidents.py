@@ -107,6 +107,14 @@ def test_checks_that_get_no_answer_count_more_than_the_view_of_the_node_without_
     assert outages(told(*outside, *inside)) == [(100, 150)]
 
 
+@pytest.mark.parametrize(("cut_at", "outage_from"), [(80, 80), (20, 100)])
+def test_an_outage_begins_when_the_leader_without_its_cable_lost_its_peer(cut_at, outage_from):
+    """The other supervisor leads only later. After a long time without its peer, the leader has not lost its cable."""
+    inside = watch("a", 145, (0, WELL), (cut_at, WELL | {"lost": ("b",)}), on_node=True)
+    outside = watch("b", NOW, (100, STOPPED | {"lost": ("a",)}), (150, ALONE))
+    assert outages(told(*outside, *inside)) == [(outage_from, 150)]
+
+
 def test_a_node_that_is_shut_out_does_not_prolong_the_outage():
     winner = watch("b", NOW, (0, WELL), (100, STOPPED | {"lost": ("a",)}), (150, ALONE | {"off": ("a",)}))
     loser = watch("a", 180, (140, STOPPED | {"lost": ("b",), "off": ()}), on_node=True)
