@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -26,6 +27,8 @@ FAIL_DISK = """
 cd /sys/module/drbd/parameters && echo 2 >fault_devs && echo 100 >fault_rate && echo 48 >enable_faults
 """
 """DRBD's own fault injection: each read and write of minor 1's disk fails, until it lets go of the disk."""
+STATE = "read -r _ v _ </proc/drbd; case $v in 9*) drbdsetup status r0 ;; *) cat /proc/drbd ;; esac"
+WHOLE = re.compile(r"cs:Connected .* ds:UpToDate/UpToDate| disk:UpToDate.* peer-disk:UpToDate", re.DOTALL)
 MEND_DISK = "echo 0 >/sys/module/drbd/parameters/enable_faults"
 
 
@@ -69,13 +72,13 @@ class ServicePair(Cluster):
     def lose_disk(self, node: str) -> None:
         """DRBD there detaches its disk, because it cannot read or write it any more."""
         self.sh(node, FAIL_DISK)
-        self.until(lambda: "ds:Diskless" in self.proc(node), "it lets go of the disk")
+        self.until(
+            lambda: self.sh(node, "drbdadm dstate r0 2>/dev/null").startswith("Diskless"), "it lets go of the disk"
+        )
 
     def whole(self) -> bool:
         """Both nodes have a disk with all the data."""
-        return all(
-            "cs:Connected" in said and "ds:UpToDate/UpToDate" in said for said in self.both("cat /proc/drbd").values()
-        )
+        return all(map(WHOLE.search, self.both(STATE).values()))
 
     def looks_after_itself(self) -> bool:
         """With `on_nodes`: all is well, the other node would take over, and it is the one that leads."""

@@ -5,13 +5,15 @@ What each command said, and the client's longest pause in each job, are printed:
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import pairwise
 
 import pytest
+from attrs import evolve
 
-from fixtures.lab import LabSpec
+from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab.notes import ADDRESS, INSTALL, WHERE, Writer, install, writing
 from tests.lab.cluster import DISK, N1, N2, booted
 from tests.lab.service_pair import MEND_DISK, ServicePair
@@ -27,10 +29,14 @@ ip addr add {ADDRESS}/24 dev vec0 && systemctl start notes && sha256sum <{WHERE}
 """
 
 
-@pytest.fixture
-def pair(tmp_path):
+@pytest.fixture(params=["DRBD 8.4", "DRBD 9"])
+def pair(tmp_path, request):
     """Two servers with a blank logical volume each."""
-    with booted(tmp_path / "lab", LabSpec(nodes=2, disk=160)) as lab:
+    nine = request.param == "DRBD 9"
+    if nine and DRBD_9 not in os.environ:
+        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
+    spec = lab_spec(three=nine, modules=os.environ.get(DRBD_9, ""))
+    with booted(tmp_path / "lab", evolve(spec, nodes=2, disk=160)) as lab:
         made = ServicePair(lab, tmp_path, {f'disk = "{DISK}"': f'disk = "{VOLUME}"'})
         install(lab)
         assert all("made" in said for said in made.both(NEW_SERVER.format(size="48M")).values())
