@@ -480,8 +480,9 @@ class Engine:
 
 DRBDADM_TIMEOUT_TEXT = "did not terminate within"
 """What drbdadm says of a command of its own that took longer than 5 s. On a busy node a look tells what came of it."""
-TRANSIENT_ERROR_CODES = ("(-10)", "(-18)", "(-19)", "(-23)")
-"""State change errors of the kernel that a second try may get past: refused by peer, transient, concurrent, timeout."""
+TRANSIENT_ERROR_CODES = ("(-10)", "(-18)", "(-19)", "(-23)", "(158)")
+"""Errors of the kernel that a new look and a second try may get past: refused by peer, transient, concurrent, timeout,
+and an unknown resource, which the last step of a killed `down` has taken away since the look."""
 
 
 def _is_transient_error(text: str) -> bool:

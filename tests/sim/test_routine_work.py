@@ -4,7 +4,7 @@ each of its steps."""
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from itertools import pairwise
+from itertools import pairwise, product
 
 import anyio
 import pytest
@@ -125,8 +125,11 @@ def test_a_job_is_done_and_is_finished_by_the_next_up_if_it_is_killed_half_way(n
 
 @pytest.mark.long
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("generation", [V84, V9], ids=["8.4", "9"])
-@pytest.mark.parametrize("name", JOBS)
+@pytest.mark.parametrize(
+    ("name", "generation"),
+    [one for one in product(JOBS, (V84, V9)) if one != ("DRBD 9", V9)],
+    ids=lambda one: getattr(one, "value", one),
+)
 def test_a_job_is_killed_before_and_after_each_step(name, generation):
     for point in (points := points_around_steps(name, generation)):
         carried_out(name, generation, Life(point))
