@@ -97,8 +97,9 @@ def test_one_after_the_other_loses_its_power(pair, back):
     with losing_nothing(pair, f"the {back} node is back first") as older:
         newer = other(older)
         pair.lab.power_off(older)
-        with notes.writing(pair.lab, 300):
-            pass
+        pair.until(lambda: pair.serves_alone(newer), "the other node serves", 300)
+        lines = len(pair.written(newer))
+        pair.until(lambda: len(pair.written(newer)) > lines + 5, "it has newer data", 120)
         pair.lab.power_off(newer)
         first = older if back == "older" else newer
         pair.lab.power_on(first)
