@@ -473,7 +473,8 @@ class Supervisor:
         for that."""
         self._doing, confirmed, self._pending = text, self._pending, ()
         if self._picture is not None:
-            waited = any(map(is_outage_alarm, self._verdict.alarms))
+            # a look does not show that checks fail
+            waited = any(map(is_outage_alarm, self._verdict.alarms)) and not self._checker.lasting_failures
             if waited and all(one.runs for one in service_statuses(self._picture.goal, seen)):
                 # the run may still wait for a node that is shutting down, until the outage would count as lasting
                 self.observer.suspend_looks(0)

@@ -73,7 +73,7 @@ def test_status_and_supervise_tell_a_busy_server_from_one_that_hangs(tmp_path, b
 def test_it_moves_if_the_restart_does_not_help(tmp_path):
     async def act(scene, watchman, clients):
         clients.stuck.add(0)
-        await until_answered(scene, 1, 90)
+        await until_answered(scene, 1, 120)  # each of the two faults is found after three rounds, in up to 50 s
         await sleep(60)
         assert (stops(watchman), list(watchman.told.alarms)) == ([ONE, ONE], [])
 
