@@ -24,8 +24,6 @@ unpack_over() { # each file of the upload takes its place in $ON_NODE whole, and
 
 # -- the program ---------------------------------------------------------------------------------------------------------
 
-LEAN='-OO -X no_debug_ranges' # without docstrings and column numbers, the supervisor takes 3 MiB less
-
 copy_program() { # OWNER DIGEST
 	note owner "$1" && rm -f $ON_NODE/program $ON_NODE/settings || return
 	for python in python3 python3.13 python3.12 python3.11 ''; do
@@ -37,9 +35,10 @@ copy_program() { # OWNER DIGEST
 	cat >$PROGRAMS/orchestrate.new <<-END
 	#!/bin/sh
 	# Written by orchestrate up. The lock keeps this version from being removed while it runs.
+	# Without docstrings and column numbers, the supervisor takes 3 MiB less.
 	exec 7<$folder && flock -s 7
 	export PYTHONPATH=$folder
-	[ "\$1 \$2" != 'supervise --standby' ] || exec $python -P $LEAN -m orchestrator "\$@"
+	[ "\$1 \$2" != 'supervise --standby' ] || exec $python -P -OO -X no_debug_ranges -m orchestrator "\$@"
 	exec $python -P -m orchestrator "\$@"
 	END
 	chmod 755 $PROGRAMS/orchestrate.new && env sync -f $PROGRAMS && mv $PROGRAMS/orchestrate.new $PROGRAMS/orchestrate || return
@@ -54,7 +53,7 @@ copy_program() { # OWNER DIGEST
 }
 
 can_import() { # from $folder, with $python. Our cryptography may be compiled for another processor
-	imports() { PYTHONPATH=$folder "$python" -P $LEAN -c 'import orchestrator.cli.supervise, asyncssh' 2>&1; }
+	imports() { PYTHONPATH=$folder "$python" -P -OO -X no_debug_ranges -c 'import orchestrator.cli.supervise, asyncssh' 2>&1; }
 	ours=$(imports) && return
 	rm -rf "$folder"/cryptography*
 	imports >/dev/null && return

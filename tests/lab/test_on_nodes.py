@@ -73,7 +73,7 @@ def made(tmp_path_factory):
         started = pair.sh(N1, "systemctl show -p MainPID notes")
         pair.on_nodes = True
         with pair.losing_nothing("on_nodes is switched on"):
-            pair.up(timeout=600)
+            pair.up("--apply-config", timeout=600)
         assert pair.sh(N1, "systemctl show -p MainPID notes") == started
         yield pair
 
