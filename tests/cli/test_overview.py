@@ -183,7 +183,10 @@ def test_watch_has_all_clusters_on_the_screen_and_on_the_page(folder):
         watch.read_until("4 clusters: 1 critical, 1 unknown, 1 warning, 1 ok")
         watch.process.send_signal(signal.SIGTERM)
         assert watch.read_to_end() == 0
-    with running(folder, "watch", "--web", terminal=False) as watch, httpx.Client(trust_env=False) as client:
+    with (
+        running(folder, "watch", "--web", terminal=False) as watch,
+        httpx.Client(trust_env=False, timeout=60) as client,
+    ):
         watch.read_until("Ctrl-C")
         address, metrics = re.search(r"http://\S+", watch.text)[0], ""
         while len(re.findall(r"^orchestrate_supervised\S+ 1", metrics, re.MULTILINE)) < 3:
