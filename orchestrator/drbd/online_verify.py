@@ -18,6 +18,12 @@ MARK = "orchestrate: drbd {}: verifying"
 """A line that `orchestrate` writes into the kernel log before it starts a verify."""
 SECTORS_PER_BLOCK = 8
 """Sectors of 512 bytes in one of DRBD's blocks."""
+VERIFY_DONE = re.compile(
+    r"Online verify done(?: but (?P<skipped>\d+) (?P<kib>\d+)k blocks skipped)?"
+    r"(?: \(total (?P<seconds>\d+) sec; paused \d+ sec; (?P<rate>\d+) K/sec\))?"
+)
+MOST_SKIPPED = 0.01
+"""Of the device. DRBD 9 skips a block that is being written just then, and all that are left once a disk is lost."""
 
 
 @frozen
@@ -32,6 +38,7 @@ class VerifyLogResult:
     said: str = ""
     step: int = 1
     resumed: bool = False
+    skipped: int = 0  # blocks that DRBD 9 did not compare
 
     @property
     def lists_all_differing_blocks(self) -> bool:
@@ -76,7 +83,10 @@ def parse_verify_result(text: str, resource: str, minor: int | None = None) -> V
     blocks = tuple(
         (at // SECTORS_PER_BLOCK, -(-(at + size) // SECTORS_PER_BLOCK) - at // SECTORS_PER_BLOCK) for at, size in runs
     )
-    finished = any("Online verify done" in line and "skipped" not in line for line in lines)
+    ends = [end for line in lines if (end := VERIFY_DONE.search(line))]
+    skipped_kib = int(ends[-1]["skipped"] or 0) * int(ends[-1]["kib"] or 0) if ends else 0
+    finished = bool(ends) and skipped_kib <= MOST_SKIPPED * int(ends[-1]["seconds"] or 0) * int(ends[-1]["rate"] or 0)
     starts = [int(at) for line in lines for at in re.findall(r"Starting Online Verify from sector (\d+)", line)]
     resumed = finished and any(starts[-1:])
-    return VerifyLogResult(finished and not resumed, count * step, blocks, lines[-1] if lines else "", step, resumed)
+    said = ends[-1].string if ends and not finished else lines[-1] if lines else ""
+    return VerifyLogResult(finished and not resumed, count * step, blocks, said, step, resumed, skipped_kib // 4)

@@ -81,6 +81,10 @@ async def run_online_verify(
             f"{found.compared.said or 'nothing in its kernel log'}\n"
             f"  next: look at `orchestrate status`, then type: orchestrate verify {wanted.name}"
         )
+    if found.compared.skipped:
+        watch.show_message(
+            f"DRBD has skipped {found.compared.skipped} blocks of 4 KiB, as it does for those being written."
+        )
     if not found.compared.blocks:
         volumes = remote.config.resource_placement(wanted.name, found.node).volumes
         for name in wanted.nodes:

@@ -89,7 +89,12 @@ def test_larger_blocks_of_the_bitmap() -> None:
     """DRBD 9.3 counts in the bitmap's blocks, whatever their size."""
     found = parse_verify_result(LOG_9.replace("8 4k blocks", "3 64k blocks").replace("size=64", "size=384"), "r0")
     assert (found.finished, found.blocks, found.lists_all_differing_blocks) == (True, 48, True)
-    assert not parse_verify_result(LOG_9.replace("done (total", "done but 12 4k blocks skipped (total"), "r0").finished
+
+
+@pytest.mark.parametrize(("skipped", "finished"), [(12, True), (5000, False)])
+def test_drbd_9_may_skip_the_few_blocks_that_clients_are_writing(skipped, finished) -> None:
+    found = parse_verify_result(LOG_9.replace("done (total", f"done but {skipped} 4k blocks skipped (total"), "r0")
+    assert (found.finished, found.skipped, "skipped" in found.said) == (finished, skipped, not finished)
 
 
 def test_a_log_that_forgot_says_so() -> None:
