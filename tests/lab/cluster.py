@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 from attrs import define, evolve, field, frozen
 
+from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabError, LabSpec
 from fixtures.lab.system import wait_until
 
@@ -72,6 +73,14 @@ def booted(folder: Path, spec: LabSpec) -> Iterator[Lab]:
         yield made
     finally:
         made.down()
+
+
+def drbd_9_spec() -> LabSpec:
+    """Three nodes with the modules of a DRBD 9."""
+    if DRBD_9 not in os.environ:
+        # no package has these modules, and the project may not carry or build another project's code
+        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
+    return lab_spec(three=True, modules=os.environ[DRBD_9])
 
 
 def first_of(values: Iterable[int], some: int) -> list[Any]:

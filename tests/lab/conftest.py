@@ -3,7 +3,6 @@ reason."""
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -11,9 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabSpec
-from tests.lab.cluster import Cluster, booted
+from tests.lab.cluster import Cluster, booted, drbd_9_spec
 from tests.lab.stack_cluster import SPEC, StackCluster
 
 
@@ -38,9 +36,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
 @pytest.fixture(scope="module")
 def drbd_9(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Three booted nodes with DRBD 9."""
-    if DRBD_9 not in os.environ:
-        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
-    with booted(tmp_path_factory.mktemp("three") / "lab", lab_spec(three=True, modules=os.environ[DRBD_9])) as made:
+    with booted(tmp_path_factory.mktemp("three") / "lab", drbd_9_spec()) as made:
         yield made
 
 

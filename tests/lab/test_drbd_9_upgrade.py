@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from fixtures.conformance.lab_stage import DRBD_9, lab_spec
+from fixtures.conformance.lab_stage import DRBD_9
 from fixtures.lab import notes
-from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.cluster import N1, N2, Cluster, booted, drbd_9_spec
 from tests.lab.service_pair import ServicePair
 from tests.lab.task_page import following
 from tests.lab.three_nodes import digest
@@ -35,9 +35,7 @@ SERVES = "drbdadm wait-connect r0; drbdadm new-current-uuid --clear-bitmap r0; d
 @pytest.fixture
 def lab(tmp_path):
     """Two nodes with 8.4, on the kernel that the modules were built for."""
-    if DRBD_9 not in os.environ:
-        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
-    spec = evolve(lab_spec(three=True, modules=os.environ[DRBD_9]), nodes=2, modules=(), disk=48)
+    spec = evolve(drbd_9_spec(), nodes=2, modules=(), disk=48)
     with pytest.MonkeyPatch.context() as patch:
         patch.delenv("ORCHESTRATE_KERNEL", raising=False)
         with booted(tmp_path / "lab", spec) as made:

@@ -5,7 +5,6 @@ What each command said, and the client's longest pause in each job, are printed:
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import pairwise
@@ -13,9 +12,9 @@ from itertools import pairwise
 import pytest
 from attrs import evolve
 
-from fixtures.conformance.lab_stage import DRBD_9, lab_spec
+from fixtures.lab import LabSpec
 from fixtures.lab.notes import ADDRESS, INSTALL, WHERE, Writer, install, writing
-from tests.lab.cluster import DISK, N1, N2, booted
+from tests.lab.cluster import DISK, N1, N2, booted, drbd_9_spec
 from tests.lab.service_pair import MEND_DISK, ServicePair
 from tests.lab.task_page import following
 
@@ -32,10 +31,7 @@ ip addr add {ADDRESS}/24 dev vec0 && systemctl start notes && sha256sum <{WHERE}
 @pytest.fixture(params=["DRBD 8.4", "DRBD 9"])
 def pair(tmp_path, request):
     """Two servers with a blank logical volume each."""
-    nine = request.param == "DRBD 9"
-    if nine and DRBD_9 not in os.environ:
-        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
-    spec = lab_spec(three=nine, modules=os.environ.get(DRBD_9, ""))
+    spec = drbd_9_spec() if request.param == "DRBD 9" else LabSpec()
     with booted(tmp_path / "lab", evolve(spec, nodes=2, disk=160)) as lab:
         made = ServicePair(lab, tmp_path, {f'disk = "{DISK}"': f'disk = "{VOLUME}"'})
         install(lab)

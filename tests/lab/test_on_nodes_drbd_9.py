@@ -3,16 +3,14 @@ this machine. The longest pause of each event is printed: `pytest -s`."""
 
 from __future__ import annotations
 
-import os
 from contextlib import contextmanager
 
 import pytest
 from attrs import evolve
 
-from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, notes
 from fixtures.lab.config import cluster_toml
-from tests.lab.cluster import N1, N2, booted
+from tests.lab.cluster import N1, N2, booted, drbd_9_spec
 from tests.lab.service_events import no_network, other
 from tests.lab.service_pair import ServicePair
 from tests.lab.test_on_nodes import later_version
@@ -23,9 +21,7 @@ pytestmark = [pytest.mark.long, pytest.mark.full, pytest.mark.timeout(1800)]
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    if DRBD_9 not in os.environ:
-        pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
-    folder, spec = tmp_path_factory.mktemp("voted"), lab_spec(three=True, modules=os.environ[DRBD_9])
+    folder, spec = tmp_path_factory.mktemp("voted"), drbd_9_spec()
     with booted(folder / "lab", evolve(spec, flavour="full", memory=400)) as lab:
         lab.config_path.write_text(cluster_toml(lab.layout, spec))  # DRBD alone, whatever else the nodes have
         made = ServicePair(
