@@ -19,6 +19,7 @@ import pytest
 from attrs import evolve, frozen
 
 from fixtures.sshd import Sshd
+from orchestrator.durable_files import write_atomically
 from orchestrator.node.follow.follower_messages import (
     FollowerMessage,
     FollowerStarted,
@@ -73,6 +74,10 @@ class Place:
             path = self.folder / "bin" / tool
             path.write_text(f"#!/bin/sh\nexec sleep {LASTING}\n")
             path.chmod(0o755)
+
+    def write(self, name: str, text: str) -> None:
+        """The follower reads at any moment, and must not find the file empty or half written."""
+        write_atomically(self.folder / name, text.encode())
 
     def moved(self, command: Command) -> Command:
         """The same command in here."""
@@ -193,17 +198,17 @@ async def test_it_says_what_it_knows_and_then_what_changes(sshd: Sshd, place: Pl
             )
         )
         await heard.until(lambda said: said == NeedsLook("a", "units", "smbd=-"))
-        (place.folder / "lib" / "lease").write_text(f"7 other:2:3 {began.boot_id} {uptime() + 20}\n")
+        place.write("lib/lease", f"7 other:2:3 {began.boot_id} {uptime() + 20}\n")
         await heard.until(lambda said: said == LeaseChanged("a", "other:2:3", 7))
-        (place.folder / "lib" / "lease").write_text("7 - - 0\n")
+        place.write("lib/lease", "7 - - 0\n")
         await heard.until(lambda said: said == LeaseChanged("a", "", 7))
-        (place.folder / "lib" / "maintenance").write_text("until noon\n")
+        place.write("lib/maintenance", "until noon\n")
         await heard.until(lambda said: said == MaintenanceMarkChanged("a", "until noon"))
-        (place.folder / "drbd").write_text(PROC.format(oos=4096))
+        place.write("drbd", PROC.format(oos=4096))
         await heard.until(lambda said: isinstance(said, ProcDrbdLine) and said.text.endswith("oos:4096"))
         unit = place.folder / "cgroup" / "system.slice" / "smbd.service"
         unit.mkdir(parents=True)
-        (unit / "cgroup.procs").write_text("4711\n4712\n")
+        place.write("cgroup/system.slice/smbd.service/cgroup.procs", "4711\n4712\n")
         await heard.until(lambda said: said == NeedsLook("a", "units", "smbd=4711"))
 
 
@@ -211,18 +216,18 @@ async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_not
     sshd: Sshd, place: Place
 ) -> None:
     sign, runs = place.folder / "sign", place.folder / "runs"
-    sign.write_text("mounted *\nwritable\n")
+    place.write("sign", "mounted *\nwritable\n")
     probes = (PeriodicProbe("slow", "sleep 3", 1), PeriodicProbe("files", f"echo >>{runs}; cat {sign}", 1))
     async with transport(sshd) as nodes, following(nodes, place, FollowerSettings("-", 0.2, probes=probes)) as heard:
         await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 mounted * writable"))
         await until(lambda: len(runs.read_text()) >= 3, "it ran again")
-        sign.write_text("gone\n")
+        place.write("sign", "gone\n")
         await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 gone"))
         assert sum(isinstance(said, NeedsLook) and said.text.startswith("files") for said in heard.said) == 2
 
 
 async def test_a_lease_that_has_run_out_is_nobodys(sshd: Sshd, place: Place) -> None:
-    (place.folder / "lib" / "lease").write_text(f"7 other:2:3 {boot_id()} {uptime() + 2}\n")
+    place.write("lib/lease", f"7 other:2:3 {boot_id()} {uptime() + 2}\n")
     async with transport(sshd) as nodes, following(nodes, place) as heard:
         await heard.until(lambda said: said == LeaseChanged("a", "other:2:3", 7))
         await heard.until(lambda said: said == LeaseChanged("a", "", 7))
@@ -293,11 +298,11 @@ async def test_at_rest_it_starts_no_process(sshd: Sshd, tmp_path: Path) -> None:
             return Path(f"/proc/{shell}/stat").read_text().rpartition(")")[2].split()[8]
 
         with anyio.fail_after(20):
-            (place.folder / "lib" / "maintenance").write_text("one\n")
+            place.write("lib/maintenance", "one\n")
             await heard.until(lambda said: said == MaintenanceMarkChanged("a", "one"))
             before = faults()
             for count in range(10):  # each is another sweep at least
-                (place.folder / "lib" / "maintenance").write_text(f"again {count}\n")
+                place.write("lib/maintenance", f"again {count}\n")
                 await heard.until(lambda said, count=count: said == MaintenanceMarkChanged("a", f"again {count}"))  # type: ignore[misc]
         assert faults() == before
 
