@@ -27,7 +27,7 @@ class Command:
 
     `limit` is in seconds and is kept on the far side (`timeout -k 5 LIMIT ...`): an SSH client that goes away does not
     stop what it started. `op_id` names a DESTRUCTIVE command for its claim on the node. `old_node`: its coreutils may
-    be older than 8.5.
+    be older than 8.5. `may_repeat`: it is sent every few seconds, and does no harm if it runs twice.
     """
 
     host: str
@@ -37,6 +37,7 @@ class Command:
     op_id: str | None = None
     stdin: bytes | None = field(default=None, repr=False)
     old_node: bool = False
+    may_repeat: bool = False
 
     def shell_command_line(self) -> str:
         """The far-side command line: bounded, and quoted for a POSIX shell."""

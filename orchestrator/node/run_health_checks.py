@@ -62,7 +62,9 @@ async def run_health_check_round(
 
 
 async def _run_script_for_stdout(remote: NodeScriptRunner, node: str, script: str, limit: float) -> str:
-    outcome = await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, limit))
+    outcome = await remote.transport.run(
+        Command(node, ("sh", "-c", script), CommandEffect.READ, limit, may_repeat=True)
+    )
     return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
 
 

@@ -35,4 +35,5 @@ printf '%s %s %s\\n' "$1" "${uptime%.*}" "$2" 1<>/run/orchestrate/watching.alive
 
 def renew_lock_command(node: str, holder: str, digest: str) -> Command:
     """The command that renews a supervisor's lock on a node. It fails if another supervisor has the lock."""
-    return Command(node, ("sh", "-c", RENEW_SCRIPT, "sign", holder, digest), CommandEffect.IDEMPOTENT, RENEW_SECONDS)
+    argv = ("sh", "-c", RENEW_SCRIPT, "sign", holder, digest)
+    return Command(node, argv, CommandEffect.IDEMPOTENT, RENEW_SECONDS, may_repeat=True)

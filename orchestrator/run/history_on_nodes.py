@@ -88,7 +88,7 @@ async def _run_script(
     stdin: bytes | None = None,
 ) -> bytes:
     argv = ("sh", "-c", script, "history", *words)
-    outcome = await transport.run(Command(node, argv, effect, LIMIT_SECONDS, stdin=stdin))
+    outcome = await transport.run(Command(node, argv, effect, LIMIT_SECONDS, stdin=stdin, may_repeat=stdin is None))
     if not isinstance(outcome, CommandExited) or outcome.code != 0:
         raise NodeHistoryError(str(outcome))
     return outcome.stdout

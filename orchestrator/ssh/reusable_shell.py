@@ -174,21 +174,27 @@ class ReusableShell(CommandSession):
             self.too_long = self.discarding = True
         self.settled.set()
 
-    async def confirm_responsive(self, words: bytes = GREETING) -> bool:
+    async def confirm_responsive(self, words: bytes = GREETING, then: Command | None = None) -> bool:
         """Make sure it listens: True when it answered, False when it is over. At once if it just did."""
         if self._streams is None:
             begin, end = self._words = (secrets.token_hex(16).encode(), secrets.token_hex(16).encode())
             self._streams = (Stream(begin, end), Stream(begin, end))
-            self._write_to_channel(words % begin)
+            self._write_to_channel(words % begin + (b"" if then is None else encode_shell_command(then, end)))
         streams = self._streams
         await self._wait_until(lambda: streams[0].begun and streams[1].begun)
         return not self.has_ended
 
-    def send_command(self, command: Command) -> None:
-        """Send the command. Only after `confirm_responsive`."""
+    async def send_if_responsive(self, command: Command) -> bool:
+        """Send the command once the shell has answered. One that may be repeated leaves together with the greeting,
+        which saves a round trip, and counts as sent only when the shell has answered."""
+        at_once = command.may_repeat and self._streams is None
+        if not await self.confirm_responsive(then=command if at_once else None):
+            return False
         self.sent = True
         self._changing = command.effect is not CommandEffect.READ
-        self._write_to_channel(encode_shell_command(command, self._words[1]))
+        if not at_once:
+            self._write_to_channel(encode_shell_command(command, self._words[1]))
+        return True
 
     async def wait_until_finished(self) -> None:
         """Wait until the command or the shell has ended, or has printed too much."""

@@ -90,8 +90,7 @@ class ReusableShellSlot:
     async def _run_in_shell(self, shell: ReusableShell, command: Command) -> Outcome | None:
         try:
             with anyio.move_on_after(self._timing.session) as scope:
-                if await shell.confirm_responsive():
-                    shell.send_command(command)
+                if await shell.send_if_responsive(command):
                     limit = command.limit + 5 + self._timing.answer  # `timeout -k 5` ends it on the node first
                     scope.deadline = anyio.current_time() + limit
                     await shell.wait_until_finished()

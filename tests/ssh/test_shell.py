@@ -276,6 +276,19 @@ async def test_a_stopped_shell_costs_no_command(new_sshd: NewSshd) -> None:
         assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
 
 
+async def test_a_command_that_may_repeat_runs_once_and_gets_past_a_stopped_shell(
+    new_sshd: NewSshd, tmp_path: Path
+) -> None:
+    server, count = new_sshd(), tmp_path / "count"
+    command = evolve(sh(f"echo x >>{count}; echo next", CommandEffect.IDEMPOTENT), may_repeat=True)
+    async with transport(server, evolve(PATIENT, session=2)) as nodes:
+        for _ in range(3):
+            assert await nodes.run(command) == NEXT
+        assert (count.read_text(), sessions(server)) == ("x\n" * 3, 1)
+        stand_still((await feeders(server))[0])
+        assert await nodes.run(command) == NEXT
+
+
 async def test_no_news_in_time(new_sshd: NewSshd) -> None:
     server = new_sshd()
     async with transport(server, evolve(QUICK, answer=0.1)) as nodes:
