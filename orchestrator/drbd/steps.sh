@@ -334,8 +334,10 @@ fence_lost() { # NODE NAME ADDRESS...: another one, which served and is lost. If
 	# that this node does not get: it has to know that its own data is old, and nobody is switched off
 	lost=$1 of=$2; shift 2
 	[ $# = 0 ] || have ping || { printf 'ping is not installed here, so it cannot be tested whether %s still answers clients at %s\n' "$lost" "$*"; return 76; }
+	linger=1 # a node that DRBD freezes confirms nothing, so a late answer costs no data. Only newer iputils take a fraction (ping(8))
+	[ -z "${fence_as:-}" ] || [ $# = 0 ] || case $(ping -V 2>&1) in *"iputils 20"*) linger=0.1 ;; esac
 	for address; do
-		ping -q -c 1 -W 1 "$address" >/dev/null 2>&1 || continue
+		ping -q -c 1 -W $linger "$address" >/dev/null 2>&1 || continue
 		$adm outdate "$of"
 		printf '%s still answers clients at %s\n' "$lost" "$address"
 		return 76

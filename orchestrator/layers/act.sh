@@ -20,7 +20,9 @@ await() { # SECONDS COMMAND...: until it succeeds
 ticks() { now; tick=$((${uptime%.*} * 100 + 1${uptime#*.} - 100)); } # hundredths of a second since boot; 08 would be no number
 
 service() { # start|stop UNIT
-	systemctl "$1" "$2" && return
+	# During a hand-over systemd has a stop job for the unit already, and that job waits for the hand-over.
+	if [ "$1" = stop ] && [ -e /run/orchestrate/leaving ]; then systemctl --job-mode=ignore-dependencies stop "$2"
+	else systemctl "$1" "$2"; fi && return
 	code=$?
 	systemctl status --no-pager -n 15 "$2" 2>&1
 	return $code
@@ -33,6 +35,7 @@ detached() { # SECONDS COMMAND...: what may hang in the kernel gets no file of o
 	words=/run/orchestrate.$$.words code=/run/orchestrate.$$.code
 	[ ! -e $code ] || rm -f $code
 	("$@" >$words 2>&1 </dev/null; echo $? >$code) >/dev/null 2>&1 </dev/null &
+	for nap in ${first_naps:-}; do [ -s $code ] || sleep "$nap"; done
 	await "$limit" test -s $code || { printf '%s has not ended after %s s: something below it hangs\n' "$*" "$limit"; return 1; }
 	copy $words
 	read -r done_code <$code

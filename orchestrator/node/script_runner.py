@@ -112,9 +112,9 @@ class NodeReply:
 
 
 class LookAfterSteps(Protocol):
-    """Looks at a node after steps, for several calls of `run_steps` at once."""
+    """Looks at a node in a round trip of its own, after steps have ended with these results."""
 
-    async def __call__(self, node: str, *, connected: bool) -> NodeReply:
+    async def __call__(self, node: str, results: tuple[StepResult, ...], *, connected: bool) -> NodeReply:
         """See NodeScriptRunner.look_after_steps."""
         ...
 
@@ -365,7 +365,7 @@ class NodeScriptRunner:
         )
         if look is None or answer.epoch is None or answer.held is not None:
             return answer
-        return evolve(await look(node, connected=connected), results=answer.results)
+        return evolve(await look(node, answer.results, connected=connected), results=answer.results)
 
     async def _upload_files(self, step: Step, sender: StepContext) -> None:
         """The step says what is wrong with an upload that has failed. Raises StepFailedError."""

@@ -62,7 +62,7 @@ from states.model.per_volume_facts import has_unread_identifiers
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 from states.planning.decide import decide
-from states.planning.follow_up_steps import batch_follow_up_steps
+from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_steps, prepare_promotion
 from states.planning.node_record_steps import pending_record_steps
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
@@ -105,6 +105,7 @@ class Engine:
     _sends: dict[str, int] = field(factory=dict)
     _wait: CurrentWait | None = None
     _doubt: str = ""
+    _promotions: list[PreparedPromotion] = field(factory=list)
     _tenure: LeaseHolder = field(init=False)
     _executor: StepExecutor = field(init=False)
     _narrator: MoveTracker = field(init=False)
@@ -178,6 +179,7 @@ class Engine:
         group.start_soon(self._tenure.renew_forever, group)
         while True:
             streams.start_following(self._sight.nodes_with_event_stream)
+            self._start_promotions(group, send)
             decision = self._decide_with_deadline()
             self._narrator.update_state_machines(self.facts, self.ledger)
             # who is lost later may have gone on alone before
@@ -282,13 +284,14 @@ class Engine:
         if old:
             decision = FreshFactsNeeded(old, "what was seen is too old to act on")
         if isinstance(decision, ReadySteps):
-            decision = batch_follow_up_steps(RunState(self.goal, self.facts, self.ledger), decision)
+            run = RunState(self.goal, self.facts, self.ledger)
+            decision = batch_follow_up_steps(run, decision)
             for node in self.remote.config.node_names:
                 batch = tuple(step for step in decision.steps if step.node == node)
                 for lane in dict.fromkeys(step.execution_lane for step in batch):
                     steps = tuple(step for step in batch if step.execution_lane == lane)
                     self._mark_steps_in_flight(steps)
-                    group.start_soon(self._send_batch, steps, send)
+                    group.start_soon(self._send_batch, steps, send, prepare_promotion(run, steps))
                 # the other node has nothing to do: let it be read meanwhile, if something of it is unknown
                 if not batch:
                     self._look_if_idle_and_unknown(node, group, send)
@@ -298,6 +301,15 @@ class Engine:
         if isinstance(decision, Waiting) and decision.event == "answers":
             for node in self.remote.config.node_names:
                 self._look_if_idle_and_unknown(node, group, send)
+
+    def _start_promotions(self, group: TaskGroup, send: Inbox) -> None:
+        """Clients wait, so this comes before the look at the node that has let go."""
+        while self._promotions:
+            promotion = self._promotions.pop()
+            first = promotion.steps[0]
+            if not self.ledger.is_busy(first.resource, first.node):
+                self._mark_steps_in_flight(promotion.steps)
+                group.start_soon(self._send_batch, promotion.steps, send, None, promotion.facts)
 
     def _look_if_idle_and_unknown(self, node: str, group: TaskGroup, send: Inbox) -> None:
         """Look at a node that has nothing to do, if something of it is unknown or is just changing."""
@@ -321,14 +333,21 @@ class Engine:
             archives=self.ledger.archives_valid_after(batch),
         )
 
-    async def _send_batch(self, batch: tuple[Step, ...], send: Inbox) -> None:
+    async def _send_batch(
+        self,
+        batch: tuple[Step, ...],
+        send: Inbox,
+        then: PreparedPromotion | None,
+        expected: ClusterFacts | None = None,
+    ) -> None:
+        """`then`: what is sent if all of the batch succeeds. `expected`: the facts of a batch that was prepared."""
         node, asked = batch[0].node, anyio.current_time()
         try:
             if batch[0].do is Action.SAVE:
                 send.send_nowait(await self._save_victim_changes(batch[0]))
                 return
             sender = StepContext(
-                self.remote.config, self.facts, self._sight.firewalls.get(node, ""), self._sight.authkey
+                self.remote.config, expected or self.facts, self._sight.firewalls.get(node, ""), self._sight.authkey
             )
             sent = await self._executor.send_steps(
                 batch,
@@ -336,7 +355,8 @@ class Engine:
                 self.ledger,
                 self._tenure.epochs[node],
                 self.watch.on_step_sent,
-                lambda: send.send_nowait(StepsEnded(batch)),
+                lambda succeeded: send.send_nowait(StepsEnded(batch, then if succeeded else None)),
+                answer_before_look=then is not None,
             )
             send.send_nowait(StepResultsReturned(sent, asked))
         except OrchestrateError as error:
@@ -423,6 +443,7 @@ class Engine:
             self._check_lease_and_store_look(message.answer, message.asked_at)
         elif isinstance(message, StepsEnded):
             self.ledger = evolve(self.ledger, ended=self.ledger.ended | {step.key for step in message.steps})
+            self._promotions += [] if message.promotion is None else [message.promotion]
         elif isinstance(message, StepResultsReturned):
             self._handle_step_results(message.sent, message.asked_at)
         elif isinstance(message, VictimChangesSaved):

@@ -10,6 +10,7 @@ from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.script_runner import NodeReply
 from orchestrator.run.step_executor import BatchResult
 from states.model.goal import Step
+from states.planning.follow_up_steps import PreparedPromotion
 
 
 @frozen
@@ -22,9 +23,10 @@ class LookReturned:
 
 @frozen
 class StepsEnded:
-    """Steps have come to their end, and their node is being looked at."""
+    """Steps have come to their end, and their node is being looked at. `promotion`: may be sent now."""
 
     steps: tuple[Step, ...]
+    promotion: PreparedPromotion | None
 
 
 @frozen

@@ -10,7 +10,7 @@ from attrs import frozen
 
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.layers.step_context import StepContext
-from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, StepResult
 from orchestrator.run.coalesced_node_probes import SharedLooks
 from orchestrator.run.journal import Journal
 from states.model.facts import ClusterFacts
@@ -62,10 +62,12 @@ class StepExecutor:
         ledger: RunLedger,
         epoch: int,
         narrate: Callable[[Step], None],
-        ended: Callable[[], None] = lambda: None,
+        ended: Callable[[bool], None] = lambda _: None,
+        *,
+        answer_before_look: bool = False,
     ) -> BatchResult:
-        """Carry out steps of one node, in order, in one round trip. `ended` is called if they have come to their end
-        and the node is still to be looked at. Raises RefusedError and JournalError before sending."""
+        """Carry out steps of one node, in order, in one round trip. `ended` is told whether all have succeeded, if
+        they have come to their end and the node is still to be looked at. Raises RefusedError and JournalError before sending."""
         node = steps[0].node
         facts, stack = sender.facts, self._goal.stack
         for step in steps:
@@ -77,17 +79,18 @@ class StepExecutor:
         for step in steps:
             narrate(step)
 
-        async def shared_look_after_steps(node: str, *, connected: bool) -> NodeReply:
-            ended()
+        async def shared_look_after_steps(node: str, results: tuple[StepResult, ...], *, connected: bool) -> NodeReply:
+            ended([one.code for one in results] == [0] * len(steps))
             return await self._looks.await_fresh_look(node, connected=connected)
 
+        apart = answer_before_look or len(self._goal.resources) > MAX_RESOURCES_WITH_OWN_LOOK
         answer = await self._remote.run_steps(
             node,
             named,
             sender,
             self._holder,
             epoch,
-            shared_look_after_steps if len(self._goal.resources) > MAX_RESOURCES_WITH_OWN_LOOK else None,
+            shared_look_after_steps if apart else None,
         )
         self._journal.write(*(self._outcome_record(step, op, answer) for step, op in named))
         return BatchResult(node, steps, answer)

@@ -119,15 +119,15 @@ async def run_repair(
         leave_within=RELEASE_TIMEOUT_SECONDS,
         unseen=unseen,
     )
-    said = "broken off, because a node was lost"
+    begun = {"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)}
+    end, said = RepairEnding.DONE, "broken off, because a node was lost"
     try:
         with scope or anyio.CancelScope():
-            reached = await engine.run(
-                {"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)}
-            )
+            reached = await engine.run({**begun, "hands_over": True} if repair.hands_over else begun)
             said = "; ".join(reached.warnings)
     except LeaseHeldError as error:
-        return RepairResult(RepairEnding.YIELDED, str(error), repair_step_keys_and_targets(tuple(watch.steps)))
+        end, said = RepairEnding.YIELDED, str(error)
     except OrchestrateError as error:
-        return RepairResult(RepairEnding.FAILED, str(error), repair_step_keys_and_targets(tuple(watch.steps)))
-    return RepairResult(RepairEnding.DONE, said, repair_step_keys_and_targets(tuple(watch.steps)))
+        has_left = repair.hands_over and not all(node.reachable for node in engine.facts.nodes)
+        end, said = RepairEnding.DONE if has_left else RepairEnding.FAILED, str(error)
+    return RepairResult(end, said, repair_step_keys_and_targets(tuple(watch.steps)))

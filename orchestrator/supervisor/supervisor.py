@@ -463,7 +463,7 @@ class Supervisor:
             unseen,
             self._scope,
         )
-        self._record_repair_result(came)
+        self._record_repair_result(repair, came)
         self.observer.suspend_looks(0)
         self.observer.request_look()  # what came of it is seen, not said
         self._news.set()
@@ -487,10 +487,10 @@ class Supervisor:
                 evolve(self._picture, facts=facts), confirmed, hazy=self._may_alarm_be_premature(facts)
             )
 
-    def _record_repair_result(self, came: RepairResult) -> None:
+    def _record_repair_result(self, repair: PlannedRepair, came: RepairResult) -> None:
         now = self._steady_epoch_seconds()
         self._repairing, self._doing, self._ended_at = None, "", anyio.current_time()
-        self.history = self.history.with_steps_sent(came.sent, now)
+        self.history = self.history.with_steps_sent(() if repair.hands_over else came.sent, now)
         self._write_journal(kind="repaired", end=came.end.value, said=came.said, sent=[key for key, _ in came.sent])
         if came.end is RepairEnding.YIELDED:
             self._not_before = now + AFTER_COMMAND_SECONDS
@@ -556,6 +556,7 @@ def repair_history_from_journal(past: Iterable[Record], now: float, limit: int, 
         for record in past
         if record["kind"] == "outcome" and step_had_no_effect(record["key"], record.get("code", 0))
     }
+    hand_overs = {record["run"] for record in past if record["kind"] == "repair" and record.get("hands_over")}
     tried: list[RepairAttempt] = []
     for record in past:
         if record["kind"] == "run" and is_supervisor_holder(record.get("holder", "")):
@@ -565,6 +566,7 @@ def repair_history_from_journal(past: Iterable[Record], now: float, limit: int, 
         elif (
             record["kind"] == "intent"
             and record["run"] in runs
+            and record["run"] not in hand_overs
             and record.get("op") not in nothing
             and abs(now - record["at"]) < window
         ):

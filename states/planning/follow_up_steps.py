@@ -1,12 +1,40 @@
-"""Sends the steps of a move or take-over to a node at one go, so that clients wait for less time."""
+"""Plans the steps of a move or take-over ahead, so that clients do not wait for the looks between them."""
 
 from __future__ import annotations
 
+from attrs import frozen
+
+from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import ReadySteps, RunState, Step
 from states.model.profiles import LayerStack
+from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_step
+
+
+@frozen
+class PreparedPromotion:
+    """The steps with which the other node starts a service. `facts`: those that are expected when they are sent."""
+
+    steps: tuple[Step, ...]
+    facts: ClusterFacts
+
+
+def prepare_promotion(run: RunState, steps: tuple[Step, ...]) -> PreparedPromotion | None:
+    """What may be sent as soon as all these steps of one node have succeeded, if they end with a demotion. The
+    promotion asks DRBD on its own node whether the pair is whole and has no Primary."""
+    stack, last = run.goal.stack, steps[-1]
+    if stack is None or not stack.profile.fails_over or last.do is not Action.DEMOTE:
+        return None
+    facts = run.facts
+    for step in steps:
+        facts = facts_after_step(facts, step, run.goal.resources.find(step.resource), stack)
+    answer = decide(run.goal, facts, run.ledger)
+    for step in answer.steps if isinstance(answer, ReadySteps) else ():
+        if step.do is Action.PROMOTE and step.resource == last.resource and step.node != last.node:
+            return PreparedPromotion(batch_follow_up_steps(evolve(run, facts=facts), ReadySteps((step,))).steps, facts)
+    return None
 
 
 def batch_follow_up_steps(run: RunState, found: ReadySteps) -> ReadySteps:

@@ -73,11 +73,13 @@ class RepairPolicies:
 
 @frozen
 class PlannedRepair:
-    """A run to make. `machines`: those its first steps are for; `why` names the steps, for people."""
+    """A run to make. `machines`: those its first steps are for; `why` names the steps, for people. `hands_over`:
+    a node is shutting down. People want that, so the steps do not count as attempts at a repair."""
 
     goal: Goal
     machines: tuple[str, ...]
     why: str
+    hands_over: bool = False
 
 
 @frozen
@@ -115,6 +117,8 @@ def decide_alarms_and_repair(
     mine = _AutoRepairPlanner(policies, goal, facts, ledger, history, now, kept)
     history = mine.plan_service_repairs(failing)
     verdict = _decide_whether_to_repair_now(mine, mine.decide_allowed_steps(), history, now, busy)
+    if verdict.repair is not None and any(node.leaving for node in facts.nodes):
+        verdict = evolve(verdict, repair=evolve(verdict.repair, hands_over=True))
     off = _resources_and_layers_by_policy(policies, goal, OFF)
     kept |= {node.name for node in facts.nodes if node.leaving}  # if it does not come back, that is an alarm
     alarms = (

@@ -121,6 +121,7 @@ def test_every_row_of_the_tie_breaker_the_failover_and_a_lone_side_is_in_a_plan(
     rows = (*tie_breaker.TABLE, *failover.TABLE, *degraded.TABLE)
     assert {row for row in rows if row not in taken and row.event not in awaited} == {
         failover.ASK_POWER,
+        failover.LET_GO,
         failover.HAND_OVER,  # tests/states/test_on_nodes.py
     }
 

@@ -3,6 +3,8 @@ promised is lost."""
 
 from __future__ import annotations
 
+from unittest import mock
+
 import anyio
 import pytest
 
@@ -13,6 +15,7 @@ from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.runs import Life
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
+from orchestrator.node.script_runner import NodeScriptRunner
 
 ONE, OTHER = NAMES
 STARTS = (f"mount {WHERE}", *(f"start {unit}" for unit in UNITS), "address add")
@@ -89,6 +92,30 @@ def test_a_move_stops_it_here_and_starts_it_there(seed):
 
     _, gaps = served(seed, act)
     assert max(gaps) < 10
+
+
+@pytest.mark.parametrize("held", [False, True])
+def test_the_other_node_is_promoted_before_the_look_only_if_all_stops_have_succeeded(held):
+    async def act(scene):
+        look, sent = NodeScriptRunner.look_after_steps, []
+
+        async def slow_look(*words, **more):
+            await sleep(8)
+            sent.extend(on(scene, OTHER, since))
+            return await look(*words, **more)
+
+        if held:
+            scene.stack.people[0] = f"/proc/1/cwd {WHERE}/letters\n"
+            scene.world.machines[0].files.live |= {
+                "/proc/1/cgroup": lambda: "0::/user.slice/",
+                "/proc/1/comm": lambda: "sh\n",
+            }
+        since = len(scene.stack.log)
+        with mock.patch.object(NodeScriptRunner, "look_after_steps", slow_look):
+            said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
+        assert (said.code, sent) == ((4, []) if held else (0, ["drbdadm primary r0", *STARTS]))
+
+    served(1, act)
 
 
 @pytest.mark.parametrize("moment", range(4, POINTS, 15))

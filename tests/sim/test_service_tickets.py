@@ -14,6 +14,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
+from orchestrator.run.journal import read_records
+from orchestrator.supervisor.supervisor import repair_history_from_journal
 from states.model.state_enums import Direction, DiskState
 from tests.sim.test_service import STOPS, on, served
 from tests.sim.test_service_supervised import supervised, until_answered
@@ -261,7 +263,10 @@ def test_a_reboot_fences_no_node(tmp_path, seed, leaving):
         assert (scene.stack.answering, shots(scene)) == ([staying], [])
         assert not [key for key in watchman.sent() if key.startswith("fence-peer")]
         assert not [line for line in scene.world.machines[staying].kernel_log if "asks to fence" in line]
-        assert not [line for line in watchman.told.lines if line.endswith("critical")]
+        assert not [line for line in watchman.told.lines if line.endswith("critical") or "repair-failed" in line]
+        past = list(read_records(watchman.journal))
+        assert not [one for one in repair_history_from_journal(past, past[-1]["at"], 3, 600).tried if "stop" in one.key]
+        assert (f"demote:r0:{NAMES[0]}" in watchman.sent()) is (leaving == 0)
         assert (await scene.up()).sent == (), "the hand-over starts at a boot"
 
     gaps = ticketed(tmp_path, act, seed)
@@ -306,7 +311,7 @@ def test_another_supervisor_finishes_the_take_over_of_one_that_was_killed(tmp_pa
     async def act(scene, watchman):
         scene.stack.cut(0)
         await until(15, watchman.sent)
-        await sleep(seed + random.Random(seed).random())
+        await sleep((seed + random.Random(seed).random()) / 2)
         assert scene.stack.answering == [], "the take-over is over"
         watchman.kill()
         async with another_supervisor(scene, tmp_path / "other") as other:

@@ -169,12 +169,27 @@ def stopped(facts):
 
 def test_the_other_node_is_promoted_when_the_leaving_one_has_let_go():
     leaving = stopped(changed(with_tickets(SERVING), ONE, leaving=True))
-    assert repaired(leaving)[0] == []
+    assert repaired(leaving)[0][:2] == [f"demote:r0:{ONE}", f"promote:r0:{OTHER}"]
     demoted = changed(changed(leaving, ONE, {"role": Role.SECONDARY}), OTHER, {"peer_role": Role.SECONDARY})
     steps = repaired(demoted)[0]
     assert steps[0] == f"promote:r0:{OTHER}"
     assert len(steps) > 2
     assert all(step.endswith(OTHER) for step in steps)
+
+
+def test_a_supervisor_moves_the_service_of_a_node_that_shuts_down():
+    leaving = changed(with_tickets(SERVING), ONE, leaving=True)
+    steps = repaired(leaving)[0]
+    assert [key.partition(":")[0] for key in steps if key.endswith(ONE)] == [*["stop-layer"] * 3, "demote"]
+    assert steps[4] == f"promote:r0:{OTHER}"
+
+
+@pytest.mark.parametrize(
+    ("side", "node"), [({"disk": DiskState.INCONSISTENT}, {}), ({}, {"leaving": True}), ({}, {"maintenance": "fans"})]
+)
+def test_a_supervisor_stops_nothing_for_a_node_that_cannot_take_over(side, node):
+    leaving = changed(changed(with_tickets(SERVING), ONE, leaving=True), OTHER, side, **node)
+    assert not [key for key in repaired(leaving)[0] if key.startswith(("stop-layer", "demote"))]
 
 
 def test_up_starts_nothing_while_a_node_shuts_down():

@@ -1,4 +1,5 @@
 # Starting and stopping the layers of a service. After node/lease.sh and layers/act.sh. The looks say what came of it.
+first_naps='0.02 0.02 0.02 0.02 0.02' # of `detached`: clients wait for a mount, which mostly takes no longer
 run_again() { for name; do rm -f "/run/orchestrate/off.$name"; done; } # NODE...: they are not off any more
 make_file_system() { # MINOR TYPE: only over nothing
 	at_primary "$1" || return

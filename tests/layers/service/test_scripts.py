@@ -261,3 +261,18 @@ def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_servic
 def test_a_node_without_the_program_ip_does_not_have_the_address(tmp_path, shell):
     """Each shell has words of its own for a program that is missing, and they were taken for an address."""
     assert "address " not in run(shutil.which(shell), "-c", f"{SCRIPT}\nPATH={tmp_path}; look_address {ADDRESS} -")
+
+
+@pytest.mark.parametrize(
+    ("step", "version", "seconds"),
+    [
+        ("fence_silent", "ping from iputils 20221126", "0.1"),
+        ("fence_silent", "ping utility, iputils-s20180629", "1"),  # it would take 0.1 for 0, and wait for ever
+        ("fence_lost", "ping from iputils 20221126", "1"),
+    ],
+)
+def test_only_the_address_of_a_node_that_drbd_freezes_is_asked_briefly(tmp_path, step, version, seconds):
+    script = SCRIPT.replace("/usr/local/sbin/orchestrate-fence", "echo fenced")
+    ping = f'ping() {{ if [ "$1" = -V ]; then echo "{version}"; else echo "$*" >{tmp_path}/sent; false; fi; }}'
+    assert run("sh", "-c", f"{script}\n{ping}; {step} nas01 r0 192.0.2.50").startswith("fenced")
+    assert f" -W {seconds} " in (tmp_path / "sent").read_text()
