@@ -8,56 +8,65 @@ lose a confirmed line.
 
 from __future__ import annotations
 
-import statistics
+import os
 import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from statistics import median
 
 import click
+from attrs import evolve
 
-from fixtures.lab import Lab, LabSpec
+from fixtures.lab import Lab, LabSpec, notes
 from fixtures.lab.config import cluster_toml
+from orchestrator.supervisor.observe.observer import CALM_SECONDS
 from tests.bench.rounds import ORCHESTRATE, PACEMAKER, median_and_range
 from tests.lab.bare_service import BareService
-from tests.lab.cluster import N1, N2
+from tests.lab.cluster import DRBD_9, N1, N2, drbd_9_spec
 from tests.lab.pacemaker_service import PacemakerService
 from tests.lab.power_switch import FENCE, INSTALL, power_switch
-from tests.lab.service_events import EVENTS, Event, Product, happen, mend
+from tests.lab.service_events import EVENTS, Event, Product, happen, mend, no_network
 from tests.lab.service_pair import ServicePair
 
 FLOOR = "the floor"
 GOAL_RATIO, GOAL_MIB, GOAL_CORE_PERCENT = 1.2, 60, 1.0
 REST_SECONDS = 60
+CONNECT_SECONDS = 0.1
+"""Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""
+Pauses = dict[tuple[str, str], list[float]]
+"""Seconds, by event and program."""
 MOVE, REBOOT = "planned move", "reboot"
 
 
 def reboot(product: Product, node: str) -> None:
-    """The script has no unit that stops at a shutdown, so its floor is that of a move."""
-    if product.name == FLOOR:
-        product.pair.sh(node, "sh /root/bare stop")
-    else:
-        product.pair.lab.reboot(node)
-        product.pair.sh(node, product.back)
+    if isinstance(product.pair, BareService):
+        product.pair.stop_at_shutdown(node)
+    product.pair.lab.reboot(node)
+    product.pair.sh(node, product.back)
 
 
 PLAYED = (*(one for one in EVENTS if one.moves), Event(REBOOT, reboot, moves=True, reboots=True))
+NO_QUORUM = Event("no quorum", lambda product, node: no_network(product.pair.lab, node), moves=True, outvoted=True)
+"""On DRBD 9, the Primary is cut off from the other copy and from the tie-breaker."""
 
 
 @contextmanager
-def serving_pair(kind: type[ServicePair], folder: Path) -> Iterator[ServicePair]:
-    """Two new nodes with a power switch. `orchestrate` makes each pair, so all have the same time-outs of DRBD."""
+def serving_pair(kind: type[ServicePair], folder: Path, spec: LabSpec) -> Iterator[ServicePair]:
+    """Two new nodes with a power switch, or with a tie-breaker. `orchestrate` makes each pair, so all have the same
+    time-outs of DRBD."""
     lab = Lab(folder / "lab")
     try:
-        lab.up(LabSpec(memory=400, disk=48, flavour="full"))
-        lab.config_path.write_text(cluster_toml(lab.layout, LabSpec()))  # DRBD alone, whatever else the nodes have
-        pair = kind(lab, folder)
-        pair.install()
-        pair.both(INSTALL)
-        pair.changes["[resource.r0]"] = FENCE.format(name=N1) + FENCE.format(name=N2) + "\n[resource.r0]"
+        lab.up(evolve(spec, memory=400, flavour="full"))
+        lab.config_path.write_text(cluster_toml(lab.layout, spec))  # DRBD alone, whatever else the nodes have
+        pair = kind(lab, folder, {"[resource.r0]": "[resource.r0]"})
+        notes.install(lab)
+        if spec.nodes == 2:
+            pair.both(INSTALL)
+            pair.changes["[resource.r0]"] = FENCE.format(name=N1) + FENCE.format(name=N2) + "\n[resource.r0]"
         with power_switch(lab):
-            pair.up()
+            pair.up(timeout=600)
             yield pair
     finally:
         lab.down()
@@ -82,49 +91,79 @@ def taken_over(name: str, pair: PacemakerService | BareService, back: str) -> Pr
     return Product(name, pair, pair.move, pair.ready, back)
 
 
-def supervisors_at_rest(pair: ServicePair) -> tuple[float, float]:
-    """The most that one of them takes: MiB, and percent of a core."""
-    read = "p=$(systemctl show -p MainPID --value orchestrate-node); cut -d ' ' -f 14,15,24 /proc/$p/stat"
+def supervisors_at_rest(pair: ServicePair) -> tuple[float, float, float]:
+    """The most that one of them takes: resident MiB, MiB with each shared page divided among its users (PSS), and
+    percent of a core."""
+    read = (
+        "p=$(systemctl show -p MainPID --value orchestrate-node); cut -d ' ' -f 14,15 /proc/$p/stat; "
+        "awk '/^[RP]ss:/ {print $2}' /proc/$p/smaps_rollup"
+    )
+    time.sleep(CALM_SECONDS)  # the supervisors come to rest
     before, began = pair.both(read), time.monotonic()
     time.sleep(REST_SECONDS)  # that is what is measured
     after, seconds = pair.both(read), time.monotonic() - began
     ticks = [sum(map(int, after[node].split()[:2])) - sum(map(int, before[node].split()[:2])) for node in after]
-    return max(int(said.split()[2]) for said in after.values()) / 256, max(ticks) / seconds
+    resident, shared = (max(int(said.split()[place]) for said in after.values()) / 1024 for place in (2, 3))
+    return resident, shared, max(ticks) / seconds
 
 
-@click.command()
-@click.option("--runs", type=click.IntRange(1), default=1, show_default=True, envvar="RUNS")
-@click.option("--without-pacemaker", is_flag=True, help="Compare with the floor alone.")
-@click.option("--only-planned", is_flag=True, help="Play only a move and a reboot.")
-def main(runs: int, without_pacemaker: bool, only_planned: bool) -> None:
-    """Fails if a pause is over 1.2 times the floor, a reboot costs more than a move, or a supervisor takes too much."""
-    events = [one for one in PLAYED if not (only_planned and one.lost)]
+def take_turns(products: list[Product], events: list[Event], runs: int) -> Pauses:
+    """Each program meets each event, and then the next run begins."""
+    pauses: Pauses = {(event.name, product.name): [] for event in events for product in products}
+    turns = [(event, product) for _ in range(runs) for event in events for product in products]
+    began = time.monotonic()
+    for played, (event, product) in enumerate(turns, 1):
+        pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS))
+        mend(product)  # so that no node boots while the next program has its turn
+        minutes = (len(turns) - played) * (time.monotonic() - began) / played / 60
+        click.echo(f"{product.name}: {event.name}: {pause:.2f} s. About {minutes:.0f} min left", err=True)
+    return pauses
+
+
+@contextmanager
+def products_on_new_pairs(spec: LabSpec, *, pacemaker: bool = False) -> Iterator[list[Product]]:
+    """`orchestrate` comes first."""
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ExitStack() as labs:
 
         def pair(kind):
-            return labs.enter_context(serving_pair(kind, Path(name) / kind.__name__))
+            return labs.enter_context(serving_pair(kind, Path(name) / kind.__name__, spec))
 
         products = [on_nodes(pair(ServicePair)), taken_over(FLOOR, pair(BareService), "drbdadm up r0")]
-        if not without_pacemaker:
+        if pacemaker:
             products.append(taken_over(PACEMAKER, pair(PacemakerService), "systemctl start pacemaker"))
-        pauses = {(event.name, product.name): list[float]() for event in events for product in products}
-        turns = [(event, product) for _ in range(runs) for event in events for product in products]
-        began = time.monotonic()
-        for played, (event, product) in enumerate(turns, 1):
-            pauses[event.name, product.name].append(pause := happen(product, event))
-            mend(product)  # so that no node boots while the next program has its turn
-            minutes = (len(turns) - played) * (time.monotonic() - began) / played / 60
-            click.echo(f"{product.name}: {event.name}: {pause:.1f} s. About {minutes:.0f} min left", err=True)
-        mib, percent = supervisors_at_rest(products[0].pair)
-    median = {key: statistics.median(values) for key, values in pauses.items()}
-    ratios = {event.name: median[event.name, ORCHESTRATE] / median[event.name, FLOOR] for event in events}
-    click.echo(f"{'clients wait':16}" + "".join(f"{one.name:>30}" for one in products) + "   by the floor")
+        yield products
+
+
+def print_pauses(pauses: Pauses) -> dict[str, float]:
+    """Returns each event's ratio to the floor."""
+    events, names = (dict.fromkeys(part) for part in zip(*pauses, strict=True))
+    ratios = {one: median(pauses[one, ORCHESTRATE]) / median(pauses[one, FLOOR]) for one in events}
+    click.echo(f"{'clients wait':16}" + "".join(f"{name:>30}" for name in names) + "   by the floor")
     for event, ratio in ratios.items():
-        cells = "".join(f"{median_and_range(pauses[event, one.name]):>30}" for one in products)
-        click.echo(f"{event:16}{cells}   {ratio:.2f}")
-    click.echo(f"a supervisor at rest: {mib:.0f} MiB, {percent:.2f} % of a core")
-    missed = [event for event, ratio in ratios.items() if ratio > GOAL_RATIO]
-    missed += ["a reboot costs more than a move"] * (median[REBOOT, ORCHESTRATE] > median[MOVE, ORCHESTRATE])
+        cells = (median_and_range(pauses[event, name]) if (event, name) in pauses else "" for name in names)
+        click.echo(f"{event:16}{''.join(f'{cell:>30}' for cell in cells)}   {ratio:.2f}")
+    return ratios
+
+
+@click.command()
+@click.option("--runs", type=click.IntRange(1), default=3, show_default=True, envvar="RUNS")
+@click.option("--without-pacemaker", is_flag=True, help="Compare with the floor alone.")
+@click.option("--only-planned", is_flag=True, help="Play only a move and a reboot.")
+@click.option("--kernel", default="", envvar="KERNEL", help="For the nodes with DRBD 8.4, as for `lab up --kernel`.")
+def main(kernel: str, runs: int, without_pacemaker: bool, only_planned: bool) -> None:
+    """Fails if a pause is over 1.2 times the floor, a reboot costs more than a move, or a supervisor takes too much."""
+    with products_on_new_pairs(LabSpec(disk=48, kernel=kernel), pacemaker=not without_pacemaker) as products:
+        pauses = take_turns(products, [one for one in PLAYED if not (only_planned and one.lost)], runs)
+        resident, mib, percent = supervisors_at_rest(products[0].pair)
+    if DRBD_9 not in os.environ:
+        click.echo(f"A Primary without quorum is not measured, because {DRBD_9} names no modules of DRBD 9.")
+    elif not only_planned:
+        with products_on_new_pairs(drbd_9_spec()) as products:
+            pauses |= take_turns(products, [NO_QUORUM], runs)
+    missed = [event for event, ratio in print_pauses(pauses).items() if ratio > GOAL_RATIO]
+    click.echo(f"a supervisor at rest: {mib:.1f} MiB (PSS; {resident:.1f} resident), {percent:.2f} % of a core")
+    longer = median(pauses[REBOOT, ORCHESTRATE]) - median(pauses[MOVE, ORCHESTRATE])
+    missed += ["a reboot costs more than a move"] * (longer > CONNECT_SECONDS)
     missed += ["the supervisor at rest"] * (mib >= GOAL_MIB or percent >= GOAL_CORE_PERCENT)
     if missed:
         raise SystemExit(f"the goal is missed: {', '.join(missed)}")

@@ -20,18 +20,22 @@ start() {{
 }}
 case $1 in
 start) start ;;
-stop) ip addr del {ADDRESS}/24 dev "$device"; systemctl stop notes && umount {WHERE} && drbdadm secondary r0 ;;
+stop) ip addr del {ADDRESS}/24 dev "$device"
+	systemctl --job-mode=ignore-dependencies stop notes && umount {WHERE} && drbdadm secondary r0 ;;
 stand-by) # PEER
 	drbdsetup events2 r0 | while read -r event; do
 		case $event in
 		exists*) : >/run/standing-by ;;
-		change*connection:[NTB]*) printf 'action=off\\nplug=%s\\n' "$2" | fence_lab && start; break ;;
+		change*may_promote:yes*) start; break ;;
+		change*connection:[NTB]*) [ -x /usr/sbin/fence_lab ] || continue
+			printf 'action=off\\nplug=%s\\n' "$2" | fence_lab && start; break ;;
 		change*connection*role:Secondary*) start; break ;;
 		esac
 	done ;;
 esac
 """
-"""It stands by until the connection is in NetworkFailure, Timeout or BrokenPipe, or until the other node lets go."""
+"""It stands by until the connection is in NetworkFailure, Timeout or BrokenPipe, or until the other node lets go.
+Without a fence agent, it waits until DRBD 9 allows the promotion."""
 
 
 @define
@@ -41,12 +45,19 @@ class BareService(ServicePair):
     def take_over(self) -> None:
         """Start it on a pair whose service and DRBD are down."""
         self.both(f"cat >/root/bare <<'END'\n{SCRIPT}END\nsync; drbdadm up r0")
+        for voter in set(self.lab.names()) - {N1, N2}:
+            self.sh(voter, "drbdadm up r0")
         self.until(self.whole, "the nodes are connected")
         self.sh(N1, "sh /root/bare start")
 
     def move(self, to: str) -> None:
         """The other node's script starts the service as soon as this one is Secondary."""
         self.sh(other(to), "sh /root/bare stop")
+
+    def stop_at_shutdown(self, node: str) -> None:
+        """The next shutdown runs the script before it stops the unit, the mount and the network."""
+        after = "After=notes.service srv-notes.mount network.target drbd-graceful-shutdown.service"
+        self.sh(node, f"systemd-run -q -r -p '{after}' -p 'ExecStop=/bin/sh /root/bare stop' true")
 
     def ready(self) -> bool:
         """Have the script stand by on the node that does not serve. True once it listens."""

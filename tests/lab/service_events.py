@@ -28,7 +28,7 @@ LONG = 300.0
 class Event:
     """What happens to the node that serves. `lost`: it has no power afterwards. `moves`: the other node serves
     afterwards. `alone`: that one is not needed, so nothing has to be mended before. `reboots`: the node's
-    journal is gone afterwards."""
+    journal is gone afterwards. `outvoted`: it runs on without quorum, and is switched off after the measurement."""
 
     name: str
     happen: Callable[[Product, str], object]
@@ -36,6 +36,7 @@ class Event:
     moves: bool = False
     alone: bool = False
     reboots: bool = False
+    outvoted: bool = False
 
 
 @frozen
@@ -102,20 +103,22 @@ def changed(pair: ServicePair, node: str) -> float:
     return float(pair.sh(node, "journalctl -q -u notes -o short-unix _PID=1 | tail -n 1").split()[0])
 
 
-def happen(product: Product, event: Event) -> float:
+def happen(product: Product, event: Event, connect_seconds: float = 1.0) -> float:
     """Let an event happen while a client writes. Returns its longest pause. Raises AssertionError if something is
     wrong."""
     pair, what = product.pair, f"{product.name}, {event.name}"
     if not event.alone:
         mend(product)
     node = pair.serving()
-    with power_of(pair.lab, node) as off, writing(pair.lab, LONG) as writer:
+    with power_of(pair.lab, node) as off, writing(pair.lab, LONG, connect_seconds) as writer:
         event.happen(product, node)
+    if event.outvoted:
+        pair.lab.power_off(node)
     there = pair.serving()
     lost = writer.answered.keys() - pair.written(there)
     assert not lost, f"{what}: {len(lost)} lines that were promised are lost"
     assert there != node or not event.moves, f"{what}: it did not move"
-    if there != node and not event.reboots:
+    if there != node and not event.reboots and not event.outvoted:
         ended = off[0] if event.lost else changed(pair, node)
         assert changed(pair, there) >= ended, f"{what}: {there} began to serve before {node} had ended"
     return writer.longest
