@@ -88,6 +88,7 @@ def node_facts_from_sections(
         _parse_step_claims(sections.get("claims") or ""),
         ties=tuple([side for one, side in seen if one.tie == name]),
         off=tuple((sections.get("off") or "").split()),
+        froze=tuple(parse_seconds(word) / 100 for word in (sections.get("froze") or "").split()),
         off_since=parse_seconds(sections.get("off-since") or "") / 100,
         **_parse_recovery_records(sections.get("recovery") or ""),
         **installed,

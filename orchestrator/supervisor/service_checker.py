@@ -48,9 +48,10 @@ class ServiceChecker:
 
     @property
     def failing_since(self) -> float | None:
-        """When the oldest fault that has lasted began: in the pause before the first round that failed."""
+        """When the oldest fault that has lasted began: in the pause before the first round that failed. It is dated
+        early in that pause, because clients also need a moment to come back."""
         failed = (self._first_failed[one.route.service] for one in self.lasting_failures)
-        return min((at - EVERY_SECONDS / 2 for at in failed), default=None)
+        return min((at - EVERY_SECONDS * 2 / 3 for at in failed), default=None)
 
     @property
     def passed_at(self) -> float | None:

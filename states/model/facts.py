@@ -166,6 +166,7 @@ class NodeFacts:
     power_asked: float | None = None  # its uptime when it last asked a fence agent in vain whether its peer is off
     installation: Installation | None = None  # None if nothing is installed, and nothing is to be
     witness: WitnessOnNode = NO_WITNESS
+    froze: tuple[float, ...] = ()  # with a service: its uptimes when DRBD last began and ceased to wait for its handler
     off_since: float = 0.0  # with a service: its uptime when it learnt that the other node is off; 0 if it has not
     next_version: str = ""  # of the module that it would load now; read only while 8.4 runs and DRBD 9 is wanted
 

@@ -7,7 +7,7 @@ back to the evidence: when a node was last heard, when a check last passed, when
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import evolve
 
@@ -18,7 +18,7 @@ from states.model.alarm import Severity
 from states.model.state_enums import Role
 from states.rules.node_reachability import evidence_node_is_running
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
-from states.watch.history_records import WRITES_WAITED, Condition, Served
+from states.watch.history_records import WRITES_WAITED, Condition, Pause, PauseCause, Served
 
 MAX_BACKDATE_SECONDS = 30.0
 """Older evidence is about another fault."""
@@ -106,6 +106,16 @@ def wait_for_silent_peer(
         (at for _, at in picture.silent if 0 < ended - at <= MAX_BACKDATE_SECONDS), default=ended - link_timeout
     )
     return evolve(before, at=max(began, after), served=Served.NO, nodes=(), why=WRITES_WAITED), ended
+
+
+def pauses_of(picture: ClusterSnapshot, link_timeout: float, *, now: float, steady: float) -> Iterator[Pause]:
+    """What the nodes know of their last pauses. `steady`: the same moment as `now`, by the clock of the looks."""
+    yield from picture.stalls
+    for node in picture.facts.nodes:
+        if len(node.froze) == 2 and node.fresh:
+            began, ended = (now - (steady - node.seen_at) - (node.ended - uptime) for uptime in node.froze)
+            key = f"{node.boot_id} froze {node.froze[0]}"
+            yield Pause(began - link_timeout, ended, node.name, PauseCause.FREEZE, WRITES_WAITED, key)
 
 
 def is_same_condition(one: Condition, other: Condition) -> bool:

@@ -15,6 +15,7 @@ from states.model.alarm import Alarm
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.rules.online_verify import VerifyResult
+from states.watch.history_records import Pause
 from states.watch.resync_progress import ResyncProgress
 
 FIRST_LOOK_SECONDS = 1.0
@@ -88,7 +89,8 @@ class ClusterSnapshot:
     more is known than the last look saw. `stamps`: node, and its own time stamp of the newest of its DRBD's events that
     is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to its end. `silent`: a node whose
     sign of life is overdue, and when it fell silent. `gave_up`: a node, and when its DRBD last gave up a silent peer.
-    `failing_since`: when the checks of a service began to fail. `checks_passed_at`: when they last passed."""
+    `failing_since`: when the checks of a service began to fail. `checks_passed_at`: when they last passed.
+    `stalls`: the last times at which a node stood still."""
 
     cluster: str
     at: float
@@ -109,6 +111,7 @@ class ClusterSnapshot:
     verified: tuple[VerifyResult, ...] = ()
     silent: tuple[tuple[str, float], ...] = ()
     gave_up: tuple[tuple[str, float], ...] = ()
+    stalls: tuple[Pause, ...] = ()
     failing_since: float | None = None
     checks_passed_at: float | None = None
     unseen_changes: tuple[UnseenChange, ...] = ()

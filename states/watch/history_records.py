@@ -75,6 +75,27 @@ class SignOfLife:
     wait: float = 0.0
 
 
+class PauseCause(Enum):
+    """What a node knows."""
+
+    STALL = "stall"  # it stood still. Writes waited, also if it only had the copy
+    FREEZE = "freeze"  # DRBD waited for its handler
+    UNIT = "unit"  # a unit had stopped. That counts only if no supervisor watched then
+
+
+@frozen
+class Pause:
+    """A node's own evidence that clients were not served from `at` to `until`, whatever a supervisor saw. `key` names
+    that evidence, because several supervisors may record it."""
+
+    at: float
+    until: float
+    node: str
+    cause: PauseCause
+    why: str
+    key: str
+
+
 class DeedKind(Enum):
     """What a person or a supervisor did."""
 
@@ -100,8 +121,13 @@ class Deed:
     blocks: int = 0
 
 
-HistoryRecord = Condition | SignOfLife | Deed
-RECORD_TYPES: dict[str, type[HistoryRecord]] = {"condition": Condition, "alive": SignOfLife, "deed": Deed}
+HistoryRecord = Condition | SignOfLife | Deed | Pause
+RECORD_TYPES: dict[str, type[HistoryRecord]] = {
+    "condition": Condition,
+    "alive": SignOfLife,
+    "deed": Deed,
+    "pause": Pause,
+}
 KIND_BY_TYPE = {kind: name for name, kind in RECORD_TYPES.items()}
 
 
@@ -125,7 +151,7 @@ def record_from_json(found: Mapping[str, Any], clean: Callable[[str], str] = str
         "bool": lambda value: _require(value, bool),
         "str": text,
         "tuple[str, ...]": lambda value: tuple(map(text, _require(value, list, tuple)[:MAX_LIST_ITEMS])),
-        **{one.__name__: one for one in (Served, CopiesState, DeedKind)},
+        **{one.__name__: one for one in (Served, CopiesState, DeedKind, PauseCause)},
     }
     try:
         kind: Any = RECORD_TYPES[found["kind"]]

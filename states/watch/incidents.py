@@ -10,6 +10,7 @@ from itertools import groupby
 from attrs import evolve, frozen
 
 from states.advice.data_safety import CopiesState
+from states.watch.history_pauses import with_pauses
 from states.watch.history_periods import BRIDGE_SECONDS, Period, Service, periods_from_records
 from states.watch.history_records import Deed, DeedKind, HistoryRecord
 
@@ -127,7 +128,7 @@ class History:
 
 def history_from_records(records: Collection[HistoryRecord], since: float, until: float | None, now: float) -> History:
     """The history that these records tell, in whatever order they come. `until`: None for `now`."""
-    periods = periods_from_records(records, now)
+    periods = with_pauses(periods_from_records(records, now), records)
     deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
     troubles = list(_troubles(periods))
     found = _with_deeds(troubles, list(_lone_alarms(periods, troubles)), deeds)

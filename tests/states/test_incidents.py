@@ -15,6 +15,8 @@ from states.watch.history_records import (
     Condition,
     Deed,
     DeedKind,
+    Pause,
+    PauseCause,
     Served,
     SignOfLife,
     record_from_json,
@@ -276,3 +278,54 @@ def test_a_record_that_makes_no_sense_is_skipped(wrong):
 def test_a_record_is_bounded_and_may_have_fields_of_a_newer_version():
     found = record_from_json(record_to_json(GOOD) | {"why": "x" * 10_000, "newer": 1})
     assert found == evolve(GOOD, why="x" * MAX_TEXT_CHARACTERS)
+
+
+# -- what the nodes know themselves ------------------------------------------------------------------------------------
+
+
+def pause(at, until, cause, node="a", key="one"):
+    return Pause(float(at), float(until), node, cause, "a knows why.", key)
+
+
+GAP = [*watch("a", 1000, (0, WELL)), *watch("b", NOW, (1200, WELL))]
+
+
+@pytest.mark.parametrize("cause", PauseCause)
+def test_an_outage_while_no_supervisor_ran_is_told_from_the_nodes_evidence(cause):
+    record = pause(1010, 1035, cause)
+    assert record_from_json(record_to_json(record)) == record
+    history = told(*GAP, record)
+    (incident,) = history.incidents
+    assert (outages(history), history.seconds(Service.UNWATCHED)) == ([(1010, 1035)], 175)
+    assert words(incident).startswith("a knows why. Clients were not served for about 25 s.")
+
+
+def test_an_outage_that_the_next_supervisor_finds_begins_when_the_unit_stopped():
+    records = [*watch("a", 1000, (0, WELL), on_node=True), *watch("b", NOW, (1040, STOPPED), (1050, WELL))]
+    assert outages(told(*records)) == [(1001, 1050)]
+    assert outages(told(*records, pause(1030, 1041, PauseCause.UNIT))) == [(1030, 1050)]
+
+
+def test_a_freeze_ends_when_the_node_says_so_and_not_with_the_next_watch():
+    records = [*watch("a", 1013, (0, WELL), (1000, STOPPED)), *watch("b", NOW, (1020, WELL))]
+    assert outages(told(*records)) == [(1000, 1020)]
+    assert outages(told(*records, pause(1001, 1012, PauseCause.FREEZE))) == [(1000, 1012)]
+
+
+def test_a_stall_of_the_standby_counts_only_while_it_has_the_copy():
+    stall = pause(500, 505, PauseCause.STALL, "b")
+    assert outages(told(*watch("c", NOW, (0, WELL)), stall)) == [(500, 505)]
+    assert outages(told(*watch("c", NOW, (0, WELL | {"copies": CopiesState.ONE})), stall)) == []
+    assert outages(told(*GAP, pause(1010, 1035, PauseCause.UNIT, "b"))) == []
+
+
+def test_a_unit_that_a_supervisor_saw_stop_and_a_late_second_record_add_nothing():
+    records = watch("c", NOW, (0, WELL))
+    assert outages(told(*records, pause(500, 505, PauseCause.UNIT))) == []
+    twice = (pause(503, 508, PauseCause.FREEZE), pause(500, 505, PauseCause.FREEZE))
+    assert outages(told(*records, *twice)) == [(500, 505)]
+
+
+@pytest.mark.parametrize("span", [(-9, -1), (-9, 5), (NOW + 1, NOW + 9), (505, 500)])
+def test_a_pause_outside_the_recorded_time_is_left_out(span):
+    assert outages(told(*watch("c", NOW, (0, WELL)), pause(*span, PauseCause.FREEZE))) == []

@@ -419,6 +419,7 @@ Secondary"*) ;; *) delay=0 ;; esac
 }
 
 may_promote() { :; }
+end_freeze() { nobody_asks; uptime_now; echo "$since $uptime" >"$RUN/froze"; } # the times are for the history
 
 for_service() {
 	other || exit 1
@@ -440,10 +441,10 @@ for_service() {
 		: >"$RUN/trying.$$"
 		(deal_with_peer "$since"; rm -f "$RUN/trying.$$") & # a human's word is heard while an agent hangs
 		while [ -e "$RUN/trying.$$" ] && ! off_since "$since"; do sleep 0.1; done
-		[ ! -s "$RUN/gave.$$" ] || { read -r words <"$RUN/gave.$$"; rm "$RUN/gave.$$"; nobody_asks; told "$words"; exit 4; }
-		said_off "$since" 2 && { nobody_asks; exit 7; }
+		[ ! -s "$RUN/gave.$$" ] || { read -r words <"$RUN/gave.$$"; rm "$RUN/gave.$$"; end_freeze; told "$words"; exit 4; }
+		said_off "$since" 2 && { end_freeze; exit 7; }
 	done
-	nobody_asks
+	end_freeze
 	told "DRBD $DRBD_RESOURCE has $name again: nobody is shot"
 	exit 1
 }

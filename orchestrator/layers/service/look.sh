@@ -12,6 +12,7 @@ look_serving() { # the nodes that are known to be off
 		else printf '%s\n' "${file##*/off.}"; off_since=$at; fi
 	done
 	[ -z "$off_since" ] || { say off-since; printf '%s\n' "$off_since"; }
+	[ ! -s /run/orchestrate/froze ] || { say froze; first /run/orchestrate/froze; }
 	[ ! -d /etc/orchestrate/node ] || say_fencing # only there DRBD waits for it
 }
 

@@ -14,6 +14,7 @@ from attrs import define, field
 
 from orchestrator.config import Config
 from orchestrator.layers.service.health_checks import parse_unit_age_seconds, unit_age_script
+from orchestrator.layers.service.unit_stops import parse_unit_stops, unit_stops_script
 from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.history_file import append_history, as_stored, flush_history, read_history, write_sign_of_life
@@ -28,14 +29,18 @@ from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker, link_timeout_seconds
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
+from states.model.state_enums import Role
 from states.model.step_kinds import Action
+from states.watch.cluster_condition import pauses_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.history_periods import start_of_open_outage
 from states.watch.history_records import (
     SIGN_ON_NODE_SECONDS,
+    Condition,
     Deed,
     DeedKind,
     HistoryRecord,
+    Pause,
     SignOfLife,
     deed_from_supervisor_journal,
 )
@@ -83,6 +88,7 @@ class HistoryRecorder:
     _signed: float = -math.inf
     _own_node: str = ""
     _unwritable: bool = False
+    _pause_keys: set[str] = field(factory=set)
     _repair_ended: anyio.Event = field(factory=anyio.Event)
     _first_picture: anyio.Event = field(factory=anyio.Event)
     _copies: dict[str, NodeCopy] = field(init=False)
@@ -120,7 +126,16 @@ class HistoryRecorder:
                 Deed(one.at, DeedKind.VERIFY, "", one.node, one.resource, one.blocks) for one in picture.verified
             )
         self._record(tracker.new_conditions(picture, now))
+        if before is None or before.facts is not picture.facts or before.stalls != picture.stalls:
+            wait = link_timeout_seconds(self.config)
+            self._record_pauses(pauses_of(picture, wait, now=now, steady=anyio.current_time()))
         self._first_picture.set()
+
+    def _record_pauses(self, pauses: Iterable[Pause]) -> None:
+        new = [one for one in pauses if one.key not in self._pause_keys]
+        self._pause_keys |= {one.key for one in new}
+        known = {one.key for one in self.recent.records if isinstance(one, Pause)} if new else set()
+        self._record(one for one in new if one.key not in known)
 
     def _begin_watch(self, now: float) -> ConditionTracker:
         if self._tracker is not None:
@@ -168,6 +183,7 @@ class HistoryRecorder:
                 for node in self._copies:
                     group.start_soon(self._keep_copy_forever, node)
                 group.start_soon(self._date_end_of_open_outage)
+                group.start_soon(self._record_stops_of_units)
                 await self._sign_forever()
         finally:
             if self._tracker is not None:
@@ -190,14 +206,26 @@ class HistoryRecorder:
                 self.log.info("history_not_read", node=node, seen=str(error))
                 return
         for node, section in product(tracker.serving_from_the_start, sections):
-            argv = ("sh", "-c", unit_age_script(section))
-            outcome = await self.transport.run(Command(node, argv, CommandEffect.READ, AGE_LIMIT_SECONDS))
-            if isinstance(outcome, CommandExited):
-                starts.append(self.clock() - parse_unit_age_seconds(decode_and_sanitize(outcome.stdout)))
+            if said := await self._ask_node(node, unit_age_script(section)):
+                starts.append(self.clock() - parse_unit_age_seconds(said))
         known = (*self.recent.records, *on_node)
-        watched = (one.at for one in known if not isinstance(one, Deed) and one.watch != tracker.watch)
+        watched = (one.at for one in known if isinstance(one, Condition | SignOfLife) and one.watch != tracker.watch)
         if starts and max(starts) > max(watched, default=math.inf) and tracker is self._tracker:
             self._record(tracker.date_back_start(max(starts)))
+
+    async def _record_stops_of_units(self) -> None:
+        """systemd knows if a unit has stopped on the Primary while no supervisor ran."""
+        await self._first_picture.wait()
+        nodes = self._picture.facts.nodes if self._picture is not None else ()
+        for node, section in product(nodes, self.config.service.values()):
+            if section.units and section.mount and node.side(section.resource).role is Role.PRIMARY:
+                said, now = await self._ask_node(node.name, unit_stops_script(section)), self.clock()
+                self._record_pauses(one.as_pause(node, now) for one in parse_unit_stops(said))
+
+    async def _ask_node(self, node: str, script: str) -> str:
+        """Empty if the node does not answer."""
+        outcome = await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, AGE_LIMIT_SECONDS))
+        return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
 
     async def _sign_forever(self) -> None:
         while True:

@@ -56,6 +56,7 @@ from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
+from orchestrator.supervisor.observe.stalls import StallDetector
 from orchestrator.supervisor.observe.state_change_history import MoveHistory
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
@@ -125,6 +126,7 @@ class Observer:
     marks: dict[str, str] = field(factory=dict)
     """The reason for the maintenance of each node, as last reported. It stays for a node that is off, also from an
     earlier supervisor."""
+    _stalls: StallDetector = field(factory=StallDetector)
     _cores: dict[str, int] = field(factory=dict)
     _loads: dict[str, NodeLoad] = field(factory=dict)
     _leases: dict[str, str] = field(factory=dict)
@@ -343,6 +345,9 @@ class Observer:
                 self._handle_follower_started(message)
             elif isinstance(message, Heartbeat):
                 self._loads[message.node] = self._load_from_heartbeat(message)
+                wish = self._followers[message.node].wish
+                every = math.ceil(wish.beat / wish.sweep) * wish.sweep
+                self._stalls.add(message, every=every, cores=self._cores[message.node], at=self.clock())
             elif isinstance(message, OtherSupervisorFound):
                 self._handle_other_supervisor(message)
             elif isinstance(message, LeaseChanged):
@@ -421,6 +426,7 @@ class Observer:
         self._ever.add(message.node)
         self._pushed.on_follower_started(message.node)
         self._cores[message.node] = message.cores
+        self._stalls.forget(message.node)
         self._looks.request_look(message.node)
 
     def _load_from_heartbeat(self, beat: Heartbeat) -> NodeLoad:
@@ -515,6 +521,7 @@ class Observer:
             stamps=tuple(self._pushed.stamps.items()),
             silent=self._silent_nodes(),
             gave_up=tuple(self._gave_up_at.items()),
+            stalls=tuple(self._stalls.found),
             unseen_changes=self._unseen.oldest,
         )
 

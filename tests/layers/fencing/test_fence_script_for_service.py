@@ -67,6 +67,8 @@ def test_a_peer_that_answers_gives_way_and_stays_on(service, seconds):
 def test_a_silent_peer_has_to_be_off(service, power, shots):
     service.power(power)
     assert (service.handler().wait(20), service.calls()) == (7, shots)
+    began, ended = map(int, (service.run / "froze").read_text().split())
+    assert 100 * shots <= ended - began < 2000, "hundredths of a second, with the wait before a shot"
 
 
 @pytest.mark.parametrize("end", ["fence-ack", "connected"])
