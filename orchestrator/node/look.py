@@ -98,6 +98,7 @@ def node_facts_from_sections(
         leased=_current_lease_holder(
             sections.get("lease") or "", head["boot_id"], parse_seconds(head.get("uptime", ""))
         ),
+        lease_epoch=int(parse_seconds((sections.get("lease") or "").strip().partition(" ")[0])),
         sessions=count_smb_sessions(sections),
         watcher=parse_supervisor_lock(sections.get("watcher") or ""),
         user=head.get("user", ""),

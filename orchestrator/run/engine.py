@@ -33,7 +33,7 @@ from orchestrator.run.engine_messages import (
 )
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.journal import Journal, Record
-from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder
+from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder, LookMadeAhead
 from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.state_change_tracker import MoveTracker
@@ -86,7 +86,8 @@ class Engine:
     """One run towards one goal. Raises RefusedError, LeaseHeldError, JournalError; returns GoalReached.
 
     A run that nobody asked for (`goal.unasked`) waits for nothing but its own steps, and yields to a command
-    (LeaseYieldedError). `leave_within`: seconds that giving the lease back may take. `unseen`: see LeaseHolder.
+    (LeaseYieldedError). `leave_within`: seconds that giving the lease back may take. `unseen`, `ahead`: see
+    LeaseHolder.
     """
 
     remote: NodeScriptRunner
@@ -100,6 +101,7 @@ class Engine:
     saver: Saver | None = None
     leave_within: float = RELEASE_TIMEOUT_SECONDS
     unseen: tuple[NodeFacts, ...] = ()
+    ahead: LookMadeAhead | None = None
     _sight: FactStore = field(factory=FactStore)
     _looking: set[str] = field(factory=set)
     _sends: dict[str, int] = field(factory=dict)
@@ -111,7 +113,7 @@ class Engine:
     _narrator: MoveTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._tenure = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen)
+        self._tenure = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead)
         self._narrator = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
         self._executor = StepExecutor(self.remote, self.journal, self.goal, self.holder, self.run_id)
 
@@ -178,7 +180,9 @@ class Engine:
         # a poll waits for a node that hangs, and the other one's lease must not run out
         group.start_soon(self._tenure.renew_forever, group)
         while True:
-            streams.start_following(self._sight.nodes_with_event_stream)
+            # to start a stream would slow the steps of a take-over down
+            if not self._tenure.has_skipped_look or (self.ledger.sent and not self.ledger.in_flight):
+                streams.start_following(self._sight.nodes_with_event_stream)
             self._start_promotions(group, send)
             decision = self._decide_with_deadline()
             self._narrator.update_state_machines(self.facts, self.ledger)

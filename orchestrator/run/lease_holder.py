@@ -39,6 +39,7 @@ SUPERVISOR_RETRY_SECONDS = 0.3
 """The same for a lease that a supervisor holds. Each answer of a node tells it whether a command wants the lease."""
 RELEASE_TIMEOUT_SECONDS = 10.0
 """Seconds that giving the lease back may take."""
+LookMadeAhead = Callable[[str], NodeReply | None]
 
 
 @define
@@ -47,6 +48,7 @@ class LeaseHolder:
 
     `is_dead`: whether a holder is known to have ended, so that its lease need not be waited out. `unseen`: nodes that a
     supervisor has just failed to reach. They are not asked again: a silent one holds up the others for 10 to 30 s.
+    `ahead`: gives a look that was made just before the run. It counts if no other run has had the lease since.
     `wanted`: the command that asks a supervisor for its lease; "" before one does.
     """
 
@@ -55,8 +57,10 @@ class LeaseHolder:
     watch: ProgressListener
     is_dead: Callable[[str], bool] = is_holder_dead
     unseen: tuple[NodeFacts, ...] = ()
+    ahead: LookMadeAhead | None = None
     epochs: dict[str, int] = field(factory=dict)
     wanted: str = ""
+    has_skipped_look: bool = False
     _renewed: dict[str, float] = field(factory=dict)  # by node: when anything last did it
     _renewing: set[str] = field(factory=set)
     _marked: set[str] = field(factory=set)
@@ -90,7 +94,7 @@ class LeaseHolder:
     async def _try_acquire_on_node(self, name: str, answers: dict[str, NodeReply], complete: anyio.Event) -> None:
         """Ask one node. Then renew its lease until all have answered, because one that hangs takes longer than a lease
         lasts."""
-        answer = answers[name] = await self.remote.take_lease_and_look(name, self.holder, zeros=True)
+        answer = answers[name] = await self._take_lease_with_facts(name)
         if len(answers) == len(self.remote.config.node_names):
             complete.set()
         if answer.epoch is None:
@@ -101,6 +105,17 @@ class LeaseHolder:
                 await complete.wait()
                 return
             await self.remote.renew_lease(name, self.holder, answer.epoch)
+
+    async def _take_lease_with_facts(self, name: str) -> NodeReply:
+        if self.ahead is not None and self.ahead(name) is not None:
+            taken = await self.remote.try_take_lease(name, self.holder, "-")
+            if taken.epoch is not None:
+                self.epochs[name] = taken.epoch
+            known = self.ahead(name)  # with the events that have come meanwhile
+            if known is not None and not known.facts.leased and taken.epoch == known.facts.lease_epoch + 1:
+                self.has_skipped_look = True
+                return evolve(known, epoch=taken.epoch, wanted=taken.wanted)
+        return await self.remote.take_lease_and_look(name, self.holder, zeros=True)
 
     async def _release_acquired(self, answers: dict[str, NodeReply]) -> None:
         for name, answer in answers.items():

@@ -74,6 +74,7 @@ class SshConnection:
         self._sessions: list[CommandSession] = []  # those that were opened; the ended ones go when the next one comes
         self._most: int | None = None  # sessions that sshd gives at once; None: it has refused none yet
         self._warm = ReusableShellSlot(timing, target.name, shell_refused, self._start_session, self._close_session)
+        self._spare = ReusableShellSlot(timing, target.name, shell_refused, self._start_session, self._close_session)
 
     @property
     def is_usable(self) -> bool:
@@ -182,8 +183,18 @@ class SshConnection:
         return None
 
     async def _try_reusable_shell(self, command: Command) -> Outcome | None:
-        """Through the warm shell, if it is idle. None when nothing was sent."""
-        return await self._warm.run_command(command) if self.is_usable and self._warm.can_run_now(command) else None
+        """Through a warm shell, if one is idle. None when nothing was sent.
+
+        A supervisor's check waits for a dead address just when the take-over needs a shell. So its periodic commands
+        open a second one, which every command may use."""
+        spare = self._spare.has_idle_shell or (command.may_repeat and self._warm.is_busy and self._most is None)
+        for slot in (self._warm, self._spare) if spare else (self._warm,):
+            if self.is_usable and slot.can_run_now(command):
+                return await slot.run_command(command)
+        return None
+
+    async def _close_idle_shell(self) -> bool:
+        return await self._spare.close_idle_shell() or await self._warm.close_idle_shell()
 
     async def _run_in_own_session(self, command: Command) -> Outcome | None:
         if not self.is_usable:
@@ -233,7 +244,7 @@ class SshConnection:
             if session.closed.is_set():
                 return OutcomeUnknown(TransportFailure.LOST, str(session.lost or error.reason))
             # sshd may still count sessions that have just ended, so only a second refusal tells its limit
-            if (self._most is None and not refused) or await self._warm.close_idle_shell():
+            if (self._most is None and not refused) or await self._close_idle_shell():
                 await anyio.sleep(SESSION_RETRY_SECONDS[-1])
                 return await self._start_session(session, line, stdin, refused=True)
             session.closed.set()  # there is no channel to close

@@ -38,6 +38,11 @@ class ReusableShellSlot:
         """True if an idle shell is available."""
         return self._shell is not None and not self._busy
 
+    @property
+    def is_busy(self) -> bool:
+        """True while a command runs here."""
+        return self._busy
+
     def can_run_now(self, command: Command) -> bool:
         """Whether `run` may be tried now."""
         return not (self._busy or self._off or self._name in self._refused) and can_run_in_shell(command)

@@ -13,6 +13,7 @@ from orchestrator.node.lease import is_holder_dead
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
+from orchestrator.run.lease_holder import LookMadeAhead
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger, Step
@@ -102,10 +103,11 @@ async def run_repair(
     dead: Callable[[str], bool] = is_holder_dead,
     unseen: tuple[NodeFacts, ...] = (),
     scope: anyio.CancelScope | None = None,
+    ahead: LookMadeAhead | None = None,
 ) -> RepairResult:
     """Take the lease, send the steps, and give the lease back. Never raises for what a node, a rule or a command
     does. `tell` takes what the run is doing, and what it has seen. `unseen`: nodes that do not answer. `scope`:
-    cancelled if a node is lost meanwhile."""
+    cancelled if a node is lost meanwhile. `ahead`: see LeaseHolder."""
     watch = RepairStepReporter(lambda text: tell(text, engine.facts), [])
     engine: Engine = Engine(
         remote,
@@ -118,6 +120,7 @@ async def run_repair(
         dead,
         leave_within=RELEASE_TIMEOUT_SECONDS,
         unseen=unseen,
+        ahead=ahead,
     )
     begun = {"kind": "repair", "run": run_id, "why": repair.why, "machines": list(repair.machines)}
     end, said = RepairEnding.DONE, "broken off, because a node was lost"

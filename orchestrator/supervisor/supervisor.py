@@ -19,7 +19,7 @@ from attrs import define, field
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX, is_holder_dead, is_supervisor_holder
-from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal, Record
 from orchestrator.supervisor.listeners.protocols import ListenerWithAlarms, PictureListener
 from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
@@ -85,6 +85,10 @@ class ObserverProtocol(Protocol):
 
     def request_look(self, *nodes: str) -> None:
         """Look at these nodes as soon as can be; at all of them if none is named."""
+        ...
+
+    def look_made_ahead(self, node: str) -> NodeReply | None:
+        """A recent look with which a take-over may begin."""
         ...
 
     def suspend_looks(self, seconds: float = ...) -> None:
@@ -462,6 +466,7 @@ class Supervisor:
             self.is_dead,
             unseen,
             self._scope,
+            self.observer.look_made_ahead if unseen else None,
         )
         self._record_repair_result(repair, came)
         self.observer.suspend_looks(0)

@@ -150,6 +150,7 @@ class NodeFacts:
     # why nobody is to touch it unasked, as it has that on disk: "down", or a human's words; "" if nothing
     maintenance: str = ""
     leased: str = ""  # who is at work on it under the lease; "" if nobody is
+    lease_epoch: int = 0  # how often the lease has got a new holder
     sessions: int | None = None  # open SMB sessions; None where no smbd runs, or nobody counted
     managers: tuple[OtherManagerFact, ...] = ()  # other programs that manage resources here
     user: str = ""  # who looked at it; "" for root

@@ -108,9 +108,11 @@ def supervisors_at_rest(pair: ServicePair) -> tuple[float, float, float]:
 
 
 def take_turns(products: list[Product], events: list[Event], runs: int) -> Pauses:
-    """Each program meets each event, and then the next run begins."""
+    """Each program meets each event, and then the next run begins. Pacemaker plays only the first run: it is slow
+    to get whole, and far from the others."""
     pauses: Pauses = {(event.name, product.name): [] for event in events for product in products}
-    turns = [(event, product) for _ in range(runs) for event in events for product in products]
+    rounds = [products, *[[one for one in products if one.name != PACEMAKER]] * (runs - 1)]
+    turns = [(event, product) for playing in rounds for event in events for product in playing]
     began = time.monotonic()
     for played, (event, product) in enumerate(turns, 1):
         pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS))

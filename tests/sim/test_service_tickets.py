@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import random
 from contextlib import asynccontextmanager
+from unittest import mock
 
 import anyio
 import pytest
@@ -14,6 +15,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.supervisor import repair_history_from_journal
 from states.model.state_enums import Direction, DiskState
@@ -321,3 +323,32 @@ def test_another_supervisor_finishes_the_take_over_of_one_that_was_killed(tmp_pa
             await until_whole(scene, other)
 
     ticketed(tmp_path, act, seed)
+
+
+@pytest.mark.parametrize("meanwhile", ["nothing", "another run", "the ticket goes"])
+def test_a_take_over_begins_with_the_look_that_was_made_while_drbd_waited(tmp_path, meanwhile):
+    async def act(scene, watchman):
+        files, ask, looks = scene.world.machines[1].files, NodeScriptRunner.try_take_lease, []
+        look = NodeScriptRunner.take_lease_and_look
+
+        async def take_lease(remote, node, holder, over):
+            if meanwhile == "another run":
+                await ask(remote, node, "other:1:1", over)
+                await remote.release_lease(node, "other:1:1")
+            if meanwhile == "the ticket goes" and files.exists("/run/orchestrate/ticket.r0"):
+                files.remove("/run/orchestrate/ticket.r0")
+            return await ask(remote, node, holder, over)
+
+        async def counted_look(*words, **more):
+            looks.append(len(watchman.sent()) - sent)
+            return await look(*words, **more)
+
+        await sleep(10)
+        sent = len(watchman.sent())
+        with mock.patch.multiple(NodeScriptRunner, try_take_lease=take_lease, take_lease_and_look=counted_look):
+            scene.stack.cut(0)
+            await sleep(30)
+        assert (0 in looks) is (meanwhile == "another run"), "a look of the run before its first step"
+        assert scene.stack.answering == ([] if meanwhile == "the ticket goes" else [1])
+
+    ticketed(tmp_path, act, 0)

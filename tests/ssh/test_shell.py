@@ -289,6 +289,19 @@ async def test_a_command_that_may_repeat_runs_once_and_gets_past_a_stopped_shell
         assert await nodes.run(command) == NEXT
 
 
+async def test_a_slow_periodic_command_leaves_a_warm_shell_to_the_others(new_sshd: NewSshd, tmp_path: Path) -> None:
+    server, began, end = new_sshd(), tmp_path / "began", tmp_path / "end"
+    async with transport(server, UNHURRIED) as nodes, anyio.create_task_group() as group:
+        slow = sh(f": >{began}; until [ -e {end} ]; do sleep 0.05; done")
+        group.start_soon(nodes.run, evolve(slow, may_repeat=True))
+        await until(began.exists, "the slow one runs")
+        assert await nodes.run(evolve(sh("echo next"), may_repeat=True)) == NEXT
+        for _ in range(3):
+            assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
+        end.touch()
+        assert sessions(server) == 2
+
+
 async def test_no_news_in_time(new_sshd: NewSshd) -> None:
     server = new_sshd()
     async with transport(server, evolve(QUICK, answer=0.1)) as nodes:

@@ -17,6 +17,7 @@ from states.model.tickets import ticket_words
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
 from states.watch.leadership import is_lead_free, leader_to_replace
+from states.watch.look_ahead import standby_after_loss
 from states.watch.repair_limits import RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
 from states.watch.what_if import Forecaster
@@ -155,6 +156,32 @@ def test_after_a_boot_the_node_that_served_last_asks_the_power_switch_now_and_th
     assert repaired(facts)[0][:2] == [f"ask-power-switch:r0:{ONE}", f"promote-alone:r0:{ONE}"]
     assert f"ask-power-switch:r0:{ONE}" not in repaired(changed(facts, ONE, power_asked=25.0))[0]
     assert repaired(changed(facts, ONE, {"alone_since": None}))[0] == []
+
+
+# -- a look that is made while the Primary is silent -------------------------------------------------------------------
+
+LOOKED = with_tickets(SERVING)
+JUST_LOST = changed(lost(LOOKED, ONE), OTHER, {"identifiers": None}, fresh=False)
+
+
+def test_the_look_before_the_loss_is_enough_for_a_take_over():
+    node = standby_after_loss(GOAL, LOOKED.node(OTHER), JUST_LOST.node(OTHER))
+    assert repaired(JUST_LOST.with_node(node))[0][:2] == [f"fence-peer:r0:{OTHER}", f"promote-alone:r0:{OTHER}"]
+
+
+@pytest.mark.parametrize(
+    ("goal", "before", "after"),
+    [
+        pytest.param(PLAIN, {}, {}, id="DRBD lets the Primary write alone"),
+        pytest.param(GOAL, {}, {"disk": DiskState.OUTDATED}, id="it has given way"),
+        pytest.param(GOAL, {}, {"connection": ConnectionState.CONNECTED}, id="it is connected again"),
+        pytest.param(GOAL, {"disk": DiskState.INCONSISTENT}, {}, id="a resync has ended since"),
+        pytest.param(GOAL, {"connection": ConnectionState.CONNECTING}, {}, id="they were apart already"),
+    ],
+)
+def test_the_look_before_the_loss_is_not_used_if(goal, before, after):
+    looked, now = changed(LOOKED, OTHER, before), changed(JUST_LOST, OTHER, after)
+    assert standby_after_loss(goal, looked.node(OTHER), now.node(OTHER)) is None
 
 
 # -- a node that shuts down --------------------------------------------------------------------------------------------

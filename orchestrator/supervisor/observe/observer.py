@@ -46,7 +46,7 @@ from orchestrator.node.follow.node_follower import (
 )
 from orchestrator.node.follow.periodic_probes import probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
-from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.supervisor.observe import counter_names
@@ -55,6 +55,7 @@ from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
 from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
+from orchestrator.supervisor.observe.looks_ahead import LooksAhead
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
 from orchestrator.supervisor.observe.stalls import StallDetector
 from orchestrator.supervisor.observe.state_change_history import MoveHistory
@@ -63,8 +64,9 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger
 from states.model.per_volume_facts import has_unread_identifiers, identifiers_per_volume
-from states.model.state_enums import Layer, Node, Resource
+from states.model.state_enums import Layer, Node, Resource, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
+from states.watch.look_ahead import is_good_secondary, may_look_ahead
 
 EVENT_LOOK_DELAY_SECONDS = 0.2
 """Seconds from an event to the look that it causes, because events come in bursts."""
@@ -127,6 +129,7 @@ class Observer:
     """The reason for the maintenance of each node, as last reported. It stays for a node that is off, also from an
     earlier supervisor."""
     _stalls: StallDetector = field(factory=StallDetector)
+    _ahead: LooksAhead = field(factory=LooksAhead)
     _cores: dict[str, int] = field(factory=dict)
     _loads: dict[str, NodeLoad] = field(factory=dict)
     _leases: dict[str, str] = field(factory=dict)
@@ -175,6 +178,10 @@ class Observer:
         """Look at these nodes as soon as can be; at all of them if none is named."""
         for node in nodes or self.remote.config.node_names:
             self._looks.request_look(node)
+
+    def look_made_ahead(self, node: str) -> NodeReply | None:
+        """A recent look with which a take-over may begin."""
+        return self._ahead.answer_of(self.goal, self.facts.node(node))
 
     def suspend_looks(self, seconds: float = SUSPEND_LOOKS_SECONDS) -> None:
         """Start no look for so many seconds, because a run works on a service, and looks at it. 0: go on."""
@@ -242,9 +249,12 @@ class Observer:
 
     async def _process_messages_forever(self, group: TaskGroup, tell: Callable[[ClusterSnapshot], None]) -> None:
         while True:
+            for silent in self._ahead.take_overdue_nodes():
+                self.request_look(*(node for node in self.remote.config.storage_nodes if node != silent))
             for node in self._looks.take_due_nodes():
                 group.start_soon(self._look_at_node, node)
-            with anyio.move_on_at(min(self._looks.next_due_time, anyio.current_time() + self._seconds_until_refresh())):
+            refresh = anyio.current_time() + self._seconds_until_refresh()
+            with anyio.move_on_at(min(self._looks.next_due_time, self._ahead.next_due_time, refresh)):
                 await self._intake.wait_for_message()
             if self._looks.next_due_time <= anyio.current_time():
                 continue  # they begin at once, whoever's turn it is
@@ -341,13 +351,12 @@ class Observer:
         else:
             self.counts[counter_names.LINES] += 1
             self._heard_at[message.node] = self.clock()
+            if isinstance(message, FollowerStarted | MaintenanceMarkChanged | NeedsLook):
+                self._ahead.drop(message.node)
             if isinstance(message, FollowerStarted):
                 self._handle_follower_started(message)
             elif isinstance(message, Heartbeat):
-                self._loads[message.node] = self._load_from_heartbeat(message)
-                wish = self._followers[message.node].wish
-                every = math.ceil(wish.beat / wish.sweep) * wish.sweep
-                self._stalls.add(message, every=every, cores=self._cores[message.node], at=self.clock())
+                self._handle_heartbeat(message)
             elif isinstance(message, OtherSupervisorFound):
                 self._handle_other_supervisor(message)
             elif isinstance(message, LeaseChanged):
@@ -368,6 +377,7 @@ class Observer:
         before = self.facts.node(name)
         self._store.record_look(message.answer, message.asked_at)
         self._looked.add(name)
+        self._ahead.keep(message.answer)
         self._unseen.drop_covered(name, message.asked_at)
         if self._doubted.get(name, -math.inf) >= message.asked_at:
             self._invalidate_identifiers(name)  # it was seen before what made us doubt
@@ -387,6 +397,7 @@ class Observer:
 
     def _invalidate_identifiers(self, node: str) -> None:
         self._store.forget_identifiers(node)
+        self._ahead.drop(node)
         self._looks.schedule_after_change(node, EVENT_LOOK_DELAY_SECONDS)
 
     def _is_node_settled(self, node: NodeFacts) -> bool:
@@ -406,6 +417,7 @@ class Observer:
         self.counts[counter_names.GAPS] += 1
         self.counts[counter_names.OVERFLOWS] += gap.overflow
         self._followed.discard(gap.node)
+        self._ahead.drop(gap.node)
         self._pushed.on_stream_broken(gap.node)
         if gap.unreachable:
             was_seen = self.facts.node(gap.node).reachable
@@ -429,8 +441,14 @@ class Observer:
         self._stalls.forget(message.node)
         self._looks.request_look(message.node)
 
-    def _load_from_heartbeat(self, beat: Heartbeat) -> NodeLoad:
-        return NodeLoad(beat.node, averages=beat.averages, sessions=beat.sessions, cores=self._cores[beat.node])
+    def _handle_heartbeat(self, beat: Heartbeat) -> None:
+        wish, cores = self._followers[beat.node].wish, self._cores[beat.node]
+        every = math.ceil(wish.beat / wish.sweep) * wish.sweep
+        self._loads[beat.node] = NodeLoad(beat.node, averages=beat.averages, sessions=beat.sessions, cores=cores)
+        self._stalls.add(beat, every=every, cores=cores, at=self.clock())
+        sides = (side for _, side in self.facts.node(beat.node).sides)
+        if may_look_ahead(self.goal) and self.holder != NO_HOLDER and any(one.role is Role.PRIMARY for one in sides):
+            self._ahead.expect_heartbeat(beat.node, every)
 
     def _handle_other_supervisor(self, message: OtherSupervisorFound) -> None:
         """Another supervisor watches this node. Give up, unless we watched it before and still watch another node.
@@ -477,6 +495,8 @@ class Observer:
         told = self._pushed.apply_line(message)
         if told.counted:
             self._counted = anyio.current_time()
+        if told.moved and not is_good_secondary(self.facts.node(message.node).side(told.resource)):
+            self._ahead.drop(message.node)
         if told.moved:
             self._looks.schedule_after_change(message.node, EVENT_LOOK_DELAY_SECONDS)
             self._shorten_lost_peer_timeout(message.node, told.resource)
@@ -493,6 +513,8 @@ class Observer:
                 and not self.facts.node(node).side(resource).towards((peer,)).connected
             ):
                 self._followers[peer].shorten_silence_timeout()
+                if peer in self._ahead.silent and peer in self._followed and self.look_made_ahead(node) is not None:
+                    self.suspend_looks(TICK_SECONDS)  # a take-over is about to begin, and a look would be in its way
 
     # -- looking -------------------------------------------------------------------------------------------------------
 

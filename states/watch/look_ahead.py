@@ -1,0 +1,42 @@
+"""Lets a take-over begin with a look that was made while DRBD still waited for the silent Primary.
+
+A Secondary's identifiers do not change when it loses its peer. The promotion checks them again on the node, and the
+ticket, too.
+"""
+
+from __future__ import annotations
+
+from states.model.connection_log import ConnectionLog
+from states.model.facts import NodeFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import Goal
+from states.model.resource_on_node import ResourceOnNode, join_volumes
+from states.model.state_enums import DiskState, Role
+
+LOOK_AHEAD_SECONDS = 6.0
+"""An older look is not used."""
+
+
+def may_look_ahead(goal: Goal) -> bool:
+    """DRBD itself keeps each Primary from writing alone, and no witness makes the take-over wait anyway."""
+    return all((one.ticketed or one.on_no_quorum) and not one.witnessed for one in goal.resources)
+
+
+def standby_after_loss(goal: Goal, looked: NodeFacts, now: NodeFacts) -> NodeFacts | None:
+    """The facts of a standby that has only lost its Primary since the look. `now`: with the events that have come.
+    None if more has happened."""
+    for wanted in goal.resources:
+        before, after = looked.side(wanted.name), now.side(wanted.name)
+        whole = before.connected and before.peer_role is Role.PRIMARY and is_good_secondary(before)
+        if not (may_look_ahead(goal) and whole and is_good_secondary(after)) or after.connected:
+            return None
+        parted = ConnectionLog(parted_at=looked.ended, saw_parting=True)
+        volumes = zip(before.each, after.each, strict=True)
+        side = join_volumes(tuple([new.changed(identifiers=old.identifiers, log=parted) for old, new in volumes]))
+        now = now.with_side(wanted.name, side)
+    return evolve(now, fresh=False)
+
+
+def is_good_secondary(side: ResourceOnNode) -> bool:
+    """It has to be that after each event, too."""
+    return side.role is Role.SECONDARY and all(one.disk is DiskState.UP_TO_DATE for one in side.each)
