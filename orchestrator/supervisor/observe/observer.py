@@ -445,7 +445,8 @@ class Observer:
         wish, cores = self._followers[beat.node].wish, self._cores[beat.node]
         every = math.ceil(wish.beat / wish.sweep) * wish.sweep
         self._loads[beat.node] = NodeLoad(beat.node, averages=beat.averages, sessions=beat.sessions, cores=cores)
-        self._stalls.add(beat, every=every, cores=cores, at=self.clock())
+        if beat.node in self.remote.config.storage_nodes:  # no write waits for a node that only votes
+            self._stalls.add(beat, every=every, cores=cores, at=self.clock())
         sides = (side for _, side in self.facts.node(beat.node).sides)
         if may_look_ahead(self.goal) and self.holder != NO_HOLDER and any(one.role is Role.PRIMARY for one in sides):
             self._ahead.expect_heartbeat(beat.node, every)
