@@ -35,6 +35,8 @@ GOAL_RATIO, GOAL_MIB, GOAL_CORE_PERCENT = 1.2, 60, 1.0
 REST_SECONDS = 60
 CONNECT_SECONDS = 0.1
 """Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""
+LINES_BEFORE = 60
+"""Over 3 s. Linux confirms a neighbour 5 s after its first use, and ignores an announcement for a second then."""
 Pauses = dict[tuple[str, str], list[float]]
 """Seconds, by event and program."""
 MOVE, REBOOT = "planned move", "reboot"
@@ -115,7 +117,7 @@ def take_turns(products: list[Product], events: list[Event], runs: int) -> Pause
     turns = [(event, product) for playing in rounds for event in events for product in playing]
     began = time.monotonic()
     for played, (event, product) in enumerate(turns, 1):
-        pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS))
+        pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS, LINES_BEFORE))
         mend(product)  # so that no node boots while the next program has its turn
         minutes = (len(turns) - played) * (time.monotonic() - began) / played / 60
         click.echo(f"{product.name}: {event.name}: {pause:.2f} s. About {minutes:.0f} min left", err=True)

@@ -103,14 +103,15 @@ def changed(pair: ServicePair, node: str) -> float:
     return float(pair.sh(node, "journalctl -q -u notes -o short-unix _PID=1 | tail -n 1").split()[0])
 
 
-def happen(product: Product, event: Event, connect_seconds: float = 1.0) -> float:
-    """Let an event happen while a client writes. Returns its longest pause. Raises AssertionError if something is
-    wrong."""
+def happen(product: Product, event: Event, connect_seconds: float = 1.0, lines_before: int = 0) -> float:
+    """Let an event happen while a client writes, once it has so many answers. Returns its longest pause. Raises
+    AssertionError if something is wrong."""
     pair, what = product.pair, f"{product.name}, {event.name}"
     if not event.alone:
         mend(product)
     node = pair.serving()
     with power_of(pair.lab, node) as off, writing(pair.lab, LONG, connect_seconds) as writer:
+        assert wait_until(lambda: len(writer.answered) >= lines_before, LONG), f"{what}: the client is too slow"
         event.happen(product, node)
     if event.outvoted:
         pair.lab.power_off(node)
