@@ -24,6 +24,7 @@ from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
 from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
+from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
@@ -392,7 +393,8 @@ class SupervisorDaemon:
                 transport, config.storage_nodes, self.journal(config).with_suffix(".alarms.json"), self.log
             )
             if section.on_nodes:  # our journal lacks what has happened under other leaders
-                await shared.fetch(frozenset(turn.silent))
+                fetch = shared.fetch if turn.replaces == NO_HOLDER else shared.fetch_from_running_leader
+                await fetch(frozenset(turn.silent))
                 alarms = load_standing_alarms(shared.file, self.log)
             recorder = self._create_history_recorder(config, journal, transport, turn)
             told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config))

@@ -13,7 +13,9 @@ from attrs import define, field
 
 from orchestrator.durable_files import write_atomically
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.supervisor.listeners.alerts import has_alerts_to_come
 from orchestrator.transport import CommandExited, Transport
+from states.watch.alert_schedule import CLEAR_DELAY_SECONDS
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 ON_NODE = "/var/lib/orchestrate/sent-alarms"
@@ -21,6 +23,7 @@ STORE = f"umask 077; mkdir -p /var/lib/orchestrate && cat >{ON_NODE}.new && sync
 FETCH_SECONDS = 3.0
 """A take-over may be waiting."""
 COMPARE_SECONDS, RETRY_SECONDS = 1.0, 10.0
+LAST_ALERTS_SECONDS = 2 * CLEAR_DELAY_SECONDS
 
 
 @define(eq=False)
@@ -58,6 +61,14 @@ class SharedAlertState:
                 write_atomically(self.file, self._content)
         except OSError as error:
             self.log.warning("alarms_not_recalled", file=str(self.file), seen=str(error))
+
+    async def fetch_from_running_leader(self, silent: frozenset[str]) -> None:
+        """The leader goes on until we have its lock. Wait for what it is about to send, or both would send that."""
+        until = anyio.current_time() + LAST_ALERTS_SECONDS
+        await self.fetch(silent)
+        while has_alerts_to_come(self.file, self.log) and anyio.current_time() < until:
+            await anyio.sleep(COMPARE_SECONDS)  # it copies its file no more often
+            await self.fetch(silent)
 
     def on_picture(self, picture: ClusterSnapshot) -> None:
         """See PictureListener. Only the file matters."""

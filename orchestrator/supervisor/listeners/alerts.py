@@ -421,6 +421,12 @@ def load_standing_alarms(memory: Path, log: Any) -> dict[str, Alarm]:
     return {one.alarm.key: one.alarm for one in standing if one.alarm.key not in gone}
 
 
+def has_alerts_to_come(memory: Path, log: Any) -> bool:
+    """The supervisor that wrote the file is about to send an alert, or the end of an alarm."""
+    standing, waiting = load_alert_state(memory, 0.0, log)
+    return any(waiting.values()) or len(standing) > len(load_standing_alarms(memory, log))
+
+
 def _gone_keys(standing: tuple[ActiveAlarm, ...]) -> list[str]:
     return [one.alarm.key for one in standing if one.gone is not None]
 
