@@ -209,7 +209,7 @@ class _StackPlanner:
 
     def _layer_node_pairs(self, order: tuple[PlacedLayer, ...]) -> list[tuple[PlacedLayer, str]]:
         acting = self.goal.participating_nodes(self.stack.nodes, self.facts)
-        if not (self.goal.unasked and self.goal.only):  # but for a hand-over, a node that shuts down stops its own
+        if not (self.goal.unasked and self.goal.only):  # on a node that shuts down, only a hand-over acts
             acting = tuple([node for node in acting if not self.facts.node(node).leaving])
         return [(placed, node) for placed in order for node in placed.nodes if node in acting]
 

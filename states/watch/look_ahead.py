@@ -38,5 +38,5 @@ def standby_after_loss(goal: Goal, looked: NodeFacts, now: NodeFacts) -> NodeFac
 
 
 def is_good_secondary(side: ResourceOnNode) -> bool:
-    """It has to be that after each event, too."""
+    """The side is Secondary, and all its disks are UpToDate."""
     return side.role is Role.SECONDARY and all(one.disk is DiskState.UP_TO_DATE for one in side.each)

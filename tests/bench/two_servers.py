@@ -100,7 +100,7 @@ def supervisors_at_rest(pair: ServicePair) -> tuple[float, float, float]:
         "p=$(systemctl show -p MainPID --value orchestrate-node); cut -d ' ' -f 14,15 /proc/$p/stat; "
         "awk '/^[RP]ss:/ {print $2}' /proc/$p/smaps_rollup"
     )
-    time.sleep(CALM_SECONDS)  # the supervisors come to rest
+    time.sleep(CALM_SECONDS)  # a supervisor rests only so long after the last change, and shows no sign of it
     before, began = pair.both(read), time.monotonic()
     time.sleep(REST_SECONDS)  # that is what is measured
     after, seconds = pair.both(read), time.monotonic() - began

@@ -54,8 +54,8 @@ from orchestrator.supervisor.observe.change_times import UnseenChanges
 from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
 from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
+from orchestrator.supervisor.observe.look_ahead_store import LookAheadStore
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
-from orchestrator.supervisor.observe.looks_ahead import LooksAhead
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
 from orchestrator.supervisor.observe.stalls import StallDetector
 from orchestrator.supervisor.observe.state_change_history import MoveHistory
@@ -129,7 +129,7 @@ class Observer:
     """The reason for the maintenance of each node, as last reported. It stays for a node that is off, also from an
     earlier supervisor."""
     _stalls: StallDetector = field(factory=StallDetector)
-    _ahead: LooksAhead = field(factory=LooksAhead)
+    _ahead: LookAheadStore = field(factory=LookAheadStore)
     _cores: dict[str, int] = field(factory=dict)
     _loads: dict[str, NodeLoad] = field(factory=dict)
     _leases: dict[str, str] = field(factory=dict)

@@ -10,9 +10,9 @@ from orchestrator.node.follow.follower_messages import Heartbeat
 from states.watch.history_records import Pause, PauseCause
 
 STALL_SECONDS = 2.0
-"""By which a heartbeat has to be late on the node's own clock. A slow network does not count."""
+"""A heartbeat that is so late by the node's own clock shows a stall. A slow network does not count."""
 BUSY_LOAD = 4.0
-"""Runnable processes for each core, from which the follower alone may have waited."""
+"""With so many runnable processes for each core, the follower may be late although the node works."""
 KEPT_STALLS = 8
 
 

@@ -16,7 +16,7 @@ OVERDUE_SECONDS = 0.5
 
 
 @define
-class LooksAhead:
+class LookAheadStore:
     """The times are those of the steady clock. `silent`: nodes that have not been heard since they were overdue."""
 
     silent: set[str] = field(factory=set)
