@@ -11,6 +11,7 @@ import math
 import signal
 import socket
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +34,9 @@ from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
 from orchestrator.supervisor.lead import LeadWaiter, Turn
 from orchestrator.supervisor.listeners.alerts import load_standing_alarms
+from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
 from orchestrator.supervisor.listeners.history_recorder import HistoryRecorder
+from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
 from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
 from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
 from orchestrator.supervisor.listeners.protocols import PictureListener
@@ -392,12 +395,13 @@ class SupervisorDaemon:
             shared = SharedAlertState(
                 transport, config.storage_nodes, self.journal(config).with_suffix(".alarms.json"), self.log
             )
+            as_leader = None
             if section.on_nodes:  # our journal lacks what has happened under other leaders
-                fetch = shared.fetch if turn.replaces == NO_HOLDER else shared.fetch_from_running_leader
-                await fetch(frozenset(turn.silent))
+                await shared.fetch(frozenset(turn.silent))
                 alarms = load_standing_alarms(shared.file, self.log)
+                as_leader = partial(LeaderAlerts, shared, replaces_leader=turn.replaces != NO_HOLDER)
             recorder = self._create_history_recorder(config, journal, transport, turn)
-            told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config))
+            told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config), as_leader)
             scheduler = VerifyScheduler(
                 remote, journal, self.holder, self.clock, self.log.bind(cluster=name), tuple(alarms.values())
             )
@@ -407,7 +411,6 @@ class SupervisorDaemon:
                 ConfigChangeAlarm(written),
                 ResyncLimitAlarms(remote),
                 NextKernelAlarms(remote, alarms.values()),
-                *((shared,) if section.on_nodes else ()),
                 recorder,
             )
             supervisor = Supervisor(
@@ -518,12 +521,15 @@ def listener_failure_logger(log: Any, cluster: str) -> Callable[[str, Exception]
 
 
 def create_all_listeners(
-    config: Config, board: PictureBoard, clock: Callable[[], float], log: Any, journal: Path
+    config: Config,
+    board: PictureBoard,
+    clock: Callable[[], float],
+    log: Any,
+    journal: Path,
+    as_leader: WrapAlerts | None = None,
 ) -> tuple[PictureListener, ...]:
     """The listeners that a cluster's configuration asks for. Their files are beside its journal, and named after it."""
-    from orchestrator.supervisor.listeners.create import create_listeners
-
-    found = create_listeners(config, board, clock, log, journal.with_suffix(".alarms.json"))
+    found = create_listeners(config, board, clock, log, journal.with_suffix(".alarms.json"), as_leader)
     if config.supervise.names.backend:
         from orchestrator.supervisor.listeners.dns_updater import DnsUpdater
 

@@ -21,7 +21,7 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX, is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal, Record
-from orchestrator.supervisor.listeners.protocols import ListenerWithAlarms, PictureListener
+from orchestrator.supervisor.listeners.protocols import ListenerThatHandsOver, ListenerWithAlarms, PictureListener
 from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from orchestrator.supervisor.repair import (
     RepairEnding,
@@ -155,11 +155,18 @@ class Supervisor:
         the journal cannot be written."""
         ended: list[OrchestrateError] = []
         self._epoch = self.clock() - anyio.current_time()
-        async with anyio.create_task_group() as group:
-            for listener in self.listeners:
-                group.start_soon(self._run_listener_with_restart, listener)
-            for part in (self._run_observer, self._evaluate_pictures_forever, self._repair_loop, self._checker.run):
-                group.start_soon(self._run_task_or_stop_all, part, group, ended)
+        handing_over = [one for one in self.listeners if isinstance(one, ListenerThatHandsOver)]
+        async with anyio.create_task_group() as lasting:
+            async with anyio.create_task_group() as group:
+                for listener in self.listeners:
+                    (lasting if listener in handing_over else group).start_soon(
+                        self._run_listener_with_restart, listener
+                    )
+                for part in (self._run_observer, self._evaluate_pictures_forever, self._repair_loop, self._checker.run):
+                    group.start_soon(self._run_task_or_stop_all, part, group, ended)
+            for one in handing_over:
+                await one.hand_over()
+            lasting.cancel_scope.cancel()
         if ended:
             raise ended[0]
 

@@ -50,7 +50,8 @@ class OwnPair(ServicePair):
 
     def alerts(self):
         lines = "".join(self.both(f"cat {ALERTS} 2>/dev/null").values()).splitlines()
-        return [alert for line in lines for alert in json.loads(line)["alerts"]]
+        messages = sorted((json.loads(line) for line in lines), key=lambda message: message["sent"])
+        return [alert for message in messages for alert in message["alerts"]]
 
     @contextmanager
     def losing_nothing(self, event):

@@ -49,6 +49,7 @@ STATE_FILE_VERSION = 1
 """Of the file with what outlives a restart. Raise it when an older program could misread what is written."""
 LIMIT = 30.0
 """Seconds for one attempt."""
+COUNTERS = ("alerts_delivered", "alerts_failures", "alerts_dropped")
 
 
 class NotDeliveredError(Exception):
@@ -125,7 +126,7 @@ class AlertChannel:
         self.name = name
         self._file = file
         self.failures = 0
-        self.counts = {"alerts_delivered": 0, "alerts_failures": 0, "alerts_dropped": 0}
+        self.counts = dict.fromkeys(COUNTERS, 0)
         self.why = ""
         self.cluster = cluster
         self._send = send
@@ -138,6 +139,7 @@ class AlertChannel:
         self._number = 0
         self._tried: AlertMessage | None = None
         self._news = anyio.Event()
+        self._delivering = anyio.Semaphore(1, fast_acquire=True)
         self._hurried_at: deque[float] = deque([-math.inf], URGENT_MESSAGES_PER_HOUR)
         self.delivered: Callable[[], None] = lambda: None
 
@@ -171,7 +173,8 @@ class AlertChannel:
                 await self._news.wait()
             self._news = anyio.Event()
             while self._waiting:
-                pause = await self._try_delivery()
+                async with self._delivering:
+                    pause = await self._try_delivery()
                 if pause is None:
                     now: float = anyio.current_time()
                     gap = 0 if now - last > QUIET_SECONDS else min(gap + 1, len(MESSAGE_GAP_SECONDS) - 1)
@@ -179,6 +182,10 @@ class AlertChannel:
                     await self._wait_between_messages(MESSAGE_GAP_SECONDS[gap])
                 else:
                     await anyio.sleep(pause)
+
+    async def stop_delivering(self) -> None:
+        """Wait for the message that is on its way, and send no other."""
+        await self._delivering.acquire()
 
     async def _wait_between_messages(self, seconds: float) -> None:
         with anyio.move_on_after(seconds):
@@ -260,7 +267,7 @@ class AlertListener:
     """A listener that sends alerts. The next picture includes its `alarms` and `counts`.
 
     `memory`: the file that keeps raised alarms and unsent alerts over a restart, so that none is sent twice or
-    lost.
+    lost. `saved` is called after each change of it.
     """
 
     def __init__(
@@ -281,6 +288,8 @@ class AlertListener:
         self._news = anyio.Event()
         self._delivered = False
         self._saved_as_gone: list[str] = []
+        self._handed_over = memory is not None and was_handed_over(memory)
+        self.saved: Callable[[], None] = lambda: None
         self._new = tuple(channel for channel in channels if channel.name not in waiting)
         for channel in channels:
             if channel not in self._new:
@@ -301,8 +310,7 @@ class AlertListener:
     @property
     def counts(self) -> dict[str, int]:
         """Totals of all channels."""
-        names = ("alerts_delivered", "alerts_failures", "alerts_dropped")
-        return {name: sum(channel.counts[name] for channel in self._channels) for name in names}
+        return {name: sum(channel.counts[name] for channel in self._channels) for name in COUNTERS}
 
     def on_picture(self, picture: ClusterSnapshot) -> None:
         """See Listener."""
@@ -352,18 +360,31 @@ class AlertListener:
         for channel in self._channels:
             channel.enqueue_alerts(alerts)
         if self._memory is not None and (
-            alerts or self._delivered or _gone_keys(self._standing) != self._saved_as_gone
+            alerts or self._delivered or self._handed_over or _gone_keys(self._standing) != self._saved_as_gone
         ):
             await to_thread.run_sync(self._save_state)
+            self.saved()
 
-    def _save_state(self) -> None:
-        self._delivered, self._saved_as_gone = False, _gone_keys(self._standing)
+    async def stop_delivering(self) -> None:
+        """Wait for the messages that are on their way, and send no others."""
+        async with anyio.create_task_group() as group:
+            for channel in self._channels:
+                group.start_soon(channel.stop_delivering)
+
+    def save_for_next_leader(self) -> None:
+        """After `run` has ended: write what is left to send, and that this supervisor will not send it."""
+        self._save_state(handed_over=True)
+        self.saved()
+
+    def _save_state(self, *, handed_over: bool = False) -> None:
+        self._delivered, self._saved_as_gone, self._handed_over = False, _gone_keys(self._standing), handed_over
         if self._memory is not None:
             save_alert_state(
                 self._memory,
                 self._standing,
                 {channel.name: channel.queued_alerts for channel in self._channels},
                 self._log,
+                handed_over=handed_over,
             )
 
     def _seconds_until_due(self) -> float:
@@ -376,7 +397,12 @@ class AlertListener:
 
 
 def save_alert_state(
-    memory: Path, standing: tuple[ActiveAlarm, ...], waiting: Mapping[str, tuple[Alert, ...]], log: Any
+    memory: Path,
+    standing: tuple[ActiveAlarm, ...],
+    waiting: Mapping[str, tuple[Alert, ...]],
+    log: Any,
+    *,
+    handed_over: bool = False,
 ) -> None:
     """Write the raised alarms, and what waits for each channel, to the file. If that fails, it is logged, and
     after a restart an alert may come twice or be missing."""
@@ -390,7 +416,7 @@ def save_alert_state(
     try:
         memory.parent.mkdir(parents=True, exist_ok=True)
         state = {"version": STATE_FILE_VERSION, "standing": rows, "waiting": queues, "gone": _gone_keys(standing)}
-        write_atomically(memory, json.dumps(state).encode())
+        write_atomically(memory, json.dumps(state | ({"handed_over": True} if handed_over else {})).encode())
     except OSError as error:
         log.warning("alarms_not_remembered", file=str(memory), seen=str(error))
 
@@ -399,11 +425,13 @@ def load_alert_state(
     memory: Path, now: float, log: Any
 ) -> tuple[tuple[ActiveAlarm, ...], dict[str, tuple[Alert, ...]]]:
     """Read the alarms that were raised when the supervisor ended, and the unsent alerts. An alarm counts as
-    cleared after STARTUP_GRACE_SECONDS at the earliest. If the file cannot be read, that is logged and its alarms are
-    sent again."""
+    cleared after STARTUP_GRACE_SECONDS at the earliest, unless a leader that handed over had seen it gone. If the file
+    cannot be read, that is logged and its alarms are sent again."""
     try:
         found = _require_state_file_version(json.loads(memory.read_bytes()))
         standing = tuple(_raised_alarm_from_json(now, **row) for row in found["standing"])
+        if found.get("handed_over"):
+            standing = tuple(evolve(one, gone=now) if one.alarm.key in found["gone"] else one for one in standing)
         return standing, {
             name: tuple(_alert_from_json(**row) for row in rows) for name, rows in found.get("waiting", {}).items()
         }
@@ -421,10 +449,12 @@ def load_standing_alarms(memory: Path, log: Any) -> dict[str, Alarm]:
     return {one.alarm.key: one.alarm for one in standing if one.alarm.key not in gone}
 
 
-def has_alerts_to_come(memory: Path, log: Any) -> bool:
-    """The supervisor that wrote the file is about to send an alert, or the end of an alarm."""
-    standing, waiting = load_alert_state(memory, 0.0, log)
-    return any(waiting.values()) or len(standing) > len(load_standing_alarms(memory, log))
+def was_handed_over(memory: Path) -> bool:
+    """The supervisor that wrote the file has lost the lead, and sends nothing more."""
+    try:
+        return json.loads(memory.read_bytes())["handed_over"] is True
+    except (OSError, ValueError, KeyError, TypeError, RecursionError):  # `load_alert_state` logs what is damaged
+        return False
 
 
 def _gone_keys(standing: tuple[ActiveAlarm, ...]) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,13 +16,21 @@ if TYPE_CHECKING:
     from orchestrator.supervisor.listeners.alerts import AlertListener
     from orchestrator.supervisor.listeners.metrics import PictureBoard
 
+WrapAlerts = Callable[[Callable[[], "AlertListener"]], PictureListener]
+"""Makes a listener that creates the sender of alerts when its time has come."""
+
 
 def create_listeners(
-    config: Config, board: PictureBoard | None, clock: Callable[[], float], log: Any, memory: Path | None = None
+    config: Config,
+    board: PictureBoard | None,
+    clock: Callable[[], float],
+    log: Any,
+    memory: Path | None = None,
+    as_leader: WrapAlerts | None = None,
 ) -> tuple[PictureListener, ...]:
     """The listeners of one cluster. `board`: the process's, None where nobody may ask for metrics; `log`: a structlog
     logger (`orchestrator.logs.BackgroundLogWriter`); `memory`: the file in which standing alarms outlive a restart;
-    `clock`: seconds since the epoch.
+    `clock`: seconds since the epoch; `as_leader`: for a pair with several supervisors.
     """
     name, section = config.cluster.name, config.supervise.alerts
     told: list[PictureListener] = [LogListener(name, log, config.path.absolute()), ResyncStallAlarms()]
@@ -30,7 +39,8 @@ def create_listeners(
 
         told.append(MetricsListener(board, config))
     if section.has_channel:
-        told.append(create_alert_listener(config, clock, log, memory))
+        create = partial(create_alert_listener, config, clock, log, memory)
+        told.append(create() if as_leader is None else as_leader(create))
     if section.heartbeat:
         from orchestrator.supervisor.listeners.heartbeat import HeartbeatSender
 

@@ -34,3 +34,12 @@ class ListenerWithAlarms(Protocol):
     def counts(self) -> Mapping[str, int]:
         """The listener's own totals."""
         ...
+
+
+@runtime_checkable
+class ListenerThatHandsOver(Protocol):
+    """A listener that runs on after supervision has ended with an error, such as the loss of the lead."""
+
+    async def hand_over(self) -> None:
+        """Bring the work to a point from which the next supervisor can go on. Returns within seconds."""
+        ...
