@@ -23,10 +23,12 @@ def may_look_ahead(goal: Goal) -> bool:
 
 
 def standby_after_loss(goal: Goal, looked: NodeFacts, now: NodeFacts) -> NodeFacts | None:
-    """The facts of a standby that has only lost its Primary since the look. `now`: with the events that have come.
-    None if more has happened."""
+    """The facts of a standby or a tie-breaker that has only lost its Primary since the look. `now`: with the events
+    that have come. None if more has happened."""
     for wanted in goal.resources:
         before, after = looked.side(wanted.name), now.side(wanted.name)
+        if may_look_ahead(goal) and now.name == wanted.tie_breaker and after.role is Role.SECONDARY:
+            continue  # it has no identifiers, and events tell the rest
         whole = before.connected and before.peer_role is Role.PRIMARY and is_good_secondary(before)
         if not (may_look_ahead(goal) and whole and is_good_secondary(after)) or after.connected:
             return None
@@ -35,6 +37,14 @@ def standby_after_loss(goal: Goal, looked: NodeFacts, now: NodeFacts) -> NodeFac
         side = join_volumes(tuple([new.changed(identifiers=old.identifiers, log=parted) for old, new in volumes]))
         now = now.with_side(wanted.name, side)
     return evolve(now, fresh=False)
+
+
+def outdates_look(goal: Goal, node: str, side: ResourceOnNode) -> bool:
+    """An event has led to this side, which the loss of a Primary does not explain. DRBD 9 calls a disk Consistent for
+    a moment, until it has asked the other nodes."""
+    votes = any(wanted.tie_breaker == node for wanted in goal.resources)
+    allowed = (DiskState.UP_TO_DATE, DiskState.CONSISTENT, *([DiskState.DISKLESS] if votes else []))
+    return side.role is not Role.SECONDARY or any(one.disk not in allowed for one in side.each)
 
 
 def is_good_secondary(side: ResourceOnNode) -> bool:

@@ -17,7 +17,7 @@ from states.model.tickets import ticket_words
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
 from states.watch.leadership import is_lead_free, leader_to_replace
-from states.watch.look_ahead import standby_after_loss
+from states.watch.look_ahead import outdates_look, standby_after_loss
 from states.watch.repair_limits import RepairHistory
 from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
 from states.watch.what_if import Forecaster
@@ -174,6 +174,7 @@ def test_the_look_before_the_loss_is_enough_for_a_take_over():
     [
         pytest.param(PLAIN, {}, {}, id="DRBD lets the Primary write alone"),
         pytest.param(GOAL, {}, {"disk": DiskState.OUTDATED}, id="it has given way"),
+        pytest.param(GOAL, {}, {"disk": DiskState.CONSISTENT}, id="DRBD 9 has not asked the other nodes yet"),
         pytest.param(GOAL, {}, {"connection": ConnectionState.CONNECTED}, id="it is connected again"),
         pytest.param(GOAL, {"disk": DiskState.INCONSISTENT}, {}, id="a resync has ended since"),
         pytest.param(GOAL, {"connection": ConnectionState.CONNECTING}, {}, id="they were apart already"),
@@ -182,6 +183,29 @@ def test_the_look_before_the_loss_is_enough_for_a_take_over():
 def test_the_look_before_the_loss_is_not_used_if(goal, before, after):
     looked, now = changed(LOOKED, OTHER, before), changed(JUST_LOST, OTHER, after)
     assert standby_after_loss(goal, looked.node(OTHER), now.node(OTHER)) is None
+
+
+WITH_VOTER = evolve(PLAIN, resources=(evolve(PLAIN.resources[0], tie_breaker=OTHER, on_no_quorum="io-error"),))
+
+
+@pytest.mark.parametrize(("role", "used"), [(Role.SECONDARY, True), (Role.PRIMARY, False)])
+def test_the_look_at_a_tie_breaker_is_used_unless_it_has_become_primary(role, used):
+    looked = changed(LOOKED, OTHER, {"disk": DiskState.DISKLESS})
+    now = changed(JUST_LOST, OTHER, {"disk": DiskState.DISKLESS, "role": role}).node(OTHER)
+    assert standby_after_loss(WITH_VOTER, looked.node(OTHER), now) == (now if used else None)
+
+
+@pytest.mark.parametrize(
+    ("goal", "disk", "outdated"),
+    [
+        (GOAL, DiskState.CONSISTENT, False),
+        (GOAL, DiskState.OUTDATED, True),
+        (GOAL, DiskState.DISKLESS, True),
+        (WITH_VOTER, DiskState.DISKLESS, False),
+    ],
+)
+def test_the_look_is_kept_through_the_disk_states_that_a_loss_explains(goal, disk, outdated):
+    assert outdates_look(goal, OTHER, JUST_LOST.node(OTHER).side("r0").changed(disk=disk)) is outdated
 
 
 # -- a node that shuts down --------------------------------------------------------------------------------------------

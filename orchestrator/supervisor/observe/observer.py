@@ -66,7 +66,7 @@ from states.model.goal import Goal, RunLedger
 from states.model.per_volume_facts import has_unread_identifiers, identifiers_per_volume
 from states.model.state_enums import Layer, Node, Resource, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
-from states.watch.look_ahead import is_good_secondary, may_look_ahead
+from states.watch.look_ahead import may_look_ahead, outdates_look
 
 EVENT_LOOK_DELAY_SECONDS = 0.2
 """Seconds from an event to the look that it causes, because events come in bursts."""
@@ -250,7 +250,7 @@ class Observer:
     async def _process_messages_forever(self, group: TaskGroup, tell: Callable[[ClusterSnapshot], None]) -> None:
         while True:
             for silent in self._ahead.take_overdue_nodes():
-                self.request_look(*(node for node in self.remote.config.storage_nodes if node != silent))
+                self.request_look(*(node for node in self.remote.config.node_names if node != silent))
             for node in self._looks.take_due_nodes():
                 group.start_soon(self._look_at_node, node)
             refresh = anyio.current_time() + self._seconds_until_refresh()
@@ -496,7 +496,7 @@ class Observer:
         told = self._pushed.apply_line(message)
         if told.counted:
             self._counted = anyio.current_time()
-        if told.moved and not is_good_secondary(self.facts.node(message.node).side(told.resource)):
+        if told.moved and outdates_look(self.goal, message.node, self.facts.node(message.node).side(told.resource)):
             self._ahead.drop(message.node)
         if told.moved:
             self._looks.schedule_after_change(message.node, EVENT_LOOK_DELAY_SECONDS)
