@@ -29,7 +29,7 @@ def pause(product: Product, name: str, number: int) -> float:
     event = next(one for one in EVENTS if one.name == name)
     if event.alone:
         at_any_moment(number)
-    return happen(product, event)
+    return happen(product, event).seconds
 
 
 def of_orchestrate(pair: ServicePair, rounds: Rounds) -> None:

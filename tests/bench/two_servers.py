@@ -3,7 +3,8 @@
     python -m tests.bench.two_servers [--runs 10]
 
 Each program has a pair of its own, and they take turns at each event, so a busy machine slows all of them. No event may
-lose a confirmed line.
+lose a confirmed line. DRBD notices a loss after a time that varies by a second, whichever program runs. So a ratio
+gives both programs the median of that time, and adds what each took afterwards.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from tests.lab.bare_service import BareService
 from tests.lab.cluster import DRBD_9, N1, N2, drbd_9_spec
 from tests.lab.pacemaker_service import PacemakerService
 from tests.lab.power_switch import FENCE, INSTALL, power_switch
-from tests.lab.service_events import EVENTS, Event, Product, happen, mend, no_network
+from tests.lab.service_events import EVENTS, ClientPause, Event, Product, happen, mend, no_network
 from tests.lab.service_pair import ServicePair
 
 FLOOR = "the floor"
@@ -37,8 +38,8 @@ CONNECT_SECONDS = 0.1
 """Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""
 LINES_BEFORE = 60
 """Over 3 s. Linux confirms a neighbour 5 s after its first use, and ignores an announcement for a second then."""
-Pauses = dict[tuple[str, str], list[float]]
-"""Seconds, by event and program."""
+Pauses = dict[tuple[str, str], list[ClientPause]]
+"""By event and program."""
 MOVE, REBOOT = "planned move", "reboot"
 
 
@@ -120,7 +121,7 @@ def take_turns(products: list[Product], events: list[Event], runs: int) -> Pause
         pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS, LINES_BEFORE))
         mend(product)  # so that no node boots while the next program has its turn
         minutes = (len(turns) - played) * (time.monotonic() - began) / played / 60
-        click.echo(f"{product.name}: {event.name}: {pause:.2f} s. About {minutes:.0f} min left", err=True)
+        click.echo(f"{product.name}: {event.name}: {pause.seconds:.2f} s. About {minutes:.0f} min left", err=True)
     return pauses
 
 
@@ -141,11 +142,16 @@ def products_on_new_pairs(spec: LabSpec, *, pacemaker: bool = False) -> Iterator
 def print_pauses(pauses: Pauses) -> dict[str, float]:
     """Returns each event's ratio to the floor."""
     events, names = (dict.fromkeys(part) for part in zip(*pauses, strict=True))
-    ratios = {one: median(pauses[one, ORCHESTRATE]) / median(pauses[one, FLOOR]) for one in events}
-    click.echo(f"{'clients wait':16}" + "".join(f"{name:>30}" for name in names) + "   by the floor")
-    for event, ratio in ratios.items():
-        cells = (median_and_range(pauses[event, name]) if (event, name) in pauses else "" for name in names)
-        click.echo(f"{event:16}{''.join(f'{cell:>30}' for cell in cells)}   {ratio:.2f}")
+    ratios = {}
+    click.echo(f"{'clients wait':16}{''.join(f'{name:>24}' for name in names)}   DRBD   then ours   the floor   ratio")
+    for event in events:
+        compared = pauses[event, ORCHESTRATE], pauses[event, FLOOR]
+        notice = median(one.until_noticed for runs in compared for one in runs)
+        ours, floor = (median(one.seconds - one.until_noticed for one in runs) for runs in compared)
+        ratios[event] = (notice + ours) / (notice + floor)
+        runs = ([one.seconds for one in pauses.get((event, name), ())] for name in names)
+        cells = "".join(f"{median_and_range(seconds) if seconds else '':>24}" for seconds in runs)
+        click.echo(f"{event:16}{cells}{notice:7.2f}{ours:12.2f}{floor:12.2f}{ratios[event]:8.2f}")
     return ratios
 
 
@@ -166,8 +172,8 @@ def main(kernel: str, runs: int, without_pacemaker: bool, only_planned: bool) ->
             pauses |= take_turns(products, [NO_QUORUM], runs)
     missed = [event for event, ratio in print_pauses(pauses).items() if ratio > GOAL_RATIO]
     click.echo(f"a supervisor at rest: {mib:.1f} MiB (PSS; {resident:.1f} resident), {percent:.2f} % of a core")
-    longer = median(pauses[REBOOT, ORCHESTRATE]) - median(pauses[MOVE, ORCHESTRATE])
-    missed += ["a reboot costs more than a move"] * (longer > CONNECT_SECONDS)
+    rebooted, moved = (median(one.seconds for one in pauses[event, ORCHESTRATE]) for event in (REBOOT, MOVE))
+    missed += ["a reboot costs more than a move"] * (rebooted - moved > CONNECT_SECONDS)
     missed += ["the supervisor at rest"] * (mib >= GOAL_MIB or percent >= GOAL_CORE_PERCENT)
     if missed:
         raise SystemExit(f"the goal is missed: {', '.join(missed)}")

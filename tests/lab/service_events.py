@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from itertools import pairwise
 
 from attrs import frozen
 
@@ -49,6 +50,14 @@ class Product:
     move: Callable[[str], object]
     ready: Callable[[], bool]
     back: str = ":"
+
+
+@frozen
+class ClientPause:
+    """The client's longest pause. `until_noticed`: the seconds of it before DRBD on the other node had lost its peer."""
+
+    seconds: float
+    until_noticed: float = 0.0
 
 
 def other(node: str) -> str:
@@ -103,7 +112,7 @@ def changed(pair: ServicePair, node: str) -> float:
     return float(pair.sh(node, "journalctl -q -u notes -o short-unix _PID=1 | tail -n 1").split()[0])
 
 
-def happen(product: Product, event: Event, connect_seconds: float = 1.0, lines_before: int = 0) -> float:
+def happen(product: Product, event: Event, connect_seconds: float = 1.0, lines_before: int = 0) -> ClientPause:
     """Let an event happen while a client writes, once it has so many answers. Returns its longest pause. Raises
     AssertionError if something is wrong."""
     pair, what = product.pair, f"{product.name}, {event.name}"
@@ -122,7 +131,18 @@ def happen(product: Product, event: Event, connect_seconds: float = 1.0, lines_b
     if there != node and not event.reboots and not event.outvoted:
         ended = off[0] if event.lost else changed(pair, node)
         assert changed(pair, there) >= ended, f"{what}: {there} began to serve before {node} had ended"
-    return writer.longest
+    if not (event.lost or event.outvoted):
+        return ClientPause(writer.longest)
+    longest = max(pairwise(writer.answered.values()), key=lambda times: times[1] - times[0])
+    began, ended = (at + time.time() - time.monotonic() for at in longest)
+    noticed = max((at for at in losses_of_peer(pair, there) if began < at < ended), default=began)
+    return ClientPause(writer.longest, noticed - began)
+
+
+def losses_of_peer(pair: ServicePair, node: str) -> list[float]:
+    """When DRBD there has lost a Primary, or has agreed on that with a tie-breaker, in seconds since the epoch."""
+    lines = pair.sh(node, "journalctl -q -k -o short-unix").splitlines()
+    return [float(line.split()[0]) for line in lines if "peer( Primary -> Unknown )" in line or "[lost-peer]" in line]
 
 
 def mend(product: Product) -> None:

@@ -95,7 +95,7 @@ def test_a_supervisor_keeps_it_served_through_one_fault_after_the_other(pair):
     """Each failed node comes back by itself, and is the one that takes over next."""
     with supervised(pair) as product:
         for event in (event for event in EVENTS if event.lost or event.alone):
-            print(f"\n{event.name}: the client waited for {happen(product, event):.1f} s at most")
+            print(f"\n{event.name}: the client waited for {happen(product, event).seconds:.1f} s at most")
             assert pair.serves() == [pair.serving()]
             assert not pair.lab.is_on(other(pair.serving()))
 
