@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Callable
 
 import anyio
@@ -11,6 +12,8 @@ from attrs import define, field
 from orchestrator.layers.service.health_checks import has_health_checks
 from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.supervisor.observe.address_silence import AddressSilenceDetector
+from orchestrator.supervisor.observe.stalls import KEPT_STALLS
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,
@@ -20,9 +23,14 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.history_records import Pause
 
 EVERY_SECONDS = 3.0
 AFTER_A_FAILURE_SECONDS = 1.0
+LONGEST_PAUSE_SECONDS = 3 * EVERY_SECONDS
+"""After a longer one, a command or a repair has been at work."""
+RECONNECT_SECONDS = 0.5
+"""What clients need to come back. A fault is dated so much earlier, so that its outage is as long as theirs."""
 SAME_FAULT_SECONDS = 60.0
 """If no round has passed, failures that begin again so soon belong to the same fault."""
 
@@ -38,7 +46,10 @@ class ServiceChecker:
     clock: Callable[[], float]
     changed: Callable[[], None]
     _records: dict[str, CheckHistory] = field(factory=dict)
+    silences: deque[Pause] = field(factory=lambda: deque(maxlen=KEPT_STALLS))
+    """The last times at which an address was silent and came back."""
     _first_failed: dict[str, float] = field(factory=dict)
+    _began_at: float = -math.inf
 
     @property
     def lasting_failures(self) -> tuple[ServiceFault, ...]:
@@ -48,10 +59,14 @@ class ServiceChecker:
 
     @property
     def failing_since(self) -> float | None:
-        """When the oldest fault that has lasted began: in the pause before the first round that failed. It is dated
-        early in that pause, because clients also need a moment to come back."""
-        failed = (self._first_failed[one.route.service] for one in self.lasting_failures)
-        return min((at - EVERY_SECONDS * 2 / 3 for at in failed), default=None)
+        """When the oldest fault that has lasted began."""
+        return min((self._first_failed[one.route.service] for one in self.lasting_failures), default=None)
+
+    def _when_fault_began(self, record: CheckHistory, failed_at: float) -> float:
+        """In the middle of the pause before the first round that failed. That pause is longer after a slow round or a
+        skipped one, and if this supervisor has just begun."""
+        pause = failed_at - max(record.well_at, self._began_at - EVERY_SECONDS)
+        return failed_at - (pause if pause <= LONGEST_PAUSE_SECONDS else EVERY_SECONDS) / 2
 
     @property
     def passed_at(self) -> float | None:
@@ -61,6 +76,7 @@ class ServiceChecker:
 
     async def run(self) -> None:
         """Ask until this is cancelled."""
+        self._began_at = self.clock()
         async with anyio.create_task_group() as group:
             for name, section in self.remote.config.service.items():
                 if has_health_checks(section):
@@ -78,23 +94,26 @@ class ServiceChecker:
         )
 
     async def _check_service_forever(self, service: str) -> None:
-        record = CheckHistory()
+        record, silence = CheckHistory(), AddressSilenceDetector()
         while True:
             await anyio.sleep(
                 AFTER_A_FAILURE_SECONDS if record.failures and record.lasting_fault is None else EVERY_SECONDS
             )
-            before, record = record.lasting_fault, await self._run_check_round(service, record)
+            before, record = record.lasting_fault, await self._run_check_round(service, record, silence)
             self._records[service] = record
             if record.last is not None and record.failures == 1:
                 first = self._first_failed.get(service, -math.inf)
                 if first <= max(record.well_at, record.last.at - SAME_FAULT_SECONDS):
-                    self._first_failed[service] = record.last.at
+                    self._first_failed[service] = self._when_fault_began(record, record.last.at) - RECONNECT_SECONDS
             if record.lasting_fault != before:
                 self.changed()
 
-    async def _run_check_round(self, service: str, record: CheckHistory) -> CheckHistory:
+    async def _run_check_round(
+        self, service: str, record: CheckHistory, silence: AddressSilenceDetector
+    ) -> CheckHistory:
         picture, route, at = self.picture(), self._current_route(service), self.clock()
         if picture is None or route is None:
+            silence.forget()
             return record.with_failures_reset()
         decisive = (
             record.failures == FAILED_ROUNDS_LIMIT - 1
@@ -105,7 +124,11 @@ class ServiceChecker:
             None if self.busy() else await run_health_check_round(self.remote, picture.facts, route, patient=decisive)
         )
         if found is None or self.busy():  # a fault that has lasted stays until a round shows that it is gone
+            silence.forget()
             return record if record.lasting_fault is not None else record.with_failures_reset()
+        if pause := silence.add(found, began=at, ended=self.clock(), failing_since=self._when_fault_began(record, at)):
+            self.silences.append(pause)
+            self.changed()
         return record.with_round(
             found,
             self.remote.config.service[service].check.grace,

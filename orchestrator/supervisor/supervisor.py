@@ -39,6 +39,7 @@ from states.model.goal import RunLedger, RunState
 from states.model.service_checks import facts_with_failed_checks
 from states.watch.alarms import IMMEDIATE_ALARMS, cluster_alarms, is_not_served_alarm_disproved, may_be_caused_by_resize
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.history_records import Pause
 from states.watch.outage_alarms import NOT_SERVED, is_outage_alarm
 from states.watch.repair_limits import RepairAttempt, RepairHistory
 from states.watch.supervisor_decision import (
@@ -335,6 +336,7 @@ class Supervisor:
             doing=self._doing or self._why_no_repair_runs(kept),
             counts=counts,
             verified=verified,
+            stalls=(*picture.stalls, *map(self._pause_by_settable_clock, self._checker.silences)),
             failing_since=self._by_settable_clock(self._checker.failing_since),
             checks_passed_at=self._by_settable_clock(self._checker.passed_at),
         )
@@ -348,6 +350,10 @@ class Supervisor:
                 listener.on_picture(told)
             except Exception as error:  # noqa: BLE001 - whatever a listener does, supervision goes on
                 self.say(f"{type(listener).__name__} could not take a picture: {type(error).__name__}: {error}", error)
+
+    def _pause_by_settable_clock(self, pause: Pause) -> Pause:
+        ahead = round(self.clock() - self._steady_epoch_seconds(), 1)
+        return evolve(pause, at=pause.at + ahead, until=pause.until + ahead)
 
     def _by_settable_clock(self, at: float | None) -> float | None:
         """The checker counts by the steady clock, and a picture by the one that can be set."""

@@ -90,7 +90,7 @@ class ClusterSnapshot:
     is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to its end. `silent`: a node whose
     sign of life is overdue, and when it fell silent. `gave_up`: a node, and when its DRBD last gave up a silent peer.
     `failing_since`: when the checks of a service began to fail. `checks_passed_at`: when they last passed.
-    `stalls`: the last times at which a node stood still."""
+    `stalls`: the last times at which a node stood still, or a service's address was silent."""
 
     cluster: str
     at: float

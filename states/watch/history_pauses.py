@@ -39,6 +39,9 @@ def _last_serving(periods: list[Period], at: float) -> Condition | None:
 def _concerns_clients(pause: Pause, serving: Condition, periods: list[Period]) -> bool:
     if pause.cause is PauseCause.UNIT and periods[_place_of(periods, pause.at)].condition is not None:
         return False
+    if pause.cause is PauseCause.SILENCE:  # an outage that a supervisor has seen is dated by better evidence
+        during = periods[_place_of(periods, pause.at) : _place_of(periods, pause.until) + 1]
+        return pause.node in serving.nodes and all(one.service is Service.SERVED for one in during)
     whole = serving.copies is CopiesState.EQUAL and not serving.lost
     return pause.node in serving.nodes or (pause.cause is PauseCause.STALL and whole and bool(serving.nodes))
 
@@ -62,7 +65,7 @@ def _apply(periods: list[Period], pause: Pause, serving: Condition) -> None:
             periods[place] = evolve(one, condition=condition, service=Service.OUTAGE)
         elif one.service is not Service.PLANNED:
             periods[place] = evolve(one, condition=one.condition or evolve(unserved, number=0), service=Service.OUTAGE)
-    if pause.cause is not PauseCause.STALL:
+    if pause.cause in (PauseCause.FREEZE, PauseCause.UNIT):
         _trim_guesses(periods, pause, first, after)
 
 

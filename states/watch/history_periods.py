@@ -13,10 +13,13 @@ from itertools import groupby, pairwise, takewhile
 from attrs import evolve, frozen
 
 from states.advice.data_safety import CopiesState
+from states.model.step_kinds import Action
 from states.watch.history_records import (
     SIGN_ON_NODE_SECONDS,
     WRITES_WAITED,
     Condition,
+    Deed,
+    DeedKind,
     HistoryRecord,
     Served,
     SignOfLife,
@@ -32,6 +35,8 @@ LOOK_AFTER_COMMAND_SECONDS = 10.0
 """An outage that lasts longer than this after its command has ended is no longer planned."""
 RESTART_SECONDS = 300.0
 """An outage that was last seen longer ago may have been ended by another supervisor."""
+STOP_ADDRESS = f"{Action.STOP_LAYER.value}:address-"
+"""How the key of a step begins that takes a service's address away."""
 
 
 class Service(Enum):
@@ -65,11 +70,14 @@ def periods_from_records(records: Iterable[HistoryRecord], now: float) -> list[P
     """All time from the first condition until `now`, without gaps."""
     conditions: dict[str, list[Condition]] = {}
     signs: dict[str, SignOfLife] = {}
+    stops: list[Deed] = []
     for record in records:
         if isinstance(record, Condition):
             conditions.setdefault(record.watch, []).append(record)
         elif isinstance(record, SignOfLife):
             signs[record.watch] = max(record, signs.get(record.watch, record), key=lambda one: (one.at, one.ended))
+        elif isinstance(record, Deed) and record.what is DeedKind.STEP and record.about.startswith(STOP_ADDRESS):
+            stops.append(record)
     watches = sorted((_corrected(found) for found in conditions.values()), key=lambda one: (one[0].at, one[0].watch))
     lasts = [signs.get(found[0].watch, SignOfLife(found[-1].at, "")) for found in watches]
     ends = [max(last.at, found[-1].at) for found, last in zip(watches, lasts, strict=True)]
@@ -83,7 +91,8 @@ def periods_from_records(records: Iterable[HistoryRecord], now: float) -> list[P
     for place, following in enumerate(watches[1:]):
         if lasts[place].watch in broke_off and ends[place] < following[0].at:
             ends[place] = _conclude_watch(watches[place], ends[place], lasts[place].wait, following[0])
-    return list(_judge_service(_with_outage_of_cut_off_leader(_merge_watches(watches, ends, broke_off, now))))
+    periods = _with_outage_of_cut_off_leader(_merge_watches(watches, ends, broke_off, now))
+    return list(_judge_service(_with_gaps_of_shutdowns(periods, stops)))
 
 
 def start_of_open_outage(records: Iterable[HistoryRecord], now: float) -> float | None:
@@ -166,6 +175,23 @@ def _with_outage_of_cut_off_leader(periods: list[Period]) -> list[Period]:
     return found
 
 
+def _with_gaps_of_shutdowns(periods: list[Period], stops: list[Deed]) -> list[Period]:
+    """A node that shuts down stops its supervisor first. Its service stops right then, unless it is left to the next
+    supervisor: then clients are served until that one has taken the address away."""
+    found = list(periods)
+    for place in reversed(range(1, len(found) - 1)):
+        last, gap, then = found[place - 1 : place + 2]
+        if last.condition is None or then.condition is None or gap.condition is not None:
+            continue
+        leaving = set(last.condition.nodes) & set(then.condition.leaving)
+        if not leaving or _is_served(then) or gap.seconds > LOOK_AFTER_COMMAND_SECONDS:
+            continue
+        stopped = (one.at for one in stops if one.node in leaving and gap.start < one.at < then.end)
+        border = min(stopped, default=gap.start)
+        found[place - 1 : place + 2] = evolve(last, end=border), evolve(then, start=border)
+    return found
+
+
 def _is_served(period: Period) -> bool:
     return period.condition is not None and period.condition.served is Served.YES
 
@@ -178,15 +204,7 @@ def _judge_service(periods: list[Period]) -> Iterator[Period]:
         else:
             before = runs[place - 1][1][-1].condition if place else None
             after = runs[place + 1][1][0].condition if place + 1 < len(runs) else None
-            yield from _mark_planned(_judge_unserved_run(_with_gap_of_shutdown(run, before), before, after), before)
-
-
-def _with_gap_of_shutdown(run: list[Period], before: Condition | None) -> list[Period]:
-    """A node that shuts down stops its supervisor, and right then its service. The next supervisor sees that later."""
-    gap, seen = run[0], run[1].condition if len(run) > 1 else None
-    if before is None or seen is None or gap.condition is not None or gap.seconds > LOOK_AFTER_COMMAND_SECONDS:
-        return run
-    return [evolve(run[1], start=gap.start), *run[2:]] if set(before.nodes) & set(seen.leaving) else run
+            yield from _mark_planned(_judge_unserved_run(run, before, after), before)
 
 
 def _judge_unserved_run(run: list[Period], before: Condition | None, after: Condition | None) -> list[Period]:

@@ -79,6 +79,7 @@ class PauseCause(Enum):
     """What a node knows."""
 
     STALL = "stall"  # it stood still. Writes waited, also if it only had the copy
+    SILENCE = "silence"  # the other node got no answer from a service's address on it
     FREEZE = "freeze"  # DRBD waited for its handler
     UNIT = "unit"  # a unit had stopped. That counts only if no supervisor watched then
 

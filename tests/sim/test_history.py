@@ -89,6 +89,11 @@ def assert_agrees(incident, measured):
     assert outage.end - outage.start == pytest.approx(measured[1] - measured[0], abs=TOLERANCE_SECONDS)
 
 
+def config_with_url_check():
+    config, check = service_config(), CheckSection(urls=["http://files.example/health"])
+    return evolve(config, service={"files": evolve(config.service["files"], check=check)})
+
+
 FAULTS = {
     "the node that serves loses its power": (lambda scene: scene.stack.cut(0), f"{ONE} was lost."),
     "the standby loses its power": (lambda scene: scene.stack.cut(1), f"{OTHER} was lost."),
@@ -139,10 +144,6 @@ def test_both_nodes_serve_and_the_survivor_waits_for_the_fence(tmp_path):
 
 @pytest.mark.parametrize("seconds", [20, 2], ids=["later", "before the first round"])
 def test_a_program_that_hangs_is_dated_by_its_checks(tmp_path, seconds):
-    config = service_config()
-    check = CheckSection(urls=["http://files.example/health"])
-    config = evolve(config, service={"files": evolve(config.service["files"], check=check)})
-
     async def act(scene):
         clients = Clients(scene.stack)
         async with recording(scene, tmp_path, seconds=seconds) as found:
@@ -152,7 +153,32 @@ def test_a_program_that_hangs_is_dated_by_its_checks(tmp_path, seconds):
             (incident,) = incidents(scene, found)
             assert_agrees(incident, measured)
 
-    served(1, act, config)
+    served(1, act, config_with_url_check())
+
+
+@pytest.mark.parametrize("seconds", range(20, 23))
+@pytest.mark.parametrize("node", [0, 1], ids=["of the node that serves", "of the standby"])
+def test_a_clients_cable_that_is_out_too_briefly_for_an_alarm_is_an_outage_if_it_was_the_servers(
+    tmp_path, node, seconds
+):
+    async def act(scene):
+        clients = Clients(scene.stack)
+        async with recording(scene, tmp_path, seconds=seconds) as found:
+            began = scene.world.now()
+            clients.cut.add(node)
+            await sleep(6)
+            clients.cut.clear()
+            await sleep(20)
+            assert not found.watchman.sent()
+            if node == 1:
+                assert not any(one.outages for one in incidents(scene, found))
+                return
+            (incident,) = incidents(scene, found)
+            (outage,) = incident.outages
+            assert [outage.start, outage.end] == pytest.approx([began, began + 6], abs=TOLERANCE_SECONDS)
+            assert describe_cause(incident).endswith(f"on {ONE} did not answer.")
+
+    served(1, act, config_with_url_check())
 
 
 @pytest.mark.parametrize("seconds", range(20, 25))

@@ -145,6 +145,15 @@ def test_a_shutdown_stops_the_service_when_it_has_stopped_the_supervisor():
     assert (outage.start, outage.end, outage.planned) == (100, 108, True)
 
 
+@pytest.mark.parametrize("stopped", [103.5, 105.0])
+def test_a_shutdown_that_leaves_the_move_to_the_next_supervisor_serves_until_that_one_takes_the_address(stopped):
+    before = watch("a", 100, (0, WELL), on_node=True, ended=True)
+    after = watch("b", NOW, (104, STOPPED | {"leaving": ("a",), "command": True}), (108, MOVED))
+    step = Deed(stopped, DeedKind.STEP, "b", "a", "stop-layer:address-files:a")
+    (outage,) = told(*before, *after, step).incidents[0].outages
+    assert (outage.start, outage.end, outage.planned) == (stopped, 108, True)
+
+
 def test_a_take_over_by_hand_after_the_supervisor_died_with_its_node_is_an_outage():
     before = watch("a", 100, (0, WELL), on_node=True)
     history = told(*before, *watch("b", NOW, (170, ALONE)))
@@ -290,7 +299,7 @@ def pause(at, until, cause, node="a", key="one"):
 GAP = [*watch("a", 1000, (0, WELL)), *watch("b", NOW, (1200, WELL))]
 
 
-@pytest.mark.parametrize("cause", PauseCause)
+@pytest.mark.parametrize("cause", [PauseCause.STALL, PauseCause.FREEZE, PauseCause.UNIT])
 def test_an_outage_while_no_supervisor_ran_is_told_from_the_nodes_evidence(cause):
     record = pause(1010, 1035, cause)
     assert record_from_json(record_to_json(record)) == record
@@ -310,6 +319,13 @@ def test_a_freeze_ends_when_the_node_says_so_and_not_with_the_next_watch():
     records = [*watch("a", 1013, (0, WELL), (1000, STOPPED)), *watch("b", NOW, (1020, WELL))]
     assert outages(told(*records)) == [(1000, 1020)]
     assert outages(told(*records, pause(1001, 1012, PauseCause.FREEZE))) == [(1000, 1012)]
+
+
+def test_a_silent_address_counts_only_where_no_outage_was_seen():
+    silence = pause(500, 506, PauseCause.SILENCE)
+    assert outages(told(*watch("b", NOW, (0, WELL)), silence)) == [(500, 506)]
+    assert outages(told(*watch("b", NOW, (0, WELL), (503, STOPPED), (504, WELL)), silence)) == [(503, 504)]
+    assert outages(told(*watch("b", NOW, (0, MOVED)), silence)) == []
 
 
 def test_a_stall_of_the_standby_counts_only_while_it_has_the_copy():

@@ -1,0 +1,44 @@
+"""Notices that a service's address was silent for some seconds, which is too short for its checks to raise an alarm."""
+
+from __future__ import annotations
+
+from attrs import define
+
+from states.model.service_checks import CheckRound, CheckRoute
+from states.watch.history_records import Pause, PauseCause
+
+SILENCE_SECONDS = 2.5
+"""A silence that was heard for less is one lost ping, or the asking node's own cable has just come back."""
+RETRY_SECONDS = 0.5
+"""An address is back for about so long before the next ping or connection finds that out."""
+
+
+@define
+class AddressSilenceDetector:
+    """For one service. It trusts only a node that has pinged this address before, and that reaches other machines."""
+
+    _pinged: CheckRoute | None = None
+    _since: float | None = None
+    _heard_at: float = 0.0
+
+    def forget(self) -> None:
+        """The service does not run, or somebody works on it."""
+        self._pinged = self._since = None
+
+    def add(self, found: CheckRound, *, began: float, ended: float, failing_since: float) -> Pause | None:
+        """The silence that this round ends. `failing_since`: when a fault began that this round is the first to see."""
+        if found.route != self._pinged:
+            self.forget()
+        elif self._since is None and not found.pinged and found.witness:
+            self._since, self._heard_at = failing_since, began
+        if found.pinged:
+            self._pinged = found.route
+        if self._since is None or not found.address_answered:
+            return None
+        since, until, self._since = self._since, ended - RETRY_SECONDS, None
+        self._pinged = found.route if found.pinged else None  # it may block pings from now on
+        if until - self._heard_at < SILENCE_SECONDS:
+            return None
+        server = found.route.server
+        why = f"{found.address} on {server} did not answer."
+        return Pause(since, until, server, PauseCause.SILENCE, why, f"{found.address} silent {since:.1f}")
