@@ -41,13 +41,13 @@ from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBo
 from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
 from orchestrator.supervisor.listeners.protocols import PictureListener
 from orchestrator.supervisor.listeners.resync_limit_alarms import ResyncLimitAlarms
+from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from orchestrator.supervisor.listeners.standby_history import StandbyHistory
 from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from orchestrator.supervisor.listeners.verify_scheduler import VerifyScheduler
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.observe.standby import Standby
-from orchestrator.supervisor.shared_alert_state import SharedAlertState
 from orchestrator.supervisor.supervisor import (
     Supervisor,
     alarms_from_journal,

@@ -13,7 +13,7 @@ from trio.testing import MockClock
 from orchestrator.supervisor.listeners import alerts as alerts_module
 from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener
 from orchestrator.supervisor.listeners.leader_alerts import HAND_OVER_SECONDS, LeaderAlerts
-from orchestrator.supervisor.shared_alert_state import SharedAlertState
+from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from orchestrator.transport import CommandExited
 from states.model.alarm import Alarm, Severity
 

@@ -13,7 +13,7 @@ import anyio
 from attrs import define, field
 
 from orchestrator.supervisor.listeners.alerts import COUNTERS, AlertListener, was_handed_over
-from orchestrator.supervisor.shared_alert_state import SharedAlertState
+from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from states.model.alarm import Alarm
 from states.watch.cluster_snapshot import ClusterSnapshot
 
