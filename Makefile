@@ -57,7 +57,7 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test check lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
+.PHONY: help demo test quick check lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
 
 SEEDS ?=
 STATE ?=
@@ -81,12 +81,13 @@ demo: $(INSTALLED) ## two real kernels, blank disks, and `orchestrate up` on the
 ON_KERNELS := tests/lab tests/conformance/test_lab.py
 SECOND := $(wildcard tests/lab/test_stack*.py) tests/lab/test_service.py tests/lab/test_page.py tests/lab/test_debian_12.py # the two lab parts take as long
 SIMULATED := tests/sim
+OFFICE := tests/lab/test_office.py # it runs last, because two stock servers need both cores
 
 CHECKS := tests/project/test_architecture.py tests/project/test_rooms.py tests/project/test_shell_scripts.py
 CHECK = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
 
 test: $(TOOLS) ## check, and every test, the lab's real kernels included (told at the end: they run beside the others)
-	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(SECOND)) $(ON_KERNELS) >.venv/pairs.txt 2>&1 & pairs=$$!
+	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(SECOND) $(OFFICE)) $(ON_KERNELS) >.venv/pairs.txt 2>&1 & pairs=$$!
 	$(PYTEST) --durations=12 -m 'not long' $(SECOND) >.venv/stack.txt 2>&1 & stack=$$! # mostly waiting, as pairs do
 	$(PYTEST) --durations=12 -m 'not long' $(SIMULATED) >.venv/simulated.txt 2>&1 & simulated=$$!
 	trap 'kill $$pairs $$stack $$simulated' INT TERM
@@ -97,7 +98,19 @@ test: $(TOOLS) ## check, and every test, the lab's real kernels included (told a
 		wait $${!part} || code=$$?
 		cat .venv/$$part.txt
 	done
+	$(PYTEST) -m 'not long' $(OFFICE) || code=$$?
 	echo "$${wrong:-}"
+	exit $$code
+
+QUICK := tests/goldens tests/witness/test_decisions.py $(addprefix tests/states/test_,gate.py invariants.py on_nodes.py problems.py step_kinds.py)
+
+quick: $(INSTALLED) ## check, the golden plans, each arrow reversed, and the safety rules; needs no root (two minutes)
+	$(PYTEST) -q -m 'not long' $(QUICK) >.venv/quick.txt 2>&1 & tests=$$!
+	trap 'kill $$tests' INT TERM
+	code=0
+	$(CHECK) || code=$$?
+	wait $$tests || code=$$?
+	cat .venv/quick.txt
 	exit $$code
 
 check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which room may import which
@@ -116,6 +129,7 @@ torture: $(INSTALLED) $(TOOLS) ## EVENTS=300 random faults on real kernels while
 		$(if $(KERNEL),--kernel '$(KERNEL)')
 
 sim: $(INSTALLED) ## SEEDS=10000: seeds with faults on every core; STATE=FILE makes a long run resumable
+	$(PYTEST) -q -m long tests/sim/test_on_nodes_stories.py
 	$(PY) -m fixtures.sim $(if $(SEEDS),--seeds $(SEEDS)) $(if $(STATE),--state $(STATE))
 
 obedient: $(INSTALLED) ## an administrator who types only what is advised, from every simulated situation and fault; SEED=0
@@ -130,6 +144,7 @@ crash: $(INSTALLED) ## the orchestrator killed at every step of every golden sit
 	$(PY) -m fixtures.search.crash
 
 mutants: $(INSTALLED) ## each guard taken away in turn: a disaster has to be found
+	$(PY) -m fixtures.search.tickets.mutants
 	$(PY) -m fixtures.search.mutants
 
 conformance: $(INSTALLED) ## the lab's recorded scenarios on the simulator; LAB=1: on the lab
@@ -140,7 +155,7 @@ ssh-matrix: $(INSTALLED) $(TOOLS) ## every fault of real sshds at every moment, 
 
 BENCHES := tests.bench.critical_path tests.bench.many_pairs tests.bench.event_latency tests.bench.repair_latency \
 	tests.bench.many_clusters tests.bench.many_status tests.bench.event_storm tests.bench.page tests.bench.memory_over_a_day tests.bench.at_rest \
-	tests.bench.recovery tests.bench tests.bench.service tests.bench.two_servers tests.bench.witness tests.bench.file_server
+	tests.bench.recovery tests.bench tests.bench.service tests.bench.two_servers tests.bench.witness tests.bench.file_server tests.bench.shares
 
 bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an hour); RUNS=10: each fault so often
 	@trap 'exit 130' INT

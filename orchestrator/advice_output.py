@@ -6,14 +6,9 @@ import re
 import shlex
 from contextvars import ContextVar
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from attrs import asdict
-
+from states.model.problem import Problem
 from states.model.remedy import PROGRAM, Advice
-
-if TYPE_CHECKING:
-    from states.advice.finding import Finding
 
 COMMANDS_WITH_CONFIG = (
     "check",
@@ -23,6 +18,7 @@ COMMANDS_WITH_CONFIG = (
     "restart",
     "move",
     "drill",
+    "wipe",
     "fence-ack",
     "fence",
     "recover-splitbrain",
@@ -37,6 +33,9 @@ COMMANDS_WITH_CONFIG = (
     "watch",
     "splitbrain",
     "journal",
+    "user",
+    "group",
+    "domain",
 )
 """Commands that are about the cluster of one file."""
 COMMANDS_THAT_CONFIRM = ("fence", "fence-ack")
@@ -80,12 +79,14 @@ def advice_to_json(advice: Advice | None, path: Path | None) -> dict[str, object
     }
 
 
-def finding_to_json(found: Finding, path: Path | None) -> dict[str, object]:
+def finding_to_json(found: Problem, path: Path | None) -> dict[str, object]:
     """A finding of `check`, for --json."""
-    plain = asdict(found, filter=lambda one, _: one.name != "advice")
     return {
-        **plain,
-        "weight": found.weight.value,
+        "code": found.code,
+        "weight": found.severity.weight,
+        "where": found.where,
+        "what": found.what,
+        "evidence": found.evidence,
         "remedy": add_config_flag_to_commands(found.remedy, path),
         "advice": advice_to_json(found.advice, path),
     }

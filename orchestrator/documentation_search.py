@@ -19,6 +19,19 @@ GLOSSARY_PAGE = "words"
 """The page that says in one row each what a word or a message means."""
 LINK = re.compile(r"\[([^\]]+)\]\(([^)]*)\)")
 
+WORDS_OF_NEWCOMERS = {
+    "tutorial-debian": ("tutorial", "getting started"),
+    "choosing": ("failover", "fail-over", "takeover", "ha"),
+    "two-servers": ("ticket",),
+    "witness": ("witness", "qdevice"),
+    "users": ("users", "samba users", "passwords"),
+    "active-directory": ("active directory", "ad", "kerberos"),
+    "services": ("vip", "virtual ip", "floating ip"),
+    "shares": ("smb", "cifs", "permissions"),
+    "a-node-has-failed": ("emergency", "server down", "node failed"),
+}
+"""The page that comes first for these words."""
+
 STATES = re.compile(r"(?<!\S)(?:cs|ro|ds|(?:peer-)?(?:role|disk)|connection|replication):([A-Za-z/]+)")
 """The states in a line of /proc/drbd or of `drbdadm status`."""
 
@@ -46,6 +59,17 @@ def read_attached_file(name: str) -> str | None:
 
 
 def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+    """The page for a newcomer's word, then the rows of that name. For any other topic, see `_search_pages`."""
+    word = " ".join(topic.lower().split())
+    for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words and name in known):
+        places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
+        return ManualExcerpt(page, "", known[page]), *(
+            one.found for one in _entries_with_name(word, places) if one.is_row
+        )
+    return _search_pages(topic, known)
+
+
+def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
     """What the pages say about a topic, the best first: rows of tables that begin with it, sections and pages of that
     name; else the rows whose quoted message it is; else the places that say it. The path of a page in `docs` is that
     page and nothing else.

@@ -11,6 +11,8 @@ RUN_STDIN_SCRIPT = 'script=$(cat); exec </dev/null; eval "$script"'
 """Runs the script that comes on stdin."""
 LONGEST_WORD_BYTES = 128 * 1024 - 1
 """Linux starts no program with a longer argument."""
+MOST_PIECES, PIECE_CHARACTERS = 8, LONGEST_WORD_BYTES // 4
+RUN_PIECES_SCRIPT = 'eval "set --;$1$2$3$4$5$6$7$8"'
 
 
 class CommandEffect(Enum):
@@ -28,6 +30,7 @@ class Command:
     `limit` is in seconds and is kept on the far side (`timeout -k 5 LIMIT ...`): an SSH client that goes away does not
     stop what it started. `op_id` names a DESTRUCTIVE command for its claim on the node. `old_node`: its coreutils may
     be older than 8.5. `may_repeat`: it is sent every few seconds, and does no harm if it runs twice.
+    `idle_limit`: its script ends itself after so many seconds without progress; 0 if only `limit` ends it.
     """
 
     host: str
@@ -38,10 +41,19 @@ class Command:
     stdin: bytes | None = field(default=None, repr=False)
     old_node: bool = False
     may_repeat: bool = False
+    idle_limit: float = 0.0
 
     def shell_command_line(self) -> str:
         """The far-side command line: bounded, and quoted for a POSIX shell."""
         return command_line_with_timeout(5, self.limit, self.argv, old_node=self.old_node)
+
+    def with_script_in_pieces(self) -> Command:
+        """The same, if the script of `sh -c` is too long for one argument, but fits into a few."""
+        script = self.argv[2] if len(self.argv) == 3 and self.argv[:2] == ("sh", "-c") else ""
+        if not exceeds_argument_limit(script) or len(script) > MOST_PIECES * PIECE_CHARACTERS:
+            return self
+        pieces = (script[at : at + PIECE_CHARACTERS] for at in range(0, len(script), PIECE_CHARACTERS))
+        return evolve(self, argv=("sh", "-c", RUN_PIECES_SCRIPT, "sh", *pieces))
 
     def with_script_on_stdin(self) -> Command:
         """The same, with the script of `sh -c` on its stdin. Any other command stays as it is."""

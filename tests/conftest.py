@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from orchestrator.advice_output import GIVEN_CONFIG_PATH
+
+ROOT = Path(__file__).parents[1]
+pytest.register_assert_rewrite(
+    *(".".join(path.relative_to(ROOT).with_suffix("").parts) for path in ROOT.glob("tests/**/*_support.py"))
+)
 
 
 @pytest.fixture(autouse=True)

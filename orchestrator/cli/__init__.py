@@ -27,45 +27,74 @@ from states.model.remedy import orchestrate_command
 if TYPE_CHECKING:
     from orchestrator.cli.error_report import ErrorReport
 
-COMMANDS = {
-    # command        module                       what it does (shown by --help)
-    "init": ("orchestrator.cli.init", "Write a cluster.toml for a pair that exists already."),
-    "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
-    "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
-    "up": ("orchestrator.cli.up_down", "Start everything on both nodes, in the right order."),
-    "down": ("orchestrator.cli.up_down", "Stop everything on both nodes or on one, in the right order."),
-    "restart": ("orchestrator.cli.up_down", "Restart the nodes one after the other, while the other one serves."),
-    "move": ("orchestrator.cli.move", "Move a service to the other node."),
-    "drill": ("orchestrator.cli.drill", "Rehearse a take-over: crash the node that serves, and time the pause."),
-    "fence": ("orchestrator.cli.fence", "Switch a node off, so that the other node can continue."),
-    "fence-ack": ("orchestrator.cli.fence", "Confirm that a node has no power, if no fence agent can."),
-    "recover-splitbrain": (
-        "orchestrator.cli.recover",
-        "Repair a split brain: save one node's changes, then discard them.",
-    ),
-    "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
-    "backup": ("orchestrator.cli.backup", "Run a backup program on a snapshot of the standby's copy."),
-    "supervise": ("orchestrator.cli.supervise", "Watch clusters, and repair what can be repaired without losing data."),
-    "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
-    "test-alert": ("orchestrator.cli.send_test_alert", "Send a test alert through each channel, and say what arrived."),
-    "status": ("orchestrator.cli.status", "Show whether files are served, and the state of both nodes."),
-    "watch": ("orchestrator.cli.watch", "Show the whole cluster live on one screen. Changes nothing."),
-    "splitbrain": ("orchestrator.cli.splitbrain", "Show or restore what was saved before a split brain was repaired."),
-    "history": ("orchestrator.cli.history", "Tell the incidents of the last days, or write a report. Changes nothing."),
-    "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
-    "support-bundle": (
-        "orchestrator.cli.support_bundle",
-        "Write one file with all that support needs, without secrets.",
-    ),
-    "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),
-    "completion": (
-        "orchestrator.cli.completion",
-        "Let your shell complete commands, nodes and resources; install the man pages.",
-    ),
-    "graph": ("orchestrator.cli.graph", "Draw a state machine."),
-    "lab": ("fixtures.lab.commands", "Run two test nodes with real kernels on this machine."),
-    "demo": ("orchestrator.cli.demo", "Show `up` on two test nodes."),
+COMMANDS_BY_JOB = {
+    "Every day": {
+        "status": ("orchestrator.cli.status", "Show whether files are served, and the state of both nodes."),
+        "up": ("orchestrator.cli.up_down", "Start everything on both nodes, in the right order."),
+        "move": ("orchestrator.cli.move", "Move a service to the other node."),
+        "user": ("orchestrator.cli.users", "Add, list and remove the users of the shares, and set their passwords."),
+        "group": ("orchestrator.cli.users", "Add, list and remove groups of users."),
+        "history": (
+            "orchestrator.cli.history",
+            "Tell the incidents of the last days, or write a report. Changes nothing.",
+        ),
+        "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),
+    },
+    "Setting up": {
+        "init": ("orchestrator.cli.init", "Write a cluster.toml for a pair that exists already."),
+        "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
+        "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
+        "wipe": ("orchestrator.cli.wipe", "Give up what is on a used disk, so that `up` takes it as blank."),
+        "domain": ("orchestrator.cli.domain", "Let the users of an Active Directory use the shares."),
+        "completion": (
+            "orchestrator.cli.completion",
+            "Let your shell complete commands, nodes and resources; install the man pages.",
+        ),
+    },
+    "After a failure": {
+        "fence": ("orchestrator.cli.fence", "Switch a node off, so that the other node can continue."),
+        "fence-ack": ("orchestrator.cli.fence", "Confirm that a node has no power, if no fence agent can."),
+        "recover-splitbrain": (
+            "orchestrator.cli.recover",
+            "Repair a split brain: save one node's changes, then discard them.",
+        ),
+        "splitbrain": (
+            "orchestrator.cli.splitbrain",
+            "Show or restore what was saved before a split brain was repaired.",
+        ),
+        "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
+        "support-bundle": (
+            "orchestrator.cli.support_bundle",
+            "Write one file with all that support needs, without secrets.",
+        ),
+    },
+    "Routine work": {
+        "down": ("orchestrator.cli.up_down", "Stop everything on both nodes or on one, in the right order."),
+        "restart": ("orchestrator.cli.up_down", "Restart the nodes one after the other, while the other one serves."),
+        "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
+        "drill": ("orchestrator.cli.drill", "Rehearse a take-over: crash the node that serves, and time the pause."),
+        "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
+        "backup": ("orchestrator.cli.backup", "Run a backup program on a snapshot of the standby's copy."),
+    },
+    "Watching": {
+        "watch": ("orchestrator.cli.watch", "Show the whole cluster live on one screen. Changes nothing."),
+        "supervise": (
+            "orchestrator.cli.supervise",
+            "Watch clusters, and repair what can be repaired without losing data.",
+        ),
+        "test-alert": (
+            "orchestrator.cli.send_test_alert",
+            "Send a test alert through each channel, and say what arrived.",
+        ),
+    },
+    "Trying it out": {
+        "demo": ("orchestrator.cli.demo", "Show `up` on two test nodes."),
+        "lab": ("fixtures.lab.commands", "Run two test nodes with real kernels on this machine."),
+        "graph": ("orchestrator.cli.graph", "Draw a state machine."),
+    },
 }
+"""Each command with its module, and its line in --help."""
+COMMANDS = {name: entry for commands in COMMANDS_BY_JOB.values() for name, entry in commands.items()}
 
 COMMAND_SYNONYMS = {
     "start": "up",
@@ -155,6 +184,8 @@ class LazyCommandGroup(SuggestingGroup):
         """See click.Group."""
         if cmd_name not in COMMANDS:
             return None
+        if cmd_name in TEST_NODE_COMMANDS and not (Path(__file__).parents[2] / "fixtures").is_dir():
+            raise ConfigError(f"`{cmd_name}` is not copied to the nodes\n  Type it on the machine that set them up")
         command = getattr(importlib.import_module(COMMANDS[cmd_name][0]), cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)  # noqa: S101 - a wrong line in COMMANDS
         if not isinstance(command, click.Group) and not any(
@@ -179,8 +210,10 @@ class LazyCommandGroup(SuggestingGroup):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands without importing any of them."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, text) for name, (_, text) in COMMANDS.items()])
+        width = max(map(len, COMMANDS))
+        for job, commands in COMMANDS_BY_JOB.items():
+            with formatter.section(job):
+                formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
 
 
 def _own_words(args: list[str]) -> list[str]:

@@ -11,6 +11,7 @@ import anyio
 import click
 from anyio import to_thread
 
+from orchestrator.abilities.recovery.backup import BackupOutcome, BackupRequest, remove_backup, run_backup
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     connect_to_nodes,
@@ -22,7 +23,6 @@ from orchestrator.cli.common import (
 from orchestrator.cli.up_down import open_journal_and_screen
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
-from orchestrator.recovery.backup import BackupOutcome, BackupRequest, remove_backup, run_backup
 from orchestrator.render.progress_screen import ProgressScreen
 
 

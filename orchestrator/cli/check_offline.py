@@ -15,17 +15,15 @@ from orchestrator.config.parse_offline import parse_config_offline
 from orchestrator.errors import ConfigError
 from orchestrator.render import make_console, print_wrapped
 from orchestrator.render.config_summary import config_summary_lines
-from states.advice.finding import Finding, FindingSeverity
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import advise_edit
 
-
-def read_offline(path: Path) -> ParsedConfig:
-    """What --offline makes of a file, alone or in a folder."""
-    return parse_config_offline(path)
+CONFIG_MISTAKE = ProblemKind("config-mistake", Severity.WARNING)
 
 
 def check_offline(path: Path, as_json: bool) -> int:
     """Print what was understood. Returns the exit code: that of a ConfigError if there is a mistake."""
-    found = read_offline(path)
+    found = parse_config_offline(path)
     if as_json:
         click.echo(json.dumps([finding_to_json(one, path) for one in offline_findings(path, found)], indent=2))
     else:
@@ -33,17 +31,24 @@ def check_offline(path: Path, as_json: bool) -> int:
     return ConfigError.code if found.mistakes else 0
 
 
-def offline_findings(path: Path, found: ParsedConfig) -> tuple[Finding, ...]:
+def offline_findings(path: Path, found: ParsedConfig) -> tuple[Problem, ...]:
     """The mistakes of a file, then the notes."""
     return (
-        *(_finding_from_mistake(path, one, FindingSeverity.PROBLEM) for one in found.mistakes),
-        *(_finding_from_mistake(path, one, FindingSeverity.NOTE) for one in found.notes),
+        *(_finding_from_mistake(path, one, Severity.WARNING) for one in found.mistakes),
+        *(_finding_from_mistake(path, one, Severity.NOTICE) for one in found.notes),
     )
 
 
-def _finding_from_mistake(path: Path, one: ConfigMistake, weight: FindingSeverity) -> Finding:
+def _finding_from_mistake(path: Path, one: ConfigMistake, weight: Severity) -> Problem:
     what = f"{one.key}: {one.what}" if one.key else one.what
-    return Finding(weight, f"{path}: {one.line_and_column}", what, one.seen, one.write)
+    return Problem(
+        CONFIG_MISTAKE,
+        f"{path}: {one.line_and_column}",
+        what,
+        one.seen,
+        advise_edit(one.write or "correct that line"),
+        weight,
+    )
 
 
 def _print_summary_and_mistakes(path: Path, found: ParsedConfig) -> None:

@@ -22,7 +22,7 @@ from orchestrator.node.redacting_transport import RedactingTransport, SecretReda
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.ssh.connection_settings import SudoPassword
 from orchestrator.text.did_you_mean import did_you_mean_hint
-from states.advice.serving_summary import why_unreachable
+from states.health.serving_summary import why_unreachable
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind
 from states.model.remedy import UP
@@ -122,14 +122,14 @@ def make_transport(config: Config) -> Transport:
     """SSH to the nodes, as [ssh] and [node.*] say. What is not written there is left to ssh's own configuration."""
     import random
 
-    from orchestrator.config.ssh_settings import node_targets, ssh_identity, ssh_timing
+    from orchestrator.config.ssh_settings import bypass_ssh_to_own_node, node_targets, ssh_identity, ssh_timing
     from orchestrator.ssh import SshTransport
 
     jitter = random.Random(os.getpid())  # noqa: S311 - spreads reconnects, guards nothing
     nodes = SshTransport(
         node_targets(config), ssh_identity(config), ssh_timing(config), lambda: jitter.uniform(0.05, 0.4), SUDO_PASSWORD
     )
-    return RedactingTransport(nodes, SecretRedactor.from_config(config))
+    return RedactingTransport(bypass_ssh_to_own_node(config, nodes), SecretRedactor.from_config(config))
 
 
 @asynccontextmanager

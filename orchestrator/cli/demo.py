@@ -19,7 +19,7 @@ from orchestrator.errors import ConfigError, OrchestrateError, StepFailedError
 if TYPE_CHECKING:
     from fixtures.lab import Lab
 
-DISK_MIB, MEMORY_MIB = 256, 400
+DISK_MIB, MEMORY_MIB = 256, 700
 """MiB of each new node's data disk: large enough to see the first copy, small enough to wait for it; and of its
 memory."""
 SMALL_DISK_MIB = 96
@@ -95,7 +95,9 @@ def _run_demo_in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bo
     try:
         try:
             _print_demo_message("starting a lab: two nodes, each with its own Linux kernel and a blank disk")
-            new = LabSpec(disk=SMALL_DISK_MIB if service else DISK_MIB, memory=MEMORY_MIB, flavour="full")
+            new = LabSpec(
+                disk=SMALL_DISK_MIB if service else DISK_MIB, memory=MEMORY_MIB, flavour="full", ctdb=not service
+            )
             lab.up(None if lab.layout.state.exists() else new)
         except LabError as error:
             made = lab.layout.state.exists()

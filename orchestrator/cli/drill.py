@@ -16,6 +16,8 @@ import anyio
 import click
 from attrs import define, evolve
 
+from orchestrator.abilities.drill.run import Drill
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, append_history_on_node
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     confirm_or_abort,
@@ -25,6 +27,7 @@ from orchestrator.cli.common import (
     require_known_service,
     wall_clock,
 )
+from orchestrator.cli.differences import warn_of_differences
 from orchestrator.cli.move import move
 from orchestrator.config import Config
 from orchestrator.drbd.forecasts import build_forecaster
@@ -34,16 +37,14 @@ from orchestrator.node.lease import describe_this_run
 from orchestrator.node.records import drill_to_json
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.drill import Drill
-from orchestrator.run.history_on_nodes import NodeHistoryError, append_history_on_node
+from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.abilities.drill.plan import DrillPlan, describe_pair, plan_drill, refuse_drill, steps_after_unfinished_drill
+from states.abilities.history.records import Deed, DeedKind
 from states.diagnosis.formatting import join_with_and
-from states.model.drill import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.remedy import Advice, orchestrate_command
 from states.model.state_enums import Direction
-from states.watch.drill_plan import DrillPlan, describe_pair, plan_drill, refuse_drill, steps_after_unfinished_drill
-from states.watch.history_records import Deed, DeedKind
 
 OWN_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 Result = TypeVar("Result")
@@ -76,11 +77,13 @@ def drill(ctx: click.Context, service: str | None, yes: bool, as_json: bool) -> 
         )
     name = require_known_service(config, service) if service else next(iter(config.service))
     screen = ProgressScreen(quiet=False, log=open_log(ctx.obj["log"]))
-    plan = _plan_or_refuse(config, name)
+    facts = anyio.run(_look_with_checks, config)
+    plan = _plan_or_refuse(config, facts, name)
+    findings = warn_of_differences(config, facts, plan.services)
     screen.show_message(_announcement(plan))
     if not yes:
         confirm_or_abort(f"Crash {plan.victim} now?")
-        _refuse_if_changed(plan, _plan_or_refuse(config, name), name)
+        _refuse_if_changed(plan, _plan_or_refuse(config, anyio.run(_look_with_checks, config), name), name)
     rehearsal = Rehearsal(
         config, plan, screen, DrillRecord(int(wall_clock()), DrillResult.BEGUN, plan.victim, plan.standby)
     )
@@ -92,7 +95,11 @@ def drill(ctx: click.Context, service: str | None, yes: bool, as_json: bool) -> 
     except OrchestrateError as error:
         raise rehearsal.break_off(error) from error
     if as_json:
-        click.echo(json.dumps({**(drill_to_json(rehearsal.record) or {}), "services": list(plan.services)}))
+        click.echo(
+            json.dumps(
+                {**(drill_to_json(rehearsal.record) or {}), "services": list(plan.services), "findings": findings}
+            )
+        )
     else:
         click.echo(f"The drill {rehearsal.record.summary}.\n{plan.victim} serves again, and both copies are the same.")
     return 0
@@ -192,8 +199,7 @@ async def _look_with_checks(config: Config) -> ClusterFacts:
         return await add_health_check_results(remote, await look_at_all_nodes(remote))
 
 
-def _plan_or_refuse(config: Config, service: str) -> DrillPlan:
-    facts = anyio.run(_look_with_checks, config)
+def _plan_or_refuse(config: Config, facts: ClusterFacts, service: str) -> DrillPlan:
     plan = plan_drill(build_forecaster(config, facts), service, OWN_BOOT_ID.read_text().strip())
     if isinstance(plan, Refused):
         raise RefusedError(plan)

@@ -8,6 +8,7 @@ from pathlib import Path
 import anyio
 import click
 
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, append_history_on_node
 from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag, advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
@@ -25,14 +26,13 @@ from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
-from orchestrator.run.history_on_nodes import NodeHistoryError, append_history_on_node
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
+from states.abilities.history.records import Deed, DeedKind
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, RunLedger
 from states.model.remedy import Advice
 from states.model.state_enums import Direction, Node
 from states.planning.next_step_advice import next_step
-from states.watch.history_records import Deed, DeedKind
 
 
 @click.command()

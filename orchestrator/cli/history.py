@@ -11,20 +11,19 @@ import anyio
 import click
 from rich.console import Console
 
+from orchestrator.abilities.history.file import as_stored, read_history
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, read_history_on_node
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.cli.journal import journals_on_this_machine
 from orchestrator.cli.moments import FORMS, Moment
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError
 from orchestrator.render import make_console
-from orchestrator.run.history_file import as_stored, read_history
-from orchestrator.run.history_on_nodes import NodeHistoryError, read_history_on_node
 from orchestrator.run.journal import JournalError, records_newest_first
 from orchestrator.text.wrap_text import wrap_to_width
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.report import local_time, render_report
-from states.watch.history_records import HistoryRecord, deed_from_journal
-from states.watch.incident_words import (
+from states.abilities.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_verify,
@@ -32,7 +31,8 @@ from states.watch.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.watch.incidents import History, Incident, IncidentKind, history_from_records
+from states.abilities.history.incidents import History, Incident, IncidentKind, history_from_records
+from states.abilities.history.records import HistoryRecord, deed_from_journal
 
 STYLES = {IncidentKind.OUTAGE: "bold red", IncidentKind.COPIES_DIFFER: "bold red", IncidentKind.PLANNED: "bold"}
 EARLIER_SECONDS = 86400.0
@@ -150,4 +150,4 @@ def _print_incident(out: Console, incident: Incident, *, verbose: bool) -> None:
 def _print_indented(out: Console, words: str, blanks: int) -> None:
     text = wrap_to_width(words, out.width - blanks) if out.is_terminal else words
     for line in text.splitlines():
-        out.print(" " * blanks + line, soft_wrap=True, emoji=False)
+        out.print(" " * blanks + line, soft_wrap=True)

@@ -8,19 +8,23 @@ from typing import TYPE_CHECKING
 import anyio
 from attrs import define, field
 
-from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
+from orchestrator.abilities.symptoms.read import find_symptoms
+from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
 from orchestrator.config import Config
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, parse_node_reply
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import CommandNotSent, Transport, TransportFailure
 from states.model.facts import ClusterFacts, NodeFacts
+from states.model.problem import Problem
 
 if TYPE_CHECKING:
     from rich.text import Text
 
 KNOWN_OFF_SECONDS = 3.0
 """For which a node that its peer knows to be off is waited for, because it may have been switched on again."""
+SYMPTOMS_SHARE = 0.5
+"""Of the limit for a look. Symptoms that take longer are left out, so that a plugin still has its result in time."""
 SKEW_SECONDS = 0.1
 """Healthy nodes answer within this time of each other, so nothing is shown before."""
 SILENCE_SECONDS = 1.0
@@ -29,10 +33,12 @@ SILENCE_SECONDS = 1.0
 
 @define(eq=False)
 class ImpatientLook:
-    """One look at a cluster. `limit`: seconds after which a node without an answer counts as unreachable."""
+    """One look at a cluster. `limit`: seconds after which a node without an answer counts as unreachable.
+    `read_facts` also fills `symptoms`."""
 
     config: Config
     limit: float = math.inf
+    symptoms: tuple[Problem, ...] = field(default=(), init=False)
     answers: dict[str, NodeFacts] = field(factory=dict, init=False)
     _began: float = field(factory=anyio.current_time, init=False)
     _answered: anyio.Event = field(factory=anyio.Event, init=False)
@@ -41,7 +47,14 @@ class ImpatientLook:
         """The facts of all nodes, with the results of the services' checks."""
         async with connect_to_nodes(self.config) as remote:
             facts = await look_at_all_nodes(_ImpatientRunner(self, remote.transport))
-            return await add_health_check_results(remote, facts)
+            async with anyio.create_task_group() as group:
+                group.start_soon(self._read_symptoms, remote, facts)
+                facts = await add_health_check_results(remote, facts)
+        return facts
+
+    async def _read_symptoms(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
+        with anyio.move_on_after(SYMPTOMS_SHARE * self.limit):
+            self.symptoms = await find_symptoms(remote, facts, wall_clock(), notes=False)
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

@@ -11,6 +11,8 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.installation.fetch import fetch_config
+from orchestrator.abilities.installation.in_force import read_file_in_force
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
 from orchestrator.cli.discover import discover_cluster
@@ -37,7 +39,7 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
     """Write a cluster.toml for a pair that exists already.
 
     NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes
-    nothing there, and shows what it found."""
+    nothing there, and shows what it found. From a pair with `on_nodes`, it fetches the file that is in force."""
     from orchestrator.render import print_cluster_state
 
     path = obj["config"] or Path("cluster.toml")
@@ -50,6 +52,12 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
     for survey in sorted(answers.surveys.values(), key=lambda one: config.node_names.index(one.name)):
         serves = "".join(f"; {one}" for one in survey.serves)
         click.echo(f"{survey.name}: DRBD {survey.version or 'is not installed'}{serves}", err=as_json)
+    if (fetched := anyio.run(_fetch_file_in_force, config, path)) is not None:
+        node, facts = fetched
+        document = {"file": str(path), "left_out": [], "status": status_to_json(evolve(config, path=path), facts, {})}
+        told = f"Written: {path}, the file that is in force on {node}, with its secrets. Next: orchestrate status"
+        click.echo(json.dumps(document, indent=2) if as_json else add_current_config_flag(told))
+        return 0
     surveys = {survey.name: survey for survey in answers.surveys.values()}
     facts, above = anyio.run(_read_facts_and_file_server, config, surveys)
     managers = (found.fact.program for name in config.resource if (found := find_resource_manager(facts, name)))
@@ -80,6 +88,15 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
         click.echo("The file server stands in the file as comments. To use them: orchestrate explain adopting")
     click.echo(add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
     return 0
+
+
+async def _fetch_file_in_force(config: Config, path: Path) -> tuple[str, ClusterFacts] | None:
+    """If the nodes look after themselves: the node that the file is from, and what is seen."""
+    async with connect_to_nodes(config, compare=False) as remote:
+        if (found := await read_file_in_force(config, remote.transport)) is None:
+            return None
+        await fetch_config(remote.transport, found, path)
+        return found.node, await look_at_all_nodes(remote)
 
 
 async def _read_facts_and_file_server(

@@ -13,7 +13,7 @@ from rich.text import Text
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.render import make_console
-from states.advice.rhcs_migration import (
+from states.health.rhcs_migration import (
     TARGET_PROFILES,
     MigrationParameters,
     MigrationPlan,
@@ -65,7 +65,7 @@ def print_migration_plan(found: MigrationPlan, site: MigrationParameters, stream
     out.print()
     steps = _borderless_table("#", "after", "node", "service", "what", "lasts", "the way back")
     for number, step in enumerate(found.steps, 1):
-        still = Text(step.still.value, "bold red" if step.still is ServingDuringStep.ALL else "")
+        still = Text(step.serving.value, "bold red" if step.serving is ServingDuringStep.ALL else "")
         what = Text(f"NO RETURN FROM HERE: {step.what}", "bold") if step.no_return else Text(step.what)
         steps.add_row(
             str(number),
@@ -108,7 +108,7 @@ def _step_node_label(step: MigrationStep, site: MigrationParameters) -> str:
 
 
 def _outage_sentence(found: MigrationPlan) -> str:
-    began, ended = found.still
+    began, ended = found.outage_steps
     parts = "; ".join(step.lasts for step in found.steps[began - 1 : ended])
     return f"No files are served from step {began} to the end of step {ended}. That takes: {parts}."
 
@@ -122,7 +122,7 @@ def migration_to_json(found: MigrationPlan, site: MigrationParameters) -> dict[s
             "what": step.what,
             "node": _step_node_label(step, site),
             "after": prerequisite_step_numbers(found, step),
-            "stands_still": step.still.name.lower(),
+            "stands_still": step.serving.name.lower(),
             "lasts": step.lasts,
             "back": step.back,
             "no_return": step.no_return,
@@ -131,7 +131,12 @@ def migration_to_json(found: MigrationPlan, site: MigrationParameters) -> dict[s
         for number, step in enumerate(found.steps, 1)
     ]
     changes = [{"now": one.was, "then": one.becomes, "by": one.by} for one in found.changes]
-    return {"changes": changes, "steps": steps, "nobody_is_served": list(found.still), "notes": list(found.notes)}
+    return {
+        "changes": changes,
+        "steps": steps,
+        "nobody_is_served": list(found.outage_steps),
+        "notes": list(found.notes),
+    }
 
 
 def show_migration(config: Config, facts: ClusterFacts | None, *, as_json: bool, stream: TextIO) -> int:

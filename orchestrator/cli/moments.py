@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import datetime as dt
-import re
 
 import click
 
 from orchestrator.cli.common import wall_clock
+from orchestrator.text.durations import parse_duration
 
-UNIT_SECONDS = {"s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 DAYS_BACK = {"today": 0, "yesterday": 1}
 FORMS = "12h, 7d, yesterday, 2026-03-01 or '2026-03-01 22:00'"
 
 
 def parse_moment(text: str, now: float) -> float:
     """Seconds since the epoch. A date or a time without a zone is local. Raises ValueError."""
-    ago = re.fullmatch(r"([0-9]{1,9}) ?([a-z]+)", text)
-    if ago is not None and ago[2] in UNIT_SECONDS:
-        return max(0.0, now - int(ago[1]) * UNIT_SECONDS[ago[2]])
+    if (ago := parse_duration(text)) is not None:
+        return max(0.0, now - float(ago))
     if text in DAYS_BACK:
         day = dt.datetime.fromtimestamp(now).astimezone().date() - dt.timedelta(DAYS_BACK[text])
         return dt.datetime.combine(day, dt.time()).timestamp()

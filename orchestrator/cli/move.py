@@ -8,42 +8,73 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import evolve
+from attrs import asdict, evolve
 
 from orchestrator.cli import completers
-from orchestrator.cli.common import connect_and_look_at_nodes, read_config, require_known_node, require_known_service
+from orchestrator.cli.common import (
+    connect_and_look_at_nodes,
+    connect_to_nodes,
+    look_at_all_nodes,
+    read_config,
+    require_known_node,
+    require_known_service,
+)
+from orchestrator.cli.differences import warn_of_differences
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.layers.connections.open_files import OpenFiles, open_files_script, parse_open_files, protocols_of
+from orchestrator.remote_command import Command
+from orchestrator.render.open_files import open_files_lines
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited
 from states.machines.layer_state import node_to_run_service
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
+from states.model.profiles import layer_spec_by_name
 from states.model.service_checks import layers_moving_with_service
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
 
 class DowntimeMeasuringScreen(ProgressScreen):
-    """Also knows when clients began to wait, and when they could go on. Seconds of this machine's clock."""
+    """Also knows when the service went away, and when it was back. Seconds of this machine's clock."""
 
     began: float | None = None
     ended: float = 0.0
     _first: str = ""
+    _chores: frozenset[str] = frozenset()
+    _chore_seconds: float = 0.0
 
     def on_step_sent(self, step: Step) -> None:
         """See ProgressListener."""
         super().on_step_sent(step)
-        if step.do is Action.STOP_LAYER and self.began is None:
+        if step.kind is Action.STOP_LAYER and self.began is None:
             self.began, self._first = time.monotonic(), step.key
+        if step.kind is Action.START_LAYER and not layer_spec_by_name(step.layer).stop:
+            self._chores |= {step.key}
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
         """See ProgressListener."""
         super().on_step_finished(key, code, seconds)
-        self.ended = time.monotonic()
+        if key in self._chores:  # those behind the address do not count, and may be reported together with it
+            self._chore_seconds += seconds
+            self.ended = min(self.ended, time.monotonic() - self._chore_seconds)
+        else:
+            self.ended, self._chore_seconds = time.monotonic(), 0.0
         if key == self._first and self.began is not None:  # clients are served until the address is gone
             self.began, self._first = self.began + seconds, ""
+
+    def seconds_away(self, serving: NodeFacts, service: str) -> float | None:
+        """None if nothing was stopped. Steps are reported only after a look, so the node's own record is closer."""
+        if self.began is None:
+            return None
+        added = serving.layer(f"address {service}").serves_since
+        back = serving.seen_at - (serving.ended - added)
+        return round((back if added and self.began < back < self.ended else self.ended) - self.began, 1)
 
 
 def _node_running_service(config: Config, service: str) -> str:
@@ -51,6 +82,29 @@ def _node_running_service(config: Config, service: str) -> str:
     layers = layers_moving_with_service(goal_for_service_move(config, service), config.service[service].resource)
     nodes = anyio.run(connect_and_look_at_nodes, config).nodes
     return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
+
+
+async def _look_before_move(config: Config, service: str, to: str | None) -> tuple[ClusterFacts, OpenFiles]:
+    """The nodes, and the files that clients have open on the node that the service is to leave."""
+    section = config.service[service]
+    async with connect_to_nodes(config) as remote:
+        facts = await look_at_all_nodes(remote)
+        node = next((one.name for one in facts.nodes if one.layer(f"units {service}").state is Layer.UP), None)
+        if node is None:
+            is_stopped = all(one.layer(f"units {service}").state is Layer.DOWN for one in facts.nodes)
+            return facts, OpenFiles(unread=() if is_stopped else protocols_of(section))
+        if node == to or not protocols_of(section):
+            return facts, OpenFiles()
+        outcome = await remote.transport.run(Command(node, ("sh", "-c", open_files_script(section)), limit=15.0))
+    text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+    return facts, parse_open_files(text, section)
+
+
+def _print_result(config: Config, service: str, node: str, sent: int, pause: float | None) -> None:
+    section = config.service[service]
+    what = "The address" if section.address and not section.address_first else "It"
+    away = "" if pause is None else f" {what} was away for {pause:.1f} s."
+    click.echo(f"{service} runs on {node}.{away}" if sent else f"Nothing to do: {service} runs on {node} already.")
 
 
 def _roll_back_failed_move(
@@ -82,10 +136,13 @@ def _roll_back_failed_move(
 @click.command()
 @click.argument("service", shell_complete=completers.complete_service_names)
 @click.option("--to", metavar="NODE", help="The node that is to serve. Default: the other one.")
+@click.option("--open-files", "only_lists", is_flag=True, help="List the open and locked files, and move nothing.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
 @click.pass_obj
-def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: bool, quiet: bool) -> int:
+def move(
+    obj: dict[str, Path | None], service: str, to: str | None, only_lists: bool, as_json: bool, quiet: bool
+) -> int:
     """Move SERVICE, a [service.NAME] of cluster.toml, to the other node.
 
     Clients wait for some seconds meanwhile. If the service cannot start there, it is started again where it was. It
@@ -93,7 +150,12 @@ def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: boo
     config = read_config(obj)
     require_known_service(config, service)
     goal = goal_for_service_move(config, service, require_known_node(config, to) if to else "")
-    facts = anyio.run(connect_and_look_at_nodes, config)
+    facts, in_use = anyio.run(_look_before_move, config, service, None if only_lists else to)
+    listed = {"open_files": list(map(asdict, in_use.files)), "open_files_unread": in_use.unread}
+    if only_lists:
+        lines = "\n".join(open_files_lines(in_use)) or f"No client of Samba or NFS has a file of {service} open."
+        click.echo(json.dumps({"service": service} | listed) if as_json else lines)
+        return 0
     if any(node.layer(f"formatted {service}").state is Layer.DOWN for node in facts.nodes):
         raise RefusedError(
             Refused("layer-needs-lower", f"move {service}", "it has no file system yet", "to start it: orchestrate up")
@@ -102,22 +164,23 @@ def move(obj: dict[str, Path | None], service: str, to: str | None, as_json: boo
     there = to or next(name for name in goal.resources[0].nodes if name != here)
     if there not in goal.resources[0].nodes:
         raise ConfigError(f"{there} has no storage. {service} can run on {' or '.join(goal.resources[0].nodes)}")
+    is_asked = there != here and (as_json or not quiet)
+    listed["findings"] = warn_of_differences(config, facts, (service,), quiet=quiet) if is_asked else []
+    for line in () if quiet or as_json else open_files_lines(in_use):
+        click.echo(line, err=True)
     with open_journal_and_screen(obj, config, quiet=quiet, kind=DowntimeMeasuringScreen) as (journal, screen):
         assert isinstance(screen, DowntimeMeasuringScreen)  # noqa: S101 - narrows the type
         try:
-            reached, _, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
+            reached, after, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
         except RefusedError as error:
             if screen.began is not None:  # else no stop was sent
                 _roll_back_failed_move(config, service, (here, there), error, journal, screen)
             raise
     for warning in () if quiet else reached.warnings:
         click.echo(f"warning: {warning}", err=True)
-    pause = None if screen.began is None else round(screen.ended - screen.began, 1)
+    pause = screen.seconds_away(after.node(there), service)
     if as_json:
-        click.echo(json.dumps({"service": service, "node": there, "steps_sent": sent, "pause_seconds": pause}))
+        click.echo(json.dumps({"service": service, "node": there, "steps_sent": sent, "pause_seconds": pause} | listed))
     elif not quiet:
-        waited = "" if pause is None else f" Clients waited for {pause:.1f} s."
-        click.echo(
-            f"{service} runs on {there}.{waited}" if sent else f"Nothing to do: {service} runs on {there} already."
-        )
+        _print_result(config, service, there, sent, pause)
     return 0

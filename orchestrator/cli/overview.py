@@ -21,12 +21,13 @@ from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.folder import load_each
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.render.overview import ClusterRow, overview_screen, print_overview, worst_first
-from states.advice.serving_summary import ServingState
+from states.abilities.repair.plan import RepairPolicies
+from states.health.serving_summary import ServingState
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, RunLedger
+from states.model.problem import Problem
 from states.model.state_enums import Direction
 from states.watch.cluster_health import ClusterHealth, HealthLevel, first_and_count, judge_health
-from states.watch.supervisor_decision import RepairPolicies
 
 MakeRow = Callable[[Config], Awaitable[ClusterRow]]
 EXIT_CODES_FIRST_WINS = (1, 2, 6)
@@ -110,11 +111,13 @@ def exit_code_for_rows(rows: Iterable[ClusterRow]) -> int:
     return next((code for code in EXIT_CODES_FIRST_WINS if code in codes), max(codes, default=0))
 
 
-def row_from_facts(config: Config, facts: ClusterFacts, ledger: RunLedger | None = None) -> ClusterRow:
+def row_from_facts(
+    config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, symptoms: Iterable[Problem] = ()
+) -> ClusterRow:
     """The row of `status` and `watch`."""
     section = config.supervise
     policies = RepairPolicies(section.policy, section.resources, section.layers)
-    health = judge_health(policies, config.build_goal(Direction.UP), facts, ledger or RunLedger())
+    health = judge_health(policies, config.build_goal(Direction.UP), facts, ledger or RunLedger(), symptoms)
     code = 0 if all(node.reachable for node in facts.nodes) else RefusalKind.UNREACHABLE.value
     return ClusterRow(config.path, config.cluster.name, health, code)
 

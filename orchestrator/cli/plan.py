@@ -21,13 +21,13 @@ from orchestrator.drbd.definitions.checksum_line import without_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
 from orchestrator.render import print_plan
-from states.advice.rhcs_migration import TARGET_PROFILES
+from states.abilities.upgrade.plan import next_node_to_upgrade
+from states.health.rhcs_migration import TARGET_PROFILES
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
-from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.plan import Plan, PlanItem, append_plan
 from states.planning.plan import build_plan as make_plan
 
@@ -95,7 +95,7 @@ SECRET = re.compile(r'(\bshared-secret\s+)("(?:[^"\\\n]|\\.)*"|[^\s;]+)')
 def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
     """What would change in a file that is there, as `diff -u` says it; "" for a step that changes none. No secret is
     shown."""
-    if item.step is None or item.step.do is not Action.START_LAYER:
+    if item.step is None or item.step.kind is not Action.START_LAYER:
         return ""
     if not item.step.resource:  # a file of the stack: the fact says its difference
         fact = facts.node(item.node).layer(item.step.layer)

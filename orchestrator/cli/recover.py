@@ -13,8 +13,26 @@ from typing import Any
 
 import anyio
 import click
-from attrs import evolve, frozen
+from attrs import asdict, evolve, frozen
 
+from orchestrator.abilities.recovery.archive import free_bytes
+from orchestrator.abilities.recovery.archive_room import ArchiveRoom, refuse_if_archives_do_not_fit
+from orchestrator.abilities.recovery.assess import assess_chosen_pair, assess_resources
+from orchestrator.abilities.recovery.assessment_json import assessment_as_json
+from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
+from orchestrator.abilities.recovery.compare_files import approximate_file_report
+from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
+from orchestrator.abilities.recovery.file_changes import FileReport
+from orchestrator.abilities.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
+from orchestrator.abilities.recovery.print_file_report import print_file_table
+from orchestrator.abilities.recovery.report import (
+    FinishedRecovery,
+    records_since_consent,
+    unreported_recovery,
+    write_report,
+)
+from orchestrator.abilities.recovery.save_request import VictimAndSurvivor
+from orchestrator.abilities.recovery.victim_saver import VictimSaver
 from orchestrator.cli import completers
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import (
@@ -31,35 +49,25 @@ from orchestrator.cli.up_down import open_journal_and_screen, print_run_outcome
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
-from orchestrator.recovery.assessment_json import assessment_as_json
-from orchestrator.recovery.cancel_victim_choice import withdraw_victim
-from orchestrator.recovery.compare_files import approximate_file_report
-from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
-from orchestrator.recovery.file_changes import FileReport
-from orchestrator.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
-from orchestrator.recovery.print_file_report import print_file_table
-from orchestrator.recovery.report import FinishedRecovery, records_since_consent, unreported_recovery, write_report
-from orchestrator.recovery.save_request import VictimAndSurvivor
-from orchestrator.recovery.victim_saver import VictimSaver
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, last_known_identifiers
-from states.diagnosis import diagnose_without_evidence
-from states.machines.resource import worst_pair
-from states.model.discard_consent import Consent
-from states.model.facts import ClusterFacts
-from states.model.goal import Goal, GoalReached, RunLedger
-from states.model.state_enums import Direction
-from states.planning.split_brain_assessment import (
+from states.abilities.recovery.assessment import (
     SplitBrainAssessment,
     assess_split_brain,
     goal_for_single_resource,
     is_recovery_complete,
 )
+from states.abilities.recovery.facts import Consent
+from states.abilities.recovery.rules import hung_layer_names
+from states.diagnosis import diagnose_without_evidence
+from states.machines.resource import worst_pair
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, GoalReached, RunLedger
+from states.model.size_format import format_size
+from states.model.state_enums import Direction
 from states.rules.config_safety_rules import refuse_unsupported_definition
-from states.rules.split_brain_recovery import hung_layer_names
 
 
 @click.command(name="recover-splitbrain")
@@ -96,8 +104,19 @@ from states.rules.split_brain_recovery import hung_layer_names
 @click.option(
     "--no-image",
     is_flag=True,
-    help="Read only the changed blocks. On a big disk this saves hours, but later only files can be "
+    help="Read only the changed blocks. Later only files can be "
     "restored, and not the whole disk. If the files cannot be read, only the changed blocks are saved.",
+)
+@click.option(
+    "--read-all",
+    is_flag=True,
+    help="Read a disk above 64 GiB to its end, too, so that `splitbrain restore` can check every block. Takes hours.",
+)
+@click.option(
+    "--changed-parts",
+    is_flag=True,
+    help="Of files of 5 GiB or more, save only the parts that differ. To get such a file back, you need a copy of "
+    "the survivor's file from before the recovery.",
 )
 @click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
 @click.option("--json", "as_json", is_flag=True, help="Print the assessment, or the outcome, as JSON.")
@@ -114,6 +133,8 @@ def recover_splitbrain(
     archive: Path | None,
     no_save: str,
     no_image: bool,
+    read_all: bool,
+    changed_parts: bool,
     apply_config: bool,
     as_json: bool,
     quiet: bool,
@@ -127,21 +148,60 @@ def recover_splitbrain(
     If the command is interrupted, type it again: it continues."""
     if forget and (only_plan or victim or shown):
         raise click.UsageError("--forget cannot be combined with --plan, --victim or --shown")
+    if read_all and no_image:
+        raise click.UsageError("--read-all cannot be combined with --no-image")
     config = read_config(obj)
+    folder = (archive or journal_path(config).parent / "archives").absolute()
+    saving = SaveOptions(folder, no_save, not no_image, read_all, changed_parts)
     names = _selected_resources(config, resource, every, victim)
     if forget:
         return _withdraw_victim_choices(obj, config, names, as_json=as_json, quiet=quiet)
     look = partial(_read_goal_and_facts, config, names, apply_config, every=every, quiet=quiet)
-    whole, facts = look()
     if only_plan:
+        whole, facts = look()
         found = assess_resources(whole, facts, names, config.nodes_with_fence_agent)
-        files = anyio.run(partial(_list_differing_files, config, whole, facts, found, quiet=quiet))
-        return _show_and_record_assessments(config, whole, facts, found, files, as_json=as_json)
+        undecided = tuple(one for one in found if one.split and one.agreed is None and one.harmless is None)
+        files = anyio.run(partial(_list_differing_files, config, whole, facts, undecided, quiet=quiet))
+        return _show_and_record_assessments(config, whole, facts, found, files, saving, as_json=as_json)
+    return _recover(obj, config, names, look, (victim, shown), saving, every=every, as_json=as_json, quiet=quiet)
+
+
+@frozen
+class SaveOptions:
+    """What the command line says about the archives. See VictimSaver."""
+
+    folder: Path
+    waived: str
+    image: bool
+    read_all: bool
+    changed_parts: bool
+
+    def room(
+        self, goal: Goal, facts: ClusterFacts, found: SplitBrainAssessment, victim: str, files: dict[str, FileReport]
+    ) -> ArchiveRoom:
+        """The files of a node that hangs can be listed after its power cycle, so they do not count as unlistable."""
+        report = None if _why_files_unreadable(goal, facts, found) else files.get(found.token)
+        room = ArchiveRoom.of_victim(facts, found, victim)
+        return evolve(room, files=report, image=self.image, changed_parts=self.changed_parts)
+
+
+def _recover(
+    obj: dict[str, Path | None],
+    config: Config,
+    names: tuple[str, ...],
+    look: Callable[[], tuple[Goal, ClusterFacts]],
+    chosen: tuple[str | None, str | None],
+    saving: SaveOptions,
+    *,
+    every: bool,
+    as_json: bool,
+    quiet: bool,
+) -> int:
+    """`chosen`: the values of --victim and --shown."""
+    (victim, shown), (whole, facts) = chosen, look()
     goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        reports = RecoveryReportWriter(
-            journal, (archive or journal_path(config).parent / "archives").absolute(), screen
-        )
+        reports = RecoveryReportWriter(journal, saving.folder, screen)
         late = reports.write_missing_reports(goal, facts, found)
         found = tuple(one for one in found if one.resource not in late)
         said = OperatorChoice(
@@ -162,16 +222,9 @@ def recover_splitbrain(
             if as_json:
                 print_run_outcome(config, GoalReached(), facts, 0, as_json=True, quiet=quiet)
             return 0
+        _refuse_without_room(config, whole, facts, found, consents, saving, quiet=quiet)
         _write_consents_to_journal(journal, found, consents)
-        saves = partial(
-            VictimSaver,
-            config,
-            folder=reports.folder,
-            consents=consents,
-            watch=screen,
-            waived=no_save,
-            image=not no_image,
-        )
+        saves = partial(VictimSaver, config, consents=consents, watch=screen, **asdict(saving))
         outcome = anyio.run(_run_recovery, config, evolve(whole, consents=consents), journal, screen, saves)
         for consent in consents:
             if isinstance(outcome[0], GoalReached) or is_recovery_complete(goal, outcome[1], consent.resource):
@@ -180,6 +233,30 @@ def recover_splitbrain(
         raise outcome[0]
     print_run_outcome(config, outcome[0], *outcome[1:], as_json=as_json, quiet=quiet)
     return 0
+
+
+def _refuse_without_room(
+    config: Config,
+    goal: Goal,
+    facts: ClusterFacts,
+    found: tuple[SplitBrainAssessment, ...],
+    consents: tuple[Consent, ...],
+    saving: SaveOptions,
+    *,
+    quiet: bool,
+) -> None:
+    """Raises RefusedError if the archives of recoveries that have not begun may not fit."""
+    victims = {one.resource: one.victim for one in consents}
+    new = [one for one in found if one.resource in victims and one.agreed is None]
+
+    def rooms(files: dict[str, FileReport]) -> list[ArchiveRoom]:
+        return [saving.room(goal, facts, one, victims[one.resource], files) for one in new]
+
+    if saving.waived or sum(room.most_bytes for room in rooms({})) <= free_bytes(saving.folder):
+        return
+    changed = tuple(one for one in new if one.harmless != victims[one.resource])
+    files = anyio.run(partial(_list_differing_files, config, goal, facts, changed, quiet=quiet))
+    refuse_if_archives_do_not_fit(rooms(files), saving.folder)
 
 
 def _withdraw_victim_choices(
@@ -300,25 +377,24 @@ async def _list_differing_files(
     *,
     quiet: bool,
 ) -> dict[str, FileReport]:
-    """List which files differ, by the token of each split that a human has to decide. Both nodes keep writing, so the
+    """List which files differ, by the token of each of these splits. Both nodes keep writing, so the
     list is approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack
     hangs, no file is read, because reading would hang, too."""
     reports = {}
     async with connect_to_nodes(config, compare=False) as remote:
         for one in found:
-            if one.split and one.agreed is None and one.harmless is None:  # else nobody has to choose
-                victim, survivor = one.sides[1].node, one.sides[0].node
-                if why := _why_files_unreadable(goal, facts, one):
-                    reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
-                    continue
-                compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
-                try:
-                    reports[one.token] = await run_with_busy_notice(
-                        f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet
-                    )
-                except StepFailedError as why:  # the rest of the evidence is worth showing all the same
-                    unseen = f"no file could be read: {why}"
-                    reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
+            victim, survivor = one.sides[1].node, one.sides[0].node
+            if why := _why_files_unreadable(goal, facts, one):
+                reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
+                continue
+            compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
+            try:
+                reports[one.token] = await run_with_busy_notice(
+                    f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet
+                )
+            except StepFailedError as why:  # the rest of the evidence is worth showing all the same
+                unseen = f"no file could be read: {why}"
+                reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
     return reports
 
 
@@ -338,6 +414,7 @@ def _show_and_record_assessments(
     facts: ClusterFacts,
     found: tuple[SplitBrainAssessment, ...],
     files: dict[str, FileReport],
+    saving: SaveOptions,
     *,
     as_json: bool,
 ) -> int:
@@ -355,9 +432,12 @@ def _show_and_record_assessments(
                     "third": one.third,
                 }
             )
+    rooms = {
+        one.token: [saving.room(goal, facts, one, choice.victim, files) for choice in one.choices] for one in found
+    }
     if as_json:
-        lists = {name: report.as_json() for name, report in files.items()}
-        click.echo(json.dumps([{**assessment_as_json(one), "files": lists.get(one.token)} for one in found], indent=2))
+        documents = [_plan_as_json(one, files.get(one.token), rooms[one.token], saving.folder) for one in found]
+        click.echo(json.dumps(documents, indent=2))
     else:
         for one in found:
             print_split_brain_assessment(one, sys.stdout)
@@ -368,6 +448,7 @@ def _show_and_record_assessments(
                 click.echo(f"{said}\n    type next: {type_next}")
             if one.token in files:
                 print_file_table(files[one.token], sys.stdout)
+            _print_rooms(rooms[one.token], saving.folder)
     if any(one.split for one in found):
         return 10
     try:
@@ -377,6 +458,25 @@ def _show_and_record_assessments(
         error.in_result = as_json
         raise
     return 0
+
+
+def _plan_as_json(
+    found: SplitBrainAssessment, files: FileReport | None, rooms: list[ArchiveRoom], folder: Path
+) -> dict[str, Any]:
+    needed = {one.victim: one.needed_bytes for one in rooms}
+    room = {"folder": str(folder), "free_bytes": free_bytes(folder), "needed_bytes": needed} if rooms else None
+    return {**assessment_as_json(found), "files": files.as_json() if files else None, "room": room}
+
+
+def _print_rooms(rooms: list[ArchiveRoom], folder: Path) -> None:
+    if not rooms:
+        return
+    free = free_bytes(folder)
+    click.echo(f"Room for the archive: {format_size(free / 1024)} free in {folder}")
+    for one in rooms:
+        click.echo(f"  victim {one.victim} needs {one.describe()}")
+    if any(one.needed_bytes > free for one in rooms):
+        click.echo("  A recovery without enough room is refused. To name another folder: --archive FOLDER")
 
 
 # -- the run -----------------------------------------------------------------------------------------------------------

@@ -8,12 +8,14 @@ import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import anyio
 import click
 
+from orchestrator.abilities.installation.alerts_from_nodes import adopt_supervisor_environment, send_from_node
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import wall_clock
+from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.render import make_console, print_wrapped
@@ -22,11 +24,20 @@ from orchestrator.supervisor.listeners.alerts import LIMIT, AlertMessage, NotDel
 from orchestrator.supervisor.listeners.heartbeat import heartbeat_receiver, send_heartbeat
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from orchestrator.text.sanitize import sanitize_text
-from states.model.alarm import Alarm, Severity
+from states.model.problem import Problem, ProblemKind, Severity
 from states.watch.alert_schedule import Alert, AlertPhase
 
+TEST_ALERT = ProblemKind("test-alert", Severity.NOTICE)
 HEARTBEAT = "heartbeat"
 Attempt = Callable[[], Awaitable[None]]
+
+
+class Delivery(NamedTuple):
+    """`node`: the sender; "" for this process. `why`: it has failed; None if it was delivered."""
+
+    channel: str
+    node: str
+    why: str | None
 
 
 @click.command()
@@ -45,28 +56,54 @@ def test_alert(obj: dict[str, Path | None], channels: tuple[str, ...], severity:
 
     A heartbeat is sent only if you name `heartbeat`, because it tells your monitor that the cluster is watched.
 
-    No node is contacted. The exit code is 4 if a channel did not take the alert."""
+    With on_nodes, each node sends one, too. The exit code is 4 if a channel did not take an alert."""
+    only_here = adopt_supervisor_environment()
     config = load(obj["config"] or Path("cluster.toml"))
     attempts = _chosen_attempts(config, channels, Severity(severity))
     failures = anyio.run(run_with_busy_notice, f"sending by {', '.join(attempts)}", partial(_attempt_all, attempts))
-    if as_json:
-        rows = [{"channel": name, "delivered": name not in failures, "why": failures.get(name)} for name in attempts]
-        click.echo(json.dumps(rows, indent=2))
-    else:
-        out = make_console(sys.stdout)
-        for name in attempts:
-            if name in failures:
-                print_wrapped(out, f"{name}: not delivered: {failures[name]}", "red")
-            else:
-                print_wrapped(out, f"{name}: delivered", "green")
-    if failures:
+    results = [Delivery(name, "", failures.get(name)) for name in attempts]
+    if config.supervise.on_nodes and not only_here:
+        ask = partial(_attempt_from_nodes, config, tuple(attempts), severity)
+        results += anyio.run(run_with_busy_notice, "sending from the nodes", ask)
+    _print_results(results, as_json=as_json)
+    if failed := dict.fromkeys(one.channel for one in results if one.why is not None):
+        cause = "[supervise.alerts]" if failures else "that on the node"
         error = StepFailedError(
-            f"the test alert was not delivered by {', '.join(failures)}\n"
-            f"  Correct [supervise.alerts], then type: `orchestrate test-alert {' '.join(failures)}`"
+            f"the test alert was not delivered by {', '.join(failed)}\n"
+            f"  Correct {cause}, then type: `orchestrate test-alert {' '.join(failed)}`"
         )
         error.in_result = as_json
         raise error
     return 0
+
+
+def _print_results(results: list[Delivery], *, as_json: bool) -> None:
+    if as_json:
+        rows = [
+            {"channel": channel, "delivered": why is None, "why": why, **({"node": node} if node else {})}
+            for channel, node, why in results
+        ]
+        click.echo(json.dumps(rows, indent=2))
+        return
+    out = make_console(sys.stdout)
+    for channel, node, why in results:
+        name = f"{channel} from {node}" if node else channel
+        if why is None:
+            print_wrapped(out, f"{name}: delivered", "green")
+        else:
+            print_wrapped(out, f"{name}: not delivered: {why}", "red")
+
+
+async def _attempt_from_nodes(config: Config, channels: tuple[str, ...], severity: str) -> list[Delivery]:
+    results: list[Delivery] = []
+    async with connect_to_nodes(config) as remote:
+        for node in config.storage_nodes:
+            found = await send_from_node(remote.transport, node, channels, severity)
+            if isinstance(found, str):
+                print_wrapped(make_console(sys.stderr), f"warning: not tested from {node}: {found}", "yellow")
+            else:
+                results += [Delivery(channel, node, why) for channel, why in found.items()]
+    return results
 
 
 def _chosen_attempts(config: Config, names: tuple[str, ...], severity: Severity) -> dict[str, Attempt]:
@@ -93,12 +130,12 @@ def _chosen_attempts(config: Config, names: tuple[str, ...], severity: Severity)
 
 def _test_message(config: Config, channel: str, severity: Severity) -> AlertMessage:
     now, cluster = wall_clock(), config.cluster.name
-    alarm = Alarm(
-        "test-alert",
+    alarm = Problem(
+        TEST_ALERT,
         cluster,
-        severity,
         "This is a test of the alerts. It says nothing about the cluster",
-        f"test-alert was typed on {socket.gethostname()}",
+        f"test-alert ran on {socket.gethostname()}",
+        severity=severity,
     )
     alerts = (Alert(alarm, AlertPhase.RAISED, now, now),)
     return AlertMessage(cluster, f"{cluster}-{channel}-{now:.3f}-test", now, alerts, file=config.path.absolute())

@@ -23,12 +23,14 @@ from rich.progress import (
     TransferSpeedColumn,
 )
 
+from orchestrator.abilities.recovery.archive import Archive
+from orchestrator.abilities.recovery.extents import SECTOR_BYTES, Extents
+from orchestrator.abilities.recovery.large_files import LargeFile, verify_large_file
+from orchestrator.abilities.recovery.manifest import ChangedBlocks, Manifest
+from orchestrator.abilities.recovery.saved_files import SavedFiles
+from orchestrator.abilities.recovery.volume_archives import VolumeArchives
 from orchestrator.cli.extract import extract
 from orchestrator.cli.suggesting_group import SuggestingGroup
-from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.manifest import ChangedBlocks, Manifest
-from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.render import make_console
 from states.model.size_format import format_size
 
@@ -57,6 +59,8 @@ def show(archive: Path, as_json: bool, verify: bool) -> int:
         with progress_bars() as told:
             for one in archives:
                 one.verify(partial(_report_archive_check_progress, told, one.manifest))
+                for large in set(_large_files(one).values()):
+                    verify_large_file(large, one.folder)
     if as_json:
         documents = [{**json.loads(one.manifest.to_json()), "verified_now": verify} for one in archives]
         found = documents[0] if several is None else {**several.manifest_json(), "volumes": documents}
@@ -86,16 +90,19 @@ def _report_archive_check_progress(told: Callable[[str, int, int], None], manife
     required=True,
     help="A device or an image file that holds a copy of the surviving side, made when the archive was made.",
 )
+@click.option(
+    "--trust-copy", is_flag=True, help="Restore a large disk, although only samples of the copy can be checked."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-def restore(archive: Path, target: Path, as_json: bool) -> int:
+def restore(archive: Path, target: Path, trust_copy: bool, as_json: bool) -> int:
     """Restore the discarded side, byte for byte, from ARCHIVE and a copy of the surviving side.
 
     If the resource has several volumes, name the archive of one: ARCHIVE/0 for volume 0."""
-    from orchestrator.recovery.restore_image import restore_victim_image as bring_back
+    from orchestrator.abilities.recovery.restore_image import restore_victim_image as bring_back
 
     found = Archive.open(archive)
     with progress_bars() as told:
-        changed = bring_back(found, target, told)
+        changed = bring_back(found, target, told, trust_copy=trust_copy)
     manifest = found.manifest
     if as_json:
         click.echo(
@@ -135,6 +142,14 @@ def archive_summary_lines(archive: Archive) -> Iterator[str]:
         )
         yield f"  all the rest   {words}"
     yield f"  changed files  {'also saved by name' if manifest.files is not None else 'not saved by name'}"
+    for name, large in _large_files(archive).items():
+        kept = format_size(large.saved.size_bytes(large.size, SECTOR_BYTES) / 1024)
+        what = "only its changed parts" if large.needs_base else "all its data"
+        yield f"  large file     {name!r}, {format_size(large.size / 1024)}: {what} ({kept})"
+
+
+def _large_files(archive: Archive) -> dict[str, LargeFile]:
+    return SavedFiles.from_folder(archive.folder).large if (archive.manifest.files or {}).get("large") else {}
 
 
 def _image_restore_hint(archive: Archive) -> str:
@@ -144,6 +159,8 @@ def _image_restore_hint(archive: Archive) -> str:
         return f"complete. To restore it: truncate -s {manifest.size} FILE; {restore}"
     if manifest.base_sha256:
         return "can be restored onto a copy of the surviving side of that time"
+    if manifest.sampled:
+        return "can be restored onto a copy of the surviving side of that time, with --trust-copy"
     return "cannot be restored: made with --no-image"
 
 
@@ -170,7 +187,7 @@ def progress_bars() -> Iterator[Callable[[str, int, int], None]]:
     """Progress on stderr: a bar for each task on a terminal, else a line every ten seconds."""
     out = make_console(sys.stderr)
     shown = Progress(
-        TextColumn("{task.description}"),
+        TextColumn("{task.description}", markup=False),
         BarColumn(),
         DownloadColumn(),
         TransferSpeedColumn(),

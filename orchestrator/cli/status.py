@@ -13,11 +13,13 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.advice_output import (
     GIVEN_CONFIG_PATH,
     add_config_flag_to_commands,
     add_current_config_flag,
     advice_to_json,
+    finding_to_json,
 )
 from orchestrator.cli.common import complete_config_from_nodes, journal_path, read_config
 from orchestrator.cli.impatient_look import ImpatientLook
@@ -28,25 +30,26 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
 from orchestrator.drbd.forecasts import forecast_to_json, loss_of_serving_node
 from orchestrator.node.records import drill_to_json
-from orchestrator.node.verify_records import parse_verify_record
-from orchestrator.run.verify_results import VerifyResultReader
-from states.advice.service_status import service_statuses
-from states.advice.serving_summary import summarize_serving
-from states.advice.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
+from states.abilities.drift.problems import drift_problems
+from states.abilities.drill.last import last_drill
+from states.abilities.installation.leadership import supervisor_status_of_nodes
+from states.abilities.symptoms.problems import next_step_with_symptoms
+from states.abilities.verify.record import last_verifies
+from states.abilities.verify.rules import VerifyResult
 from states.diagnosis import Cause
+from states.health.assessment import Assessment
+from states.health.resync_summary import RunningResync, running_resyncs
+from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
+from states.model.problem import Problem, SideOf
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
-from states.planning.drift_remarks import all_drift_remarks
 from states.planning.next_step_advice import next_step
-from states.rules.online_verify import VerifyResult
 from states.rules.other_cluster_managers import find_resource_manager
-from states.watch.drill_plan import last_drill
-from states.watch.leadership import supervisor_status_of_nodes
 
 
 @click.command(cls=PluginCommand)
@@ -75,18 +78,20 @@ def status(
     if is_folder(path) and not nodes:
         return _status_of_folder(path, as_json, why)
     config = anyio.run(_discover_config_from_nodes, nodes) if nodes else read_config(obj)
-    facts = anyio.run(_read_facts_with_checks, config, as_json)
+    facts, symptoms = anyio.run(_read_facts_with_checks, config, as_json)
     verified = _read_verify_results(config, facts)
     if as_json:
-        click.echo(json.dumps(status_to_json(config, facts, verified, nodes), indent=2))
+        click.echo(json.dumps(status_to_json(config, facts, verified, nodes, symptoms), indent=2))
     else:
-        from orchestrator.render import print_cluster_state, print_next_step
+        from orchestrator.render import print_cluster_state, print_findings, print_next_step
 
         print_cluster_state(config, facts, sys.stdout, why=why)
         for name in config.resource:
             if name in verified and is_verify_result_current(verified[name], config, facts):
                 click.echo(add_current_config_flag(format_last_verify(verified[name])))
-        print_next_step(_next_step_advice(config, facts, nodes), sys.stdout)
+        if symptoms:
+            print_findings(symptoms, sys.stdout)
+        print_next_step(_next_step_advice(config, facts, nodes, symptoms), sys.stdout)
     return 0 if all(node.reachable for node in facts.nodes) else 6
 
 
@@ -96,9 +101,10 @@ async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
     return (await discover_cluster(nodes, wait=False))[0]
 
 
-async def _read_facts_with_checks(config: Config, quiet: bool) -> ClusterFacts:
+async def _read_facts_with_checks(config: Config, quiet: bool) -> tuple[ClusterFacts, tuple[Problem, ...]]:
     look = ImpatientLook(config)
-    return await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
+    facts = await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
+    return facts, look.symptoms
 
 
 def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
@@ -108,8 +114,7 @@ def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, Ve
         verifications.read_new_records()
     except OSError as error:
         click.echo(f"The result of the last verify cannot be read: {error.filename}: {error.strerror}", err=True)
-    kept = (parse_verify_record(*one).last for node in facts.nodes if node.kept for one in node.kept.verifies)
-    found = (*filter(None, kept), *verifications.last.values())
+    found = (*last_verifies(facts).values(), *verifications.last.values())
     return {one.resource: one for one in sorted(found, key=lambda one: one.at)}
 
 
@@ -122,16 +127,22 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
 
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
-        facts = await ImpatientLook(config).read_facts()
-        details = {"status": status_to_json(config, facts, _read_verify_results(config, facts))} if as_json else {}
-        return evolve(row_from_facts(config, facts), details=details)
+        facts, symptoms = await _read_facts_with_checks(config, quiet=True)
+        row = row_from_facts(config, facts, symptoms=symptoms)
+        if not as_json:
+            return row
+        return evolve(
+            row, details={"status": status_to_json(config, facts, _read_verify_results(config, facts), (), symptoms)}
+        )
 
     return show_overview(Overview.read(folder), make_row, "status", as_json)
 
 
-def _next_step_advice(config: Config, facts: ClusterFacts, nodes: tuple[str, ...]) -> Advice | None:
+def _next_step_advice(
+    config: Config, facts: ClusterFacts, nodes: tuple[str, ...], symptoms: tuple[Problem, ...]
+) -> Advice | None:
     """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
-    advice = next_step(config.build_goal(Direction.UP), facts)
+    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), symptoms)
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:
@@ -182,6 +193,17 @@ def _side_to_json(side: ResourceOnNode) -> dict[str, object]:
     }
 
 
+def _resync_to_json(resync: RunningResync) -> dict[str, object]:
+    seconds = resync.estimate.seconds_left
+    return {
+        "good_copies": list(resync.sources),
+        "target": resync.target,
+        "left": resync.estimate.left,
+        "rate": resync.estimate.rate,
+        "seconds_left": None if seconds is None else round(seconds),
+    }
+
+
 def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, object]:
     """Each of several volumes by its number, in the words of a resource."""
     pairs = {
@@ -199,7 +221,11 @@ def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, o
 
 
 def status_to_json(
-    config: Config, facts: ClusterFacts, verified: Mapping[str, VerifyResult], typed: tuple[str, ...] = ()
+    config: Config,
+    facts: ClusterFacts,
+    verified: Mapping[str, VerifyResult],
+    typed: tuple[str, ...] = (),
+    symptoms: tuple[Problem, ...] = (),
 ) -> dict[str, object]:
     """The output of `--json`. Sizes and out-of-sync are KiB; `seconds` counts from when something began to hang or to
     wait. None: not known. `typed`: the nodes that were typed in place of a cluster.toml."""
@@ -225,6 +251,8 @@ def status_to_json(
         }
         for node in facts.nodes
     }
+    goal = config.build_goal(Direction.UP)
+    resyncs = running_resyncs(goal, facts)
     resources: dict[str, object] = {}
     for name in config.resource:
         wanted = config.wanted_resource_state(name)
@@ -245,6 +273,7 @@ def status_to_json(
                 "evidence": list(found.evidence),
             },
             "sides": {node: _side_to_json(facts.node(node).side(name)) for node in wanted.nodes},
+            "resync": _resync_to_json(resyncs[name]) if name in resyncs else None,
             **volumes,
             **(
                 {
@@ -257,19 +286,15 @@ def status_to_json(
                 else {}
             ),
         }
-    goal = config.build_goal(Direction.UP)
-    answer = summarize_serving(goal, facts)
+    answer = Assessment(goal, facts).serving
     moving = {
-        "services": {
-            one.name: {"node": one.node, "runs": one.runs, "why": one.why or None}
-            for one in service_statuses(goal, facts)
-        },
+        "services": {one.name: {"node": one.node, "runs": one.runs, "why": one.why or None} for one in answer.services},
         "what_if": forecast_to_json(loss_of_serving_node(config, facts)),
         "drill": drill_to_json(last_drill(facts)),
     }
     told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
     watching = supervisor_status_of_nodes(facts, config_digest(config))
-    advice = advice_to_json(_next_step_advice(config, facts, typed), None if typed else config.path)
+    advice = advice_to_json(_next_step_advice(config, facts, typed, symptoms), None if typed else config.path)
     return {
         "cluster": config.cluster.name,
         "served": told,
@@ -278,8 +303,10 @@ def status_to_json(
         **(moving if config.service else {}),
         "supervisor": {"watches": watching.watched, "same_file": watching.same_file},
         "differences": [
-            {"kind": one.kind.value, "resource": one.resource, "node": one.node, "summary": one.words}
-            for one in all_drift_remarks(goal, facts)
+            {"kind": one.code, "resource": one.subject.resource, "node": one.subject.node, "summary": one.evidence}
+            for one in drift_problems(goal, facts)
+            if isinstance(one.subject, SideOf)
         ],
+        **({"symptoms": [finding_to_json(one, config.path) for one in symptoms]} if symptoms else {}),
         "advice": advice,
     }

@@ -57,8 +57,9 @@ async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterF
 
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
-        seen[config.path] = await ImpatientLook(config, FIRST_LOOK_SHARE * seconds).read_facts()
-        return row_from_facts(config, seen[config.path])
+        look = ImpatientLook(config, FIRST_LOOK_SHARE * seconds)
+        seen[config.path] = await look.read_facts()
+        return row_from_facts(config, seen[config.path], symptoms=look.symptoms)
 
     with anyio.move_on_after(seconds):
         await overview.ask_all(make_row)

@@ -38,7 +38,8 @@ class SuggestingGroup(click.Group):
                 ctx.exit()
             return self.resolve_command(ctx, [*rest, "--help"])
         if self.get_command(ctx, name) is None:
-            other = self.other_names.get(name.lower())
+            begun = [command for command in self.list_commands(ctx) if command.startswith(name.lower())]
+            other = self.other_names.get(name.lower()) or (begun[0] if len(begun) == 1 else None)
             options = (option for one in self.get_params(ctx) for option in one.opts)
             question = (
                 f" Did you mean '{other}'?"

@@ -27,11 +27,12 @@ from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.node.lease import own_holder_id
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line
-from states.model.alarm import Alarm
+from states.abilities.repair.limits import RepairHistory
+from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
 from states.model.goal import RunLedger
+from states.model.problem import Problem
 from states.model.state_enums import Direction
-from states.watch.repair_limits import RepairHistory
-from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair
+from states.watch.supervisor_decision import decide_alarms_and_repair
 
 
 @click.command()
@@ -143,7 +144,7 @@ def dry_run_result_to_json(cluster: str, verdict: SupervisorDecision, file: Path
     """What --check found, for scripts. `file`: the cluster.toml that commands name."""
     alarms = [
         {
-            "name": one.name,
+            "name": one.code,
             "about": one.about,
             "severity": one.severity.value,
             "what": one.what,
@@ -177,7 +178,7 @@ async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
         facts = await look_at_all_nodes(remote)
     section = config.supervise
     policies = RepairPolicies(section.policy, section.resources, section.layers)
-    leased = next((node.leased for node in facts.nodes if node.leased), "")
+    leased = next((node.lease_holder for node in facts.nodes if node.lease_holder), "")
     return decide_alarms_and_repair(
         policies,
         config.build_goal(Direction.UP),
@@ -189,9 +190,9 @@ async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
     )
 
 
-def format_alarm(alarm: Alarm) -> str:
+def format_alarm(alarm: Problem) -> str:
     """An alarm, and below it what to do."""
     evidence = f": {alarm.evidence}" if alarm.evidence else ""
-    return f"{alarm.severity.value}: {alarm.what} ({alarm.name}){evidence}" + (
+    return f"{alarm.severity.value}: {alarm.what} ({alarm.code}){evidence}" + (
         f"\n    {one_sentence_per_line(alarm.remedy, ' ' * 4)}" if alarm.remedy else ""
     )

@@ -12,6 +12,18 @@ from typing import Any
 import anyio
 import click
 
+from orchestrator.abilities.installation.in_force import (
+    REPLACE_FLAG,
+    FileInForce,
+    describe_difference,
+    read_file_in_force,
+    record_author,
+    refuse_undoing,
+)
+from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse_now
+from orchestrator.abilities.symptoms.addresses import find_taken_addresses
+from orchestrator.abilities.users.node_calls import AccountNodes
+from orchestrator.abilities.users.spread import find_account_problems
 from orchestrator.advice_output import advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
@@ -20,29 +32,47 @@ from orchestrator.cli.common import (
     connect_and_look_at_nodes,
     connect_to_nodes,
     journal_path,
+    look_at_all_nodes,
     new_holder_and_run_id,
     read_config,
     require_known_node,
     wall_clock,
 )
+from orchestrator.cli.resync_wait import wait_for_resync
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
-from orchestrator.render import make_console, print_status_and_next_step, print_wrapped
+from orchestrator.layers.connections.catch_up import record_connections
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.render import (
+    make_console,
+    print_status_and_next_step,
+    print_wrapped,
+)
 from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.engine import Engine
+from orchestrator.render.share_addresses import share_address_lines
+from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
+from states.abilities.installation.facts import Installed
+from states.abilities.installation.plan import installs
+from states.abilities.rehearsal.problems import rehearsal_problems
+from states.abilities.upgrade.plan import next_node_to_upgrade
+from states.health.resync_summary import describe_life_during_resync, running_resyncs
+from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
+from states.model.problem import Problem
 from states.model.state_enums import Direction
-from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.next_step_advice import next_step
+from states.planning.plan import build_plan
 from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.rules.stale_copy import RISK_FLAG
 from states.rules.stale_copy import RULE as UNSURE
+
+MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate status` shows it."
 
 
 @click.command()
@@ -56,10 +86,21 @@ from states.rules.stale_copy import RULE as UNSURE
     is_flag=True,
     help="With --degraded: serve from a node that cannot know whether the other one wrote later, and do not ask.",
 )
+@click.option(REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace a cluster.toml that somebody else applied.")
+@click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
 @click.pass_obj
-def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, risks: bool, as_json: bool, quiet: bool) -> int:
+def up(
+    obj: dict[str, Path | None],
+    apply_config: bool,
+    degraded: bool,
+    risks: bool,
+    replace_config: bool,
+    no_wait: bool,
+    as_json: bool,
+    quiet: bool,
+) -> int:
     """Start everything on both nodes, in the right order.
 
     You can type `up` again at any time: it looks at the nodes first, does only what is missing, and changes nothing if
@@ -67,17 +108,23 @@ def up(obj: dict[str, Path | None], apply_config: bool, degraded: bool, risks: b
     if risks and not degraded:
         raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
     config = read_config(obj)
-    goal = evolve(config.build_goal(Direction.UP, apply_config, degraded=degraded), risks_old_data=risks)
+    goal = evolve(
+        config.build_goal(Direction.UP, apply_config, degraded=degraded),
+        risks_old_data=risks,
+        replaces_config=replace_config,
+    )
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         try:
-            outcome = run_to_goal(config, goal, journal, screen)
+            outcome = run_to_goal(config, goal, journal, screen, waits=not no_wait, last=True)
         except RefusedError as error:
             if error.refused.rule != UNSURE or as_json or not sys.stdin.isatty():
                 raise
             _confirm_old_data_risk(error.refused)
-            outcome = run_to_goal(config, evolve(goal, risks_old_data=True), journal, screen)
-        outcome = outcome if degraded else _upgrade_running_nodes(config, goal, outcome, journal, screen)
-    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
+            risky = evolve(goal, risks_old_data=True)
+            outcome = run_to_goal(config, risky, journal, screen, waits=not no_wait, last=True)
+        if not degraded and not running_resyncs(goal, outcome[1]):
+            outcome = _upgrade_running_nodes(config, goal, outcome, journal, screen)
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=True)
     return 0
 
 
@@ -197,26 +244,98 @@ Outcome = tuple[GoalReached, ClusterFacts, int]
 """What was reached, what is seen then, and how many steps were sent."""
 
 
-def run_to_goal(config: Config, goal: Goal, journal: Journal, screen: ProgressScreen) -> Outcome:
-    """One run towards one goal. Raises what the engine raises."""
-    return anyio.run(_run_engine, config, goal, journal, screen)
+def run_to_goal(
+    config: Config, goal: Goal, journal: Journal, screen: ProgressScreen, *, waits: bool = True, last: bool = False
+) -> Outcome:
+    """Reach one goal. `waits`: also for the end of a resync, which a move never needs. `last`: the command ends with
+    this goal, so the administrator may leave during a resync. Raises what the engine raises."""
+    waits = waits and not any(one.to for one in goal.resources)
+    patience = ResyncPatience.SHORT if waits else ResyncPatience.NONE
+    return anyio.run(_reach_goal, config, goal, journal, screen, patience, last)
 
 
-async def _run_engine(config: Config, goal: Goal, journal: Journal, screen: ProgressScreen) -> Outcome:
-    name, run_id = new_holder_and_run_id()
-    ledger = RunLedger(newest=last_known_identifiers(journal.past))
+async def _reach_goal(
+    config: Config, goal: Goal, journal: Journal, screen: ProgressScreen, patience: ResyncPatience, last: bool
+) -> Outcome:
+    ledger, sent = RunLedger(newest=last_known_identifiers(journal.past)), 0
     with screen:
         async with connect_to_nodes(config) as remote:
-            engine = Engine(remote, journal, goal, name, run_id, screen, ledger)
-            try:
-                reached = await engine.run()
-            except RefusedError as error:
-                if error.refused.kind is not RefusalKind.RULE and goal.direction is Direction.UP:
-                    if unfinished := "; ".join(describe_unfinished_work(goal, engine.facts)):
-                        screen.show_message(f"Not done yet: {unfinished}")
-                    raise add_next_step_to_refusal(error, config, engine.facts) from error
-                raise
-            return reached, engine.facts, len(engine.ledger.sent)
+            while True:
+                before = await _require_own_config(remote, goal, screen)
+                engine = Engine(remote, journal, goal, *new_holder_and_run_id(), screen, ledger, patience=patience)
+                try:
+                    reached = await _run_engine(config, engine)
+                except RefusedError:  # a node may have got the file all the same
+                    await _record_author(engine, remote, before, screen)
+                    raise
+                await _record_author(engine, remote, before, screen)
+                sent += len(engine.ledger.sent)
+                found = await _finish_up(remote, engine.facts) if last else []
+                taken = tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in found)
+                if not engine.ended_before_resync:
+                    facts = await _facts_after_rehearsal(remote, engine.facts, screen) if last else engine.facts
+                    taken += tuple(f"{one.what}: {one.evidence}" for one in rehearsal_problems(facts) if last)
+                    return GoalReached(reached.warnings + taken), facts, sent
+                facts = await look_at_all_nodes(remote)
+                rest = build_plan(goal, facts, RunLedger(failed=engine.ledger.failed))
+                if patience is ResyncPatience.NONE and rest.refused is not None:
+                    raise RefusedError(rest.refused)
+                for line in describe_life_during_resync(goal, facts, rest) if last else ():
+                    screen.show_message(line)
+                if patience is ResyncPatience.NONE:
+                    return GoalReached(rest.warnings + taken), facts, sent
+                screen.show_message(MAY_LEAVE if last else "This command goes on when the copy has ended.")
+                await wait_for_resync(remote, goal, facts, engine.resyncs, screen)
+                # days later, a person's decision for old data is not about the same data any more
+                goal, ledger = (
+                    evolve(goal, risks_old_data=False, replaces_config=False),
+                    RunLedger(newest=engine.ledger.newest),
+                )
+
+
+async def _require_own_config(remote: NodeScriptRunner, goal: Goal, screen: ProgressScreen) -> FileInForce | None:
+    """Raises RefusedError if this run would undo what somebody else has applied."""
+    found = await read_file_in_force(remote.config, remote.transport) if goal.on_nodes and installs(goal) else None
+    if found is not None and not goal.replaces_config and (refused := refuse_undoing(remote.config, found)):
+        for line in ("This would change on the pair:", *describe_difference(remote.config, found)):
+            screen.show_message(line)
+        raise RefusedError(refused)
+    return found
+
+
+async def _record_author(
+    engine: Engine, remote: NodeScriptRunner, before: FileInForce | None, screen: ProgressScreen
+) -> None:
+    for node in engine.facts.nodes if engine.goal.on_nodes and installs(engine.goal) else ():
+        has_it = node.installation is not None and node.installation.settings is Installed.SAME
+        if has_it and (why := await record_author(remote.config, remote.transport, node.name, before, wall_clock())):
+            screen.show_message(f"{node.name} could not note who has applied this cluster.toml: {why}")
+
+
+async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, screen: ProgressScreen) -> ClusterFacts:
+    if not (nodes := nodes_to_rehearse(facts)):
+        return facts
+    screen.show_message("The nodes try what a take-over needs. That takes some seconds, and clients notice nothing.")
+    await rehearse_now(remote, nodes)
+    return await look_at_all_nodes(remote)
+
+
+async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
+    """Give the standby the pair's users, have connections recorded, and find addresses and numbers that are taken."""
+    accounts = await find_account_problems(AccountNodes(remote.config, remote.transport), facts, repair=True)
+    unrecorded = await record_connections(remote.config, remote.transport, facts)
+    return [*await find_taken_addresses(remote, facts), *accounts, *unrecorded]
+
+
+async def _run_engine(config: Config, engine: Engine) -> GoalReached:
+    try:
+        return await engine.run()
+    except RefusedError as error:
+        if error.refused.kind is not RefusalKind.RULE and engine.goal.direction is Direction.UP:
+            if unfinished := "; ".join(describe_unfinished_work(engine.goal, engine.facts)):
+                engine.watch.show_message(f"Not done yet: {unfinished}")
+            raise add_next_step_to_refusal(error, config, engine.facts) from error
+        raise
 
 
 def _move_services_off_node(
@@ -246,18 +365,28 @@ async def _reboot_node(config: Config, node: str) -> None:
 
 
 def print_run_outcome(
-    config: Config, reached: GoalReached, facts: ClusterFacts, sent: int, *, as_json: bool, quiet: bool
+    config: Config,
+    reached: GoalReached,
+    facts: ClusterFacts,
+    sent: int,
+    *,
+    as_json: bool,
+    quiet: bool,
+    with_shares: bool = False,
 ) -> None:
-    """Print the outcome of a run."""
+    """Print the outcome of a run. `with_shares`: also how to open them."""
+    copying = list(running_resyncs(config.build_goal(Direction.UP), facts))
     if as_json:
         document: dict[str, Any] = {"reached": True, "steps_sent": sent, "warnings": list(reached.warnings)}
         document["advice"] = advice_to_json(next_step(config.build_goal(Direction.UP), facts), config.path)
-        click.echo(json.dumps(document))
+        click.echo(json.dumps(document | ({"copying": copying} if copying else {})))
         return
     for warning in reached.warnings:
         print_wrapped(make_console(sys.stderr), f"warning: {warning}")
     if quiet:
         return
-    if not sent:
+    if not sent and not copying and not any(rehearsal_problems(facts)):
         click.echo("Nothing to do: everything is as it should be.")
-    print_status_and_next_step(config, facts, sys.stdout)
+    goal = config.build_goal(Direction.UP)
+    served = with_shares and sent and summarize_serving(goal, facts).answer is ServingState.YES
+    print_status_and_next_step(config, facts, sys.stdout, between=share_address_lines(config) if served else ())

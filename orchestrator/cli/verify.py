@@ -10,6 +10,12 @@ from pathlib import Path
 import anyio
 import click
 
+from orchestrator.abilities.recovery.extents import Extents
+from orchestrator.abilities.recovery.save_differing_blocks import save_differing_blocks
+from orchestrator.abilities.recovery.save_request import SaveRequest, volume_numbers
+from orchestrator.abilities.verify.look import SECTORS_PER_BLOCK
+from orchestrator.abilities.verify.run import VerifyOutcome, begin_data_generation
+from orchestrator.abilities.verify.run import run_online_verify as compare
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     connect_and_look_at_nodes,
@@ -24,20 +30,14 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
-from orchestrator.drbd.online_verify import SECTORS_PER_BLOCK
-from orchestrator.errors import RefusedError
-from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.save_differing_blocks import save_differing_blocks
-from orchestrator.recovery.save_request import SaveRequest, volume_numbers
+from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal, Record
-from orchestrator.run.online_verify import VerifyOutcome, begin_data_generation
-from orchestrator.run.online_verify import run_online_verify as compare
+from states.abilities.verify.rules import why_repair_cannot_run
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.goal import Refused, RunLedger
 from states.model.state_enums import Direction
-from states.rules.online_verify import why_repair_cannot_run
 
 MAX_PRINTED_RUNS = 20
 """The number of runs of blocks that are printed. `--json` has all of them."""
@@ -69,7 +69,7 @@ def verify(obj: dict[str, Path | None], resource: str, bad: str | None, as_json:
         if bad is not None and begun:
             found = _save_and_resync_bad_blocks(config, resource, bad, begun, journal, screen)
         else:
-            found = anyio.run(_run_online_verify, config, resource, journal, screen)
+            found = _verify_to_the_end(config, resource, journal, screen)
             if bad is not None and found.compared.blocks:
                 found = _journal_and_repair_bad_extents(config, found, bad, journal, screen)
     if as_json:
@@ -77,6 +77,22 @@ def verify(obj: dict[str, Path | None], resource: str, bad: str | None, as_json:
     elif not quiet:
         sys.stdout.write(format_verify_result(found))
     return 10 if found.compared.blocks else 0
+
+
+class VerifyLeftRunningError(OrchestrateError):
+    """Ctrl-C ends the command, and not DRBD's work."""
+
+    code = 130
+
+
+def _verify_to_the_end(config: Config, resource: str, journal: Journal, screen: ProgressScreen) -> VerifyOutcome:
+    try:
+        return anyio.run(_run_online_verify, config, resource, journal, screen)
+    except KeyboardInterrupt as interrupt:
+        raise VerifyLeftRunningError(
+            f"interrupted\n  If the verify of {resource} has begun, DRBD goes on with it to the last block.\n"
+            f"  To watch it and get its result: `orchestrate verify {resource}`"
+        ) from interrupt
 
 
 async def _run_online_verify(config: Config, resource: str, journal: Journal, screen: ProgressScreen) -> VerifyOutcome:
@@ -146,7 +162,7 @@ def _save_and_resync_bad_blocks(
         journal.write({"kind": "kept", "resource": resource, "node": bad, "place": str(into)})
     anyio.run(_make_good_side_newer, config, resource, bad, tuple(volumes))
     run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
-    return anyio.run(_run_online_verify, config, resource, journal, screen)
+    return _verify_to_the_end(config, resource, journal, screen)
 
 
 def _require_repairable_pair(config: Config, resource: str, bad: str, *, complete: bool = True) -> Pair:

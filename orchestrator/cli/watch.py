@@ -47,7 +47,7 @@ IDLE_REDRAW_SECONDS = 1.0
 def watch(obj: dict[str, Path | None], once: bool, web: bool, as_json: bool) -> int:
     """Show the whole cluster live on one screen. End it with Ctrl-C.
 
-    It changes nothing, and works while other commands run. If the output is not a terminal, it prints the picture once,
+    It changes nothing, and works while other commands run. If the output is not a terminal, it prints the snapshot once,
     then a line for every change. With --once, the exit code is 6 if a node cannot be reached.
 
     With -c FOLDER, it shows one line for each cluster, the worst first.
@@ -69,7 +69,7 @@ def watch(obj: dict[str, Path | None], once: bool, web: bool, as_json: bool) -> 
     shown = JsonLinesDisplay(config) if as_json else WatchDisplay(make_console(sys.stdout))
     with suppress(KeyboardInterrupt):  # the way it is ended
         anyio.run(_watch_in_terminal, config, shown, once)
-    seen = shown.picture is not None and all(node.reachable for node in shown.picture.facts.nodes)
+    seen = shown.snapshot is not None and all(node.reachable for node in shown.snapshot.facts.nodes)
     return 6 if once and not seen else 0
 
 
@@ -77,11 +77,11 @@ async def _watch_in_terminal(config: Config, shown: WatchDisplay, once: bool) ->
     async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
         observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
         group.start_soon(
-            observer.run, lambda picture: shown.set_latest_picture(snapshot_with_alarms(picture, observer.ledger))
+            observer.run, lambda snapshot: shown.set_latest_snapshot(snapshot_with_alarms(snapshot, observer.ledger))
         )
         group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         if once:
-            await shown.print_first_picture()
+            await shown.print_first_snapshot()
         elif shown.is_full_screen:
             await shown.run_full_screen()
         else:
@@ -105,10 +105,10 @@ async def _serve_web_page(overview: Overview) -> None:
     """Serve the page on a free port of the loopback."""
     from orchestrator.logs import open_log
     from orchestrator.supervisor.listeners.http_server import HttpServer
-    from orchestrator.supervisor.listeners.metrics import PictureBoard
+    from orchestrator.supervisor.listeners.metrics import SnapshotBoard
     from orchestrator.web import PageAccessGuard, StatusWebSite
 
-    board = PictureBoard()
+    board = SnapshotBoard()
     pages = HttpServer(
         "127.0.0.1:0", board, wall_clock, open_log(None), StatusWebSite(board, wall_clock, PageAccessGuard())
     )
@@ -127,12 +127,12 @@ async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
 
 
 class WatchDisplay:
-    """The newest picture, and what was drawn of it."""
+    """The newest snapshot, and what was drawn of it."""
 
     def __init__(self, out: Console, now: Callable[[], float] = wall_clock) -> None:
         self.out = out
         self._now = now
-        self.picture: ClusterSnapshot | None = None
+        self.snapshot: ClusterSnapshot | None = None
         self._last: StateTransition | None = None
         self._news = anyio.Event()
 
@@ -141,52 +141,52 @@ class WatchDisplay:
         """It is drawn on one screen, again and again."""
         return self.out.is_terminal and not self.out.is_dumb_terminal
 
-    def print_picture(self, picture: ClusterSnapshot) -> None:
-        """Print a picture whole."""
-        self.out.print(render_dashboard(picture, self._now(), self.out))
+    def print_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """Print a snapshot whole."""
+        self.out.print(render_dashboard(snapshot, self._now(), self.out))
 
     def print_state_change(self, move: StateTransition) -> None:
         """Print a change."""
         self.out.print(state_change_line(move))
 
-    def set_latest_picture(self, picture: ClusterSnapshot) -> None:
-        """The observer's newest picture."""
-        self.picture = picture
+    def set_latest_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """The observer's newest snapshot."""
+        self.snapshot = snapshot
         self._news.set()
 
-    async def _wait_for_picture(self) -> ClusterSnapshot:
+    async def _wait_for_snapshot(self) -> ClusterSnapshot:
         await self._news.wait()
         self._news = anyio.Event()
-        if self.picture is None:
+        if self.snapshot is None:
             raise AssertionError("news without a picture")
-        return self.picture
+        return self.snapshot
 
-    async def print_first_picture(self) -> None:
-        """Draw the first picture there is."""
-        picture = await self._wait_for_picture()
-        self.print_picture(picture)
-        self._last = picture.moves[-1] if picture.moves else None
+    async def print_first_snapshot(self) -> None:
+        """Draw the first snapshot there is."""
+        snapshot = await self._wait_for_snapshot()
+        self.print_snapshot(snapshot)
+        self._last = snapshot.moves[-1] if snapshot.moves else None
 
     async def print_changes_as_lines(self) -> None:
-        """The first picture, then every move as a line."""
-        await self.print_first_picture()
+        """The first snapshot, then every move as a line."""
+        await self.print_first_snapshot()
         while True:
-            picture = await self._wait_for_picture()
-            for move in picture.transitions_after(self._last):
+            snapshot = await self._wait_for_snapshot()
+            for move in snapshot.transitions_after(self._last):
                 self.print_state_change(move)
                 self._last = move
 
     async def run_full_screen(self) -> None:
-        """A screen that is always the newest picture."""
+        """A screen that is always the newest snapshot."""
         with Live(console=self.out, screen=True, auto_refresh=False) as screen:
             screen.update("Looking at every node ...", refresh=True)
-            picture = await self._wait_for_picture()
+            snapshot = await self._wait_for_snapshot()
             while True:
                 if not SUDO_PASSWORD.lock.locked():  # a question stands on the screen
-                    screen.update(render_dashboard(picture, self._now(), self.out, self.out.size.height), refresh=True)
+                    screen.update(render_dashboard(snapshot, self._now(), self.out, self.out.size.height), refresh=True)
                 await anyio.sleep(MIN_REDRAW_SECONDS)
                 with anyio.move_on_after(IDLE_REDRAW_SECONDS - MIN_REDRAW_SECONDS):
-                    picture = await self._wait_for_picture()
+                    snapshot = await self._wait_for_snapshot()
 
 
 class JsonLinesDisplay(WatchDisplay):
@@ -198,10 +198,10 @@ class JsonLinesDisplay(WatchDisplay):
         super().__init__(make_console(sys.stdout))
         self._config = config
 
-    def print_picture(self, picture: ClusterSnapshot) -> None:
+    def print_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See WatchDisplay."""
-        verified = {one.resource: one for one in picture.verified}
-        click.echo(json.dumps(status_to_json(self._config, picture.facts, verified)))
+        verified = {one.resource: one for one in snapshot.verified}
+        click.echo(json.dumps(status_to_json(self._config, snapshot.facts, verified)))
 
     def print_state_change(self, move: StateTransition) -> None:
         """See WatchDisplay."""

@@ -20,12 +20,13 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.render import make_console, unwrapped
 from orchestrator.render.dashboard import format_utc_time
 from orchestrator.render.overview import LEVEL_STYLES, ClusterRow, overview_screen, print_overview, worst_first
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import facts_with_maintenance
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.unwatched_clusters import NOT_WATCHED
 from states.model.goal import RunLedger
+from states.model.problem import Problem
 from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -63,22 +64,22 @@ class ClusterFollower(ABC):
     async def _follow(self, config: Config) -> None:
         async with connect_to_nodes(config, compare=False) as remote:
             observer = Observer(remote, config.build_goal(Direction.UP), wall_clock, turns=self._turns)
-            await observer.run(lambda picture: self.on_picture(config, picture, observer.ledger))
+            await observer.run(lambda snapshot: self.on_snapshot(config, snapshot, observer.ledger))
 
     @abstractmethod
     def on_failure(self, row: ClusterRow) -> None:
         """A cluster cannot be followed."""
 
     @abstractmethod
-    def on_picture(self, config: Config, picture: ClusterSnapshot, ledger: RunLedger) -> None:
-        """A cluster has a new picture."""
+    def on_snapshot(self, config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> None:
+        """A cluster has a new snapshot."""
 
 
 @define(eq=False)
 class FolderPage(ClusterFollower):
-    """Keeps the page's board up to date. `add_alarms`: what gives a picture its alarms."""
+    """Keeps the page's board up to date. `add_alarms`: what gives a snapshot its alarms."""
 
-    board: PictureBoard
+    board: SnapshotBoard
     add_alarms: Callable[[ClusterSnapshot, RunLedger], ClusterSnapshot]
     _listeners: dict[str, MetricsListener] = field(factory=dict, init=False)
 
@@ -87,23 +88,23 @@ class FolderPage(ClusterFollower):
         for row in self.overview.rows.values():
             self.on_failure(row)
         for config in self.overview.configs:
-            self.board.publish_picture(config.cluster.name, None)
+            self.board.publish_snapshot(config.cluster.name, None)
         await self.follow_all()
 
     def on_failure(self, row: ClusterRow) -> None:
         """See ClusterFollower."""
-        alarm = Alarm("not-watched", row.name, Severity.CRITICAL, f"{row.name} cannot be shown", row.summary)
-        self.board.publish_picture(row.name, None)
+        alarm = Problem(NOT_WATCHED, row.name, f"{row.name} cannot be shown", row.summary)
+        self.board.publish_snapshot(row.name, None)
         self.board.set_unwatched_alarms({**self.board.unwatched, row.name: alarm})
 
-    def on_picture(self, config: Config, picture: ClusterSnapshot, ledger: RunLedger) -> None:
+    def on_snapshot(self, config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> None:
         """See ClusterFollower."""
         name = config.cluster.name
         if name in self.board.unwatched:
             self.board.set_unwatched_alarms({key: one for key, one in self.board.unwatched.items() if key != name})
         if name not in self._listeners:
             self._listeners[name] = MetricsListener(self.board, config)
-        self._listeners[name].on_picture(self.add_alarms(picture, ledger))
+        self._listeners[name].on_snapshot(self.add_alarms(snapshot, ledger))
 
 
 @define(eq=False)
@@ -119,9 +120,9 @@ class FolderWatch(ClusterFollower):
         self.overview.rows[row.path] = row
         self._news.set()
 
-    def on_picture(self, config: Config, picture: ClusterSnapshot, ledger: RunLedger) -> None:
+    def on_snapshot(self, config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> None:
         """See ClusterFollower."""
-        self._unjudged[config.cluster.name] = config, picture, ledger
+        self._unjudged[config.cluster.name] = config, snapshot, ledger
         self._news.set()
 
     async def _update_rows(self) -> None:
@@ -130,8 +131,8 @@ class FolderWatch(ClusterFollower):
         await self._news.wait()
         self._news = anyio.Event()
         while self._unjudged:
-            _, (config, picture, ledger) = self._unjudged.popitem()
-            self.overview.rows[config.path] = row_from_facts(config, facts_with_maintenance(picture), ledger)
+            _, (config, snapshot, ledger) = self._unjudged.popitem()
+            self.overview.rows[config.path] = row_from_facts(config, facts_with_maintenance(snapshot), ledger)
 
     async def run_full_screen(self) -> None:
         """A screen that always has the newest rows."""

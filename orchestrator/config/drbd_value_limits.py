@@ -8,6 +8,7 @@ these said.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
 from orchestrator.config.sections import ResourceSection, ResyncSection, drbd_net_settings
 from states.model.connection_settings import discarding_policies
@@ -18,6 +19,8 @@ NUMBERS: dict[str, tuple[int, int]] = {
     "ping_timeout": (1, 300),
     "connect_deadline": (1, 86400),
     "stall_after": (1, 86400),
+    "al_extents": (67, 6433),  # the kernel lowers a higher number to what the usual activity log of 32 KiB holds
+    "max_epoch_size": (1, 20000),
 }
 RESYNC_NUMBERS = {"c_plan_ahead": (0, 300), "max_buffers": (32, 131072)}
 SIZES: dict[str, tuple[str, int, str, str]] = {
@@ -26,7 +29,9 @@ SIZES: dict[str, tuple[str, int, str, str]] = {
     "c_max_rate": ("KiB/s", 1024, "250K", "4G"),
     "c_min_rate": ("KiB/s", 1024, "0", "4G"),
     "c_fill_target": ("sectors of 512 bytes", 512, "0", "512M"),
+    "rs_discard_granularity": ("bytes", 1, "0", "1M"),
 }
+BUFFER_SIZES = dict.fromkeys(("sndbuf_size", "rcvbuf_size"), ("bytes", 1, "0", "10M"))
 SIZE = re.compile(r"([0-9]+)([KMG]?)")
 MAX_SECRET_BYTES, MAX_ALGORITHM_BYTES = 64, 63
 """Bytes. DRBD 9 takes one less of a secret: rule `secret-fits`."""
@@ -44,94 +49,76 @@ AFTER_SPLIT: dict[str, tuple[str, ...]] = {
 ONE_SIDED = re.compile(r"discard-(local|remote|node-.*)")
 
 
-def resource_value_problems(section: ResourceSection) -> list[str]:
+def resource_value_problems(section: ResourceSection) -> Iterator[str]:
     """What DRBD would not take of a [resource.NAME], each as `key: what was expected`."""
-    found = [_out_of_range_problem(key, getattr(section, key), *limits) for key, limits in NUMBERS.items()]
-    found += [
-        _verify_alg_problem(section.verify_alg),
-        _protocol_or_primaries_problem(section),
-        *_split_brain_policy_problems(section),
-        _shared_secret_problem(section.shared_secret),
-        *_quorum_problems(section),
-    ]
-    return [text for text in (*found, *_resync_problems(section.resync)) if text]
-
-
-def _out_of_range_problem(key: str, value: float, low: int, high: int) -> str:
-    return "" if low <= value <= high else f"{key}: a number from {low} to {high} was expected, found {value}"
-
-
-def _verify_alg_problem(name: str) -> str:
-    if re.fullmatch(r"[A-Za-z0-9_-]*", name) and len(name) <= MAX_ALGORITHM_BYTES:
-        return ""
-    return f"verify_alg: the name of a hash of at most {MAX_ALGORITHM_BYTES} characters was expected, found {name!r}"
-
-
-def _protocol_or_primaries_problem(section: ResourceSection) -> str:
+    yield from _number_problems(section, NUMBERS)
+    if not re.fullmatch(r"[A-Za-z0-9_-]*", section.verify_alg) or len(section.verify_alg) > MAX_ALGORITHM_BYTES:
+        yield (
+            f"verify_alg: the name of a hash of at most {MAX_ALGORITHM_BYTES} characters was expected, found "
+            f"{section.verify_alg!r}"
+        )
     if section.primaries not in (0, 1, 2):
-        return f"primaries: 0, 1 or 2 was expected, found {section.primaries}"
-    if section.protocol not in ("A", "B", "C"):
-        return f'protocol: "A", "B" or "C" was expected, found {section.protocol!r}'
-    return (
-        f'protocol: two Primaries need "C", found {section.protocol!r}'
-        if section.primaries == 2 and section.protocol != "C"
-        else ""
-    )
-
-
-def _quorum_problems(section: ResourceSection) -> list[str]:
-    wrong = (
-        []
-        if section.quorum in ("", "majority", "off")
-        else [f'quorum: "majority" or "off" was expected, found {section.quorum!r}']
-    )
+        yield f"primaries: 0, 1 or 2 was expected, found {section.primaries}"
+    elif section.protocol not in ("A", "B", "C"):
+        yield f'protocol: "A", "B" or "C" was expected, found {section.protocol!r}'
+    elif section.primaries == 2 and section.protocol != "C":
+        yield f'protocol: two Primaries need "C", found {section.protocol!r}'
+    yield from _split_brain_policy_problems(section)
+    yield from _shared_secret_problems(section.shared_secret)
+    if section.quorum not in ("", "majority", "off"):
+        yield f'quorum: "majority" or "off" was expected, found {section.quorum!r}'
     if section.on_no_quorum not in ("io-error", "suspend-io"):
-        wrong.append(f'on_no_quorum: "io-error" or "suspend-io" was expected, found {section.on_no_quorum!r}')
-    return wrong
+        yield f'on_no_quorum: "io-error" or "suspend-io" was expected, found {section.on_no_quorum!r}'
+    yield from _size_problems(section, BUFFER_SIZES)
+    for text in (*_number_problems(section.resync, RESYNC_NUMBERS), *_size_problems(section.resync, SIZES)):
+        yield f"resync.{text}"
 
 
-def _split_brain_policy_problems(section: ResourceSection) -> list[str]:
-    found = []
+def _number_problems(section: ResourceSection | ResyncSection, limits: dict[str, tuple[int, int]]) -> Iterator[str]:
+    for key, (low, high) in limits.items():
+        if not low <= getattr(section, key) <= high:
+            yield f"{key}: a number from {low} to {high} was expected, found {getattr(section, key)}"
+
+
+def _split_brain_policy_problems(section: ResourceSection) -> Iterator[str]:
     for key, good in AFTER_SPLIT.items():
         value = getattr(section, key)
         if ONE_SIDED.fullmatch(value):
-            found.append(
+            yield (
                 f"{key}: {value!r} names one side, and would mean the other one on the other node; write one of "
                 f"{', '.join(good)}"
             )
         elif value not in good:
-            found.append(f"{key}: {value!r} is no policy of drbd.conf(5) for it; write one of {', '.join(good)}")
+            yield f"{key}: {value!r} is no policy of drbd.conf(5) for it; write one of {', '.join(good)}"
     discards = sorted(discarding_policies(drbd_net_settings(section)))
     if discards and not section.accept_auto_discard:
         key, value = discards[0]
-        found.append(
+        yield (
             f'{key.replace("-", "_")}: {value!r} discards data by itself; write "disconnect", or accept_auto_discard = '
             "true"
         )
-    return found
 
 
-def _shared_secret_problem(secret: str) -> str:
+def _shared_secret_problems(secret: str) -> Iterator[str]:
     if any(character in secret for character in '"\n\\'):
-        return "shared_secret: one line of text without quotes and backslashes was expected"
-    length = len(secret.encode())
-    what = (
-        f"shared_secret: at most {MAX_SECRET_BYTES - 1} bytes were expected (DRBD 8.4 takes {MAX_SECRET_BYTES}), found "
-        f"{length}"
-    )
-    return f"{what}; a letter like \u00fc has two" if length > MAX_SECRET_BYTES else ""
+        yield "shared_secret: one line of text without quotes and backslashes was expected"
+    elif len(secret.encode()) > MAX_SECRET_BYTES:
+        yield (
+            f"shared_secret: at most {MAX_SECRET_BYTES - 1} bytes were expected (DRBD 8.4 takes {MAX_SECRET_BYTES}), "
+            f"found {len(secret.encode())}; a letter like \u00fc has two"
+        )
 
 
-def _resync_problems(section: ResyncSection) -> list[str]:
-    found = [_out_of_range_problem(key, getattr(section, key), *limits) for key, limits in RESYNC_NUMBERS.items()]
-    for key, (unit, one, least, most) in SIZES.items():
+def _size_problems(
+    section: ResourceSection | ResyncSection, limits: dict[str, tuple[str, int, str, str]]
+) -> Iterator[str]:
+    for key, (unit, one, least, most) in limits.items():
         text = getattr(section, key)
         if not SIZE.fullmatch(text):
-            found.append(f"{key}: a number with K, M or G was expected, found {text!r}")
+            yield f"{key}: a number with K, M or G was expected, found {text!r}"
         elif not drbd_size_in_bytes(least, one) <= drbd_size_in_bytes(text, one) <= drbd_size_in_bytes(most, one):
             bare = f"; without a letter it means {unit}" if text.isdecimal() else ""
-            found.append(f"{key}: {least} to {most} was expected, found {text!r}{bare}")
-    return [f"resync.{text}" for text in found if text]
+            yield f"{key}: {least} to {most} was expected, found {text!r}{bare}"
 
 
 def drbd_size_in_bytes(text: str, one: int) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
 from attrs import field, frozen
 
@@ -13,7 +14,7 @@ MODES = ("agent", "manual")
 ACTIONS = ("off", "reboot")
 LONGEST_TRY_SECONDS = 300.0
 AROUND_A_TRY_SECONDS = 25.0
-"""What fence.sh adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node
+"""What the handler adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node
 to fall silent."""
 MOST_DEVICES = 8
 
@@ -133,79 +134,76 @@ def _uses_cycle_method(options: dict[str, str]) -> bool:
     return options.get("method", "").strip().lower() == "cycle"
 
 
-def fence_problems(node: str, fence: FenceSection | None, *, uses_cman: bool) -> list[str]:
+def fence_problems(node: str, fence: FenceSection | None, *, uses_cman: bool) -> Iterator[str]:
     """What is wrong in one [node.NAME.fence], each as `key: what was expected`."""
     if fence is None:
-        return []
+        return
     at = f"node.{node}.fence"
-    found = []
     if fence.agent == "fence_manual":
-        found.append(
+        yield (
             f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". '
             f"After you have switched {node} off, confirm that with `orchestrate fence-ack {node}`"
         )
     if fence.method not in MODES:
-        found.append(f"{at}.method: agent or manual was expected, found {fence.method!r}")
+        yield f"{at}.method: agent or manual was expected, found {fence.method!r}"
     if fence.action not in ACTIONS:
-        found.append(f"{at}.action: off or reboot was expected, found {fence.action!r}")
+        yield f"{at}.action: off or reboot was expected, found {fence.action!r}"
     for name, device in fence.configured_devices.items():
-        found += _device_problems(node, name, device, needs_agent=fence.method == "agent")
+        yield from _device_problems(node, name, device, needs_agent=fence.method == "agent")
     if not fence.device:
-        return found
+        return
     if not fence.agent and (fence.options or fence.timeout):
-        found.append(f"{at}.agent: options and timeout of this section need an agent. Each device has its own")
+        yield f"{at}.agent: options and timeout of this section need an agent. Each device has its own"
     if uses_cman:
-        found.append(f"{at}.device: profile rhcs has one agent for each node")
+        yield f"{at}.device: profile rhcs has one agent for each node"
     if len(fence.device) > MOST_DEVICES:
-        found.append(f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}")
-    return [*found, *unsafe_agent_problems(node, fence)]
+        yield f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}"
+    yield from unsafe_agent_problems(node, fence)
 
 
 def _device_key_path(node: str, device: str) -> str:
     return f"node.{node}.fence.device.{device}" if device else f"node.{node}.fence"
 
 
-def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_agent: bool) -> list[str]:
-    at, found = _device_key_path(node, name), []
+def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_agent: bool) -> Iterator[str]:
+    at = _device_key_path(node, name)
     if name and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}", name):
-        found.append(f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected")
+        yield f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected"
     if needs_agent and not re.fullmatch(r"fence_[a-z0-9_]+", device.agent):
-        found.append(f"{at}.agent: a program like fence_ipmilan was expected, found {device.agent!r}")
+        yield f"{at}.agent: a program like fence_ipmilan was expected, found {device.agent!r}"
     if device.timeout and not 1 <= device.timeout <= LONGEST_TRY_SECONDS:
-        found.append(f"{at}.timeout: 1 to {LONGEST_TRY_SECONDS:g} seconds were expected, found {device.timeout:g}")
+        yield f"{at}.timeout: 1 to {LONGEST_TRY_SECONDS:g} seconds were expected, found {device.timeout:g}"
     if not 1 <= device.level <= 9:
-        found.append(f"{at}.level: a number from 1 to 9 was expected, found {device.level}")
+        yield f"{at}.level: a number from 1 to 9 was expected, found {device.level}"
     if "action" in device.options:
-        found.append(f"{at}.options.action: write it as node.{node}.fence.action")
-    found += [
+        yield f"{at}.options.action: write it as node.{node}.fence.action"
+    yield from (
         f"{at}.options.{key}: remove it, because orchestrate sets it"
         for key in ("name", "agent")
         if key in device.options
-    ]
-    return found + [
+    )
+    yield from (
         f"{at}.options.{key}: a name and one line of text were expected"
         for key, value in device.options.items()
         if not OPTION.fullmatch(key) or CONTROL.search(value)
-    ]
+    )
 
 
-def unsafe_agent_problems(node: str, fence: FenceSection | None) -> list[str]:
+def unsafe_agent_problems(node: str, fence: FenceSection | None) -> Iterator[str]:
     """Agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them, so a file
     with a single agent for the node is still read: its owner needs `status` and `up`."""
-    found = []
     for name, device in fence.configured_devices.items() if fence is not None and fence.method == "agent" else ():
         at = _device_key_path(node, name)
         if device.agent in AGENTS_WITHOUT_POWER_OFF:
-            found.append(
+            yield (
                 f"{at}.agent: {_cuts_no_power_message(device.agent)}. Name an agent for the node's BMC, power strip or "
                 'hypervisor, or write method = "manual"'
             )
         if _uses_cycle_method(device.options):
-            found.append(f"{at}.options.method: {CYCLE}. Remove this option")
-        found += [
+            yield f"{at}.options.method: {CYCLE}. Remove this option"
+        yield from (
             f"{at}.options.{key}: only Pacemaker reads this option. Remove it, and write the outlet or virtual machine "
             f'of {node} as plug = "..." if the agent needs one'
             for key in device.options
             if key.startswith("pcmk_")
-        ]
-    return found
+        )

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import inspect
 import re
+from fractions import Fraction
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -18,6 +19,13 @@ from attrs import AttrsInstance, Factory, fields, frozen, has
 
 from orchestrator.config.section_introspection import named_section_class, section_key_types
 
+SECONDS_OF_UNIT = {
+    "milliseconds": Fraction(1, 1000),
+    "0.1 s": Fraction(1, 10),
+    "seconds": Fraction(1),
+    "days": Fraction(86400),
+}
+
 
 @frozen
 class KeyDescription:
@@ -26,6 +34,12 @@ class KeyDescription:
     default: Any
     values: str
     meaning: str
+
+    @property
+    def time_unit(self) -> str:
+        """One of SECONDS_OF_UNIT; "" if the key is no length of time."""
+        unit = self.values.partition(",")[0]
+        return unit if unit in SECONDS_OF_UNIT else ""
 
 
 @frozen

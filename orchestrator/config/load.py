@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from orchestrator.config.decode_and_normalize import read_config_text
 from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
+from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.key_locations import KeyLocator
 from orchestrator.config.normalize_addresses_and_names import normalize_node_name_case, split_off_user_and_port
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
@@ -23,6 +24,7 @@ from orchestrator.config.tolerated_mistakes import (
 )
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
+from orchestrator.config.validate_shares import share_warnings
 
 MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESOURCES, "service": MOST_RESOURCES}
 """DRBD connects 32 nodes at most, and each file system or service has a resource of its own."""
@@ -70,20 +72,25 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
     config = structurer.build_section(
         Config, data, path=path, given=_explicit_resource_keys(data), ssh_given=_explicit_ssh_keys(data), found={}
     )
-    config = apply_service_defaults(normalize_node_name_case(config))
+    config = apply_file_server_defaults(apply_service_defaults(normalize_node_name_case(config)))
     mistakes = [*reading.mistakes, *shared.reading.mistakes]
     lines = {one.line for one in mistakes}
     mistakes += [one for one in structurer.mistakes if one.line not in lines and (whole or not one.missing)]
     refused: tuple[ConfigMistake, ...] = ()
     if whole:
-        mistakes += _mistakes_with_line_numbers(find_config_problems(config), places, {one.line for one in mistakes})
+        problems = [*find_config_problems(config), *_emptied_share_problems(data)]
+        mistakes += _mistakes_with_line_numbers(problems, places, {one.line for one in mistakes})
         refused = tuple(
             _mistakes_with_line_numbers(unsafe_fence_agent_problems(config), places, {one.line for one in mistakes})
         )
     notes = (
         *structurer.notes,
         *_mistakes_with_line_numbers(
-            [*unexpanded_variable_warnings(config), *([] if mistakes else missing_fencing_warnings(config))],
+            [
+                *unexpanded_variable_warnings(config),
+                *share_warnings(config),
+                *([] if mistakes else missing_fencing_warnings(config)),
+            ],
             places,
             set(),
         ),
@@ -101,6 +108,14 @@ def _section_count_problems(data: dict[str, Any]) -> list[tuple[str, str]]:
         for key, most in MOST_SECTIONS.items()
         if isinstance(data.get(key), dict | list) and len(data[key]) > most
     ]
+
+
+def _emptied_share_problems(data: dict[str, Any]) -> Iterator[str]:
+    """A share without lists is open to every user. That must not follow from taking the last name off a list."""
+    for name, share in _named_subtables(data, "share").items():
+        written = [key for key in ("write", "read") if key in share]
+        if written and not any(share.get(key) for key in (*written, "guests")):
+            yield f'share.{name}.{written[0]}: this share lets nobody in. Name a user, write "*" for all, or remove the share'
 
 
 def _mistakes_with_line_numbers(texts: list[str], places: KeyLocator, lines: set[int]) -> Iterator[ConfigMistake]:

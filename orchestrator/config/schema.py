@@ -17,6 +17,7 @@ from orchestrator.config.secret_sources import NAME_PATTERNS, SECRET_FILE_SOURCE
 from orchestrator.config.section_introspection import named_section_class, section_key_types
 from orchestrator.config.sections import Config, VolumeSection
 from orchestrator.documentation_search import LINK
+from orchestrator.text.durations import DURATION
 
 TYPES = {bool: "boolean", int: "integer", float: "number", str: "string"}
 WORDS = re.compile(r'(`"[^"`]*"`(, )?)+')
@@ -51,6 +52,8 @@ def _section_schema(kind: type[AttrsInstance]) -> dict[str, Any]:
             made = _section_schema(key_type)
         else:
             made = _key_schema(kind, name, key_type) | _description_default_and_enum(keys[name])
+            if keys[name].time_unit and key_type in (int, float):
+                made |= {"type": [made["type"], "string"], "pattern": DURATION.pattern}
         found["properties"][name] = made
     required = [one.name for one in fields(kind) if one.default is NOTHING]
     return found | ({"required": required} if required else {})

@@ -11,6 +11,7 @@ from typing import Any
 from attrs import NOTHING, AttrsInstance, define, field, fields, has
 
 from orchestrator.config.errors import ConfigMistake
+from orchestrator.config.key_descriptions import SECONDS_OF_UNIT, describe_section
 from orchestrator.config.key_locations import Key, KeyLocator
 from orchestrator.config.secret_sources import (
     SECRET_FILE_SOURCES,
@@ -30,6 +31,7 @@ from orchestrator.config.section_introspection import (
 from orchestrator.config.sections import IDENTIFYING_KEYS, Config, VolumeSection
 from orchestrator.config.supervise import AlertsSection
 from orchestrator.text.did_you_mean import closest_name, name_similarity
+from orchestrator.text.durations import parse_duration
 
 MOST_MISTAKES = 200
 """More are not looked for: the file is no cluster.toml."""
@@ -72,7 +74,7 @@ class SectionBuilder:
             self._folder = more["path"].parent
         for key, value in self._correct_misspelt_keys(kind, table, at).items():
             try:
-                filled = self._fill_in_secrets(kind, value, (*at, key))
+                filled = _duration_as_number(kind, key, self._fill_in_secrets(kind, value, (*at, key)))
                 values[key] = self._convert_value(known[key], filled, (*at, key))
             except (InvalidValueError, SecretSourceError) as refused:
                 self.record_mistake((*at, key), str(refused))
@@ -358,3 +360,19 @@ def _describe_found_value(value: Any, at: Key) -> str:
         type(value), "a date"
     )
     return f", found {kind}" if _may_hold_secret(at) or isinstance(value, list | dict) else f", found {kind}: {value!r}"
+
+
+def _duration_as_number(section: type[AttrsInstance], key: str, value: Any) -> Any:
+    """A text such as "4h" in the unit of its key. Any other value stays as it is. Raises InvalidValueError."""
+    kind = section_key_types(section)[key]
+    if kind not in (int, float) or not isinstance(value, str) or not re.match(r"[0-9.]+ ?[A-DF-Za-df-z]", value):
+        return value
+    unit, seconds = describe_section(section).keys[key].time_unit, parse_duration(value)
+    if not unit:
+        return value
+    if seconds is None:
+        raise InvalidValueError(f'a number ({unit}) was expected, or a time like "30s", "10m", "4h" or "7d"')
+    number = seconds / SECONDS_OF_UNIT[unit]
+    if kind is int and number.denominator != 1:
+        raise InvalidValueError(f"a whole number ({unit}) was expected, found {value}")
+    return kind(number)

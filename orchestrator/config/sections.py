@@ -7,39 +7,52 @@ The docstrings of sections and keys are the manual (`key_descriptions`): after a
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Protocol
 
 from attrs import Factory, evolve, field, frozen
 
+from orchestrator.arbiters.witness.section import WitnessSection
+from orchestrator.config.domain import DomainSection
+from orchestrator.config.export import ExportSection
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
 from orchestrator.config.service import (
     ServiceSection,
     parts_in_start_order,
     service_layer_specs,
 )
+from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import (
+    LONGEST_SERVER_NAME,
     CorosyncSection,
     FenceSection,
     FilesystemSection,
     NfsSection,
     SambaSection,
-    ShareSection,
     lvm_size_in_bytes,
 )
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.config.witness import WitnessSection
+from states.abilities.growth.facts import WantedSizes
+from states.arbiters.agents import AGENTS
+from states.arbiters.arbiter import Arbiter
+from states.arbiters.by_hand import BY_HAND, NO_ARBITER
+from states.arbiters.quorum.arbiter import QUORUM
+from states.arbiters.quorum.voting import IO_ERROR
+from states.arbiters.witness.arbiter import WITNESS
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
+    ADDRESSES,
     FENCE_FILES_LAYER,
     NFS,
     SAMBA_LAYERS,
     SERVICE_PROFILE,
+    SETTINGS_LAYER,
     STACKS,
     FileSystemSpec,
     LayerStack,
     PlacedLayer,
     assign_layers_to_nodes,
+    with_file_server_rows,
 )
-from states.model.room import WantedSizes
 from states.model.running_config import ServiceRecord
 from states.model.state_enums import Direction
 
@@ -78,6 +91,9 @@ class ClusterSection:
     drbd_version: int = 0
     """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](drbd-9-upgrade.md). With 0, they keep the DRBD that they
     have. Values: 0, 9."""
+    boot_timeout: float = 1800.0
+    """How long a command waits for a node that it has rebooted or switched on, shutdown and self-test included.
+    Values: seconds, 1 to 86400."""
 
     @property
     def wants_drbd_9(self) -> bool:
@@ -145,7 +161,7 @@ class NodeSection:
 @frozen
 class ResyncSection:
     """[resource.NAME.resync]: How fast DRBD resyncs. Its own dynamic rate starts at some 200 KiB/s, so these defaults
-    are higher, and fit a LAN.
+    are higher, and fit a link of 10 Gbit/s. See [fast disks](slow-resync.md#fast-disks-and-links).
 
     K, M and G are KiB, MiB and GiB. Without a letter, DRBD counts KiB for the rates, and sectors of 512 bytes for
     `c_fill_target`.
@@ -155,14 +171,17 @@ class ResyncSection:
     """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0.1 s, 0 to 300."""
     rate: str = "100M"
     """`resync-rate`: the fixed rate, or the controller's first. Values: per second, 1K to 4G."""
-    c_max_rate: str = "700M"
+    c_max_rate: str = "4G"
     """The highest rate. Values: per second, 250K to 4G."""
     c_min_rate: str = "10M"
     """The rate while applications write. Values: per second, 0 to 4G."""
     c_fill_target: str = "1M"
     """How much may be in flight. Values: 0 to 512M."""
-    max_buffers: int = 8000
-    """Buffers of the receiving node. Values: pages, 32 to 131072."""
+    max_buffers: int = 80000
+    """Buffers of the receiving node. With DRBD 8.4, each 1000 allow some 20 MiB/s. Values: pages, 32 to 131072."""
+    rs_discard_granularity: str = "0"
+    """Zeros are discarded on the target in pieces of this size, so that a thin volume stays thin. 0: they are written.
+    It counts from the next start of the resource. Values: bytes, 0 to 1M."""
 
 
 @frozen
@@ -252,6 +271,38 @@ class ResourceSection:
     data_on: str = ""
     """The node whose disk [has data already](existing-data.md). It counts only until the first copy has begun.
     Values: node name."""
+    al_extents: int = 1237
+    """The size of the activity log. A larger one makes scattered writes faster, and the resync after a crash longer.
+    Values: extents of 4 MiB, 67 to 6433."""
+    max_epoch_size: int = 2048
+    """The most writes between two barriers. Values: 1 to 20000."""
+    sndbuf_size: str = "0"
+    """TCP's send buffer, from the next connection on. 0: the kernel tunes it. Values: bytes, 0 to 10M."""
+    rcvbuf_size: str = "0"
+    """The same for the receive buffer. Values: bytes, 0 to 10M."""
+    disk_flushes: bool = True
+    """`false`: DRBD does not flush the disk's cache. **A power cut then loses confirmed writes**, unless a battery or
+    capacitors protect every cache. Values: boolean."""
+    md_flushes: bool = True
+    """The same for DRBD's metadata. Values: boolean."""
+    accept_mixed_sectors: bool = False
+    """Allows disks with [different sector sizes](hazards.md#different-sector-sizes). Values: boolean."""
+
+
+class ServedFolder(Protocol):
+    """A share or an export: a path in the mount of a service or of a file system."""
+
+    @property
+    def service(self) -> str:
+        """ "" with GFS2."""
+
+    @property
+    def filesystem(self) -> str:
+        """ "" in a service."""
+
+    @property
+    def path(self) -> str:
+        """Inside the mount."""
 
 
 @frozen
@@ -270,9 +321,11 @@ class Config:
     share: dict[str, ShareSection] = Factory(dict)
     samba: SambaSection = Factory(SambaSection)
     nfs: NfsSection = Factory(NfsSection)
+    export: dict[str, ExportSection] = field(factory=dict, kw_only=True)
     service: dict[str, ServiceSection] = Factory(dict)
     supervise: SuperviseSection = Factory(SuperviseSection)
     witness: WitnessSection | None = None
+    domain: DomainSection = Factory(DomainSection)
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)
@@ -410,7 +463,7 @@ class Config:
             only,
             degraded,
             cluster=self.cluster.name,
-            named=service_records_from_config(self),
+            configured_services=service_records_from_config(self),
             on_nodes=self.supervise.on_nodes,
             hand_over=self.hands_over,
         )
@@ -418,8 +471,9 @@ class Config:
     @property
     def hands_over(self) -> bool:
         """The nodes stop their layers in order when they shut down. Without that, a Primary that DRBD freezes would
-        switch off a peer that only reboots."""
-        return self.supervise.on_nodes or self.supervise.hand_over or any(map(self.needs_tickets, self.resource))
+        switch off a peer that only reboots, and ctdb's clients would lose their open files."""
+        wished = self.supervise.on_nodes or self.supervise.hand_over or bool(self.samba.addresses)
+        return wished or any(map(self.needs_tickets, self.resource))
 
     def needs_tickets(self, resource: str) -> bool:
         """DRBD freezes the node that serves this resource when it loses its peer. A quorum does that work itself."""
@@ -428,7 +482,7 @@ class Config:
         return (
             chosen
             and service_of_resource(self, resource) is not None
-            and self.fencing_mode in ("agent", "witness")
+            and self.arbiter.fences
             and section.protocol == "C"
             and not self.no_quorum_policy(resource)
         )
@@ -439,15 +493,17 @@ class Config:
         return (section.address_on_nodes, 22) if section.address_on_nodes else (section.address, section.port)
 
     @property
-    def fencing_mode(self) -> str:
-        """How lost nodes are dealt with: `witness` if there is one, `agent` if every node with storage has one, `manual`
-        if any waits for a human, else `none`."""
+    def arbiter(self) -> Arbiter:
+        """Who decides which node may go on alone. It is chosen here, and nowhere else."""
         if self.witness is not None:
-            return "witness"
+            return WITNESS
         fences = [self.node[name].fence for name in self.storage_nodes]
         if any(fence is None for fence in fences):
-            return "none"
-        return "manual" if any(fence is not None and not fence.is_automatic for fence in fences) else "agent"
+            return NO_ARBITER
+        if all(fence is not None and fence.is_automatic for fence in fences):
+            return AGENTS
+        voted = (self.tie_breaker_node(name) and self.no_quorum_policy(name) == IO_ERROR for name in self.resource)
+        return QUORUM if self.service and all(voted) else BY_HAND
 
     def has_fence_agent(self, node: str) -> bool:
         """A program can switch that node off and on again. cman's `fence_node` does only what its fenced would."""
@@ -485,6 +541,67 @@ class Config:
         """The further resources and volumes in the volume group of a file system."""
         return tuple(self.filesystem[self.file_systems_in_group_of(name)[0]].also_on)
 
+    def mount_of(self, served: ServedFolder) -> str:
+        """The mount that has a share or an export; "" if cluster.toml has no such place."""
+        below = self.service.get(served.service) or self.filesystem.get(served.filesystem)
+        return "" if below is None else below.mount
+
+    def folder_of(self, served: ServedFolder) -> str:
+        """The absolute path of a share or an export."""
+        return f"{self.mount_of(served)}/{served.path}".rstrip("/")
+
+    @property
+    def samba_service(self) -> str:
+        """The service that has the shares; "" with GFS2, or without shares."""
+        return next((one.service for one in self.share.values() if one.service in self.service), "")
+
+    @property
+    def samba_mount(self) -> str:
+        """The mount that has Samba's own state; "" without shares. No change of a share moves it."""
+        if self.samba_service:
+            return self.service[self.samba_service].mount
+        return next((one.mount for one in self.filesystem.values() if self.share), "")
+
+    @property
+    def server_name(self) -> str:
+        """The name under which both nodes are one Samba server; "" if each has its own name, SID and users."""
+        default = self.cluster.name.replace(".", "-")[:LONGEST_SERVER_NAME].rstrip("-") if self.samba_service else ""
+        return (self.samba.name or default).upper()
+
+    @property
+    def nfs_service(self) -> str:
+        """The service that has the exports; "" with GFS2, or without exports."""
+        return next((one.service for one in self.export.values() if one.service in self.service), "")
+
+    @property
+    def nfs_mount(self) -> str:
+        """The mount that has the NFS server's lists of clients. No change of an export moves it."""
+        return (self.service.get(self.nfs_service) or next(iter(self.filesystem.values()))).mount
+
+    @property
+    def nfs_address(self) -> str:
+        """The address that the NFS server follows, without its prefix; "" if that server stays on one node."""
+        moving = [self.service[self.nfs_service].address] if self.nfs_service else self.samba.addresses
+        return moving[0].partition("/")[0] if moving and self.export and not self.nfs.node else ""
+
+    @property
+    def samba_addresses(self) -> tuple[str, ...]:
+        """Those that move with the shares, without their prefixes."""
+        written = [self.service[self.samba_service].address] if self.samba_service else self.samba.addresses
+        return tuple(one.partition("/")[0] for one in written if one)
+
+    def file_server_layers(self, service: str) -> frozenset[str]:
+        """The rows of FILE_SERVER_ROWS that a service has. `service` is "" for those of a cluster with GFS2."""
+        samba = bool(self.share) and self.samba.clustering != "none" and service == self.samba_service
+        has = {
+            "exports": bool(self.export) and service == self.nfs_service,
+            "users": samba and bool(self.server_name),
+            "domain": samba and bool(self.domain.realm),
+            "winbind": samba and bool(self.domain.realm) and not service,
+            "shares": samba and any(one.is_managed for one in self.share.values()),
+        }
+        return frozenset(name for name, wanted in has.items() if wanted)
+
     def build_layer_stack(self) -> LayerStack | None:
         """The layers above DRBD; None where neither a file system nor a service is asked for."""
         if not self.filesystem:
@@ -502,7 +619,10 @@ class Config:
         )
         clustering = self.samba.clustering if self.share else "none"
         specs = (*STACKS[self.cluster.profile].layers, *SAMBA_LAYERS[clustering], *((NFS,) if self.nfs.node else ()))
-        served_on = {"samba": tuple(self.samba.serve_on), "nfs": (self.nfs.node,)}
+        specs += (ADDRESSES,) if clustering == "ctdb" and self.samba.addresses else ()
+        specs = with_file_server_rows(specs, self.file_server_layers(""))
+        served_on = {**dict.fromkeys(("samba", "shares"), tuple(self.samba.serve_on)), "nfs": (self.nfs.node,)}
+        served_on["exports"] = served_on["nfs"] if self.nfs.node else ()
         layers = tuple(
             evolve(one, nodes=served_on.get(one.name) or one.nodes)
             for one in assign_layers_to_nodes(specs, volumes, self.storage_nodes, self.quorum_only_nodes)
@@ -510,7 +630,7 @@ class Config:
         return LayerStack(
             layers,
             self.node_names,
-            self.fencing_mode,
+            self.arbiter,
             self.cluster.accept_no_fencing,
             self.quorum_only_nodes,
             STACKS[self.cluster.profile],
@@ -547,9 +667,8 @@ class Config:
             section.primaries,
             section.skip_initial_sync,
             drbd_net_settings(section),
-            fencing=FREEZE if ticketed or (self.fencing_mode != "none" and self.filesystem) else "dont-care",
-            ticketed=ticketed,
-            witnessed=ticketed and self.witness is not None,
+            fencing=FREEZE if ticketed or (self.arbiter.has_handler and self.filesystem) else "dont-care",
+            arbiter=self.arbiter if ticketed else NO_ARBITER,
             accept_no_fencing=self.cluster.accept_no_fencing,
             accept_auto_discard=section.accept_auto_discard,
             connect_deadline=section.connect_deadline,
@@ -564,6 +683,7 @@ class Config:
             on_no_quorum=self.no_quorum_policy(name),
             sizes=self.wanted_sizes(name),
             data_on=section.data_on,
+            accept_mixed_sectors=section.accept_mixed_sectors,
             upgrades=self.cluster.wants_drbd_9,
         )
 
@@ -575,6 +695,7 @@ IDENTIFYING_KEYS = {
     "resource": "disk",
     "filesystem": "resource",
     "share": "filesystem",
+    "export": "write",
     "service": "resource",
 }
 """Sections with names of the user's, each with a key by which one is known."""
@@ -640,16 +761,18 @@ def service_layer_stack(config: Config, *, made: bool = False) -> LayerStack:
     """The layers of all services. Each could be on both nodes; where it is to be, the nodes' roles say. `made`: there
     are file systems, and no node has to be asked whether its disk is blank."""
     layers = [PlacedLayer(FENCE_FILES_LAYER.name, FENCE_FILES_LAYER, (), config.storage_nodes)]
+    if any(map(config.file_server_layers, config.service)):
+        layers.append(PlacedLayer(SETTINGS_LAYER.name, SETTINGS_LAYER, (), config.storage_nodes))
     for name, section in config.service.items():
         layers += assign_layers_to_nodes(
-            service_layer_specs(section, made=made),
+            with_file_server_rows(service_layer_specs(section, made=made), config.file_server_layers(name)),
             (FileSystemSpec(name, section.resource, config.storage_nodes[:2]),),
             config.storage_nodes,
         )
     return LayerStack(
         tuple(layers),
         config.node_names,
-        config.fencing_mode,
+        config.arbiter,
         config.cluster.accept_no_fencing,
         config.quorum_only_nodes,
         profile=SERVICE_PROFILE,

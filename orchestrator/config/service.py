@@ -4,6 +4,7 @@ over."""
 from __future__ import annotations
 
 import ipaddress
+import re
 
 from attrs import Factory, evolve, frozen
 
@@ -56,6 +57,12 @@ class ServiceSection:
     """Add the address before the units start, for [programs that listen on it](services.md#the-address).
     Values: boolean."""
     check: CheckSection = Factory(CheckSection)
+    reset_connections: bool = True
+    """Keep the list of the address's connections in the mount, and [reset them](services.md#old-connections) after a
+    move or a take-over. Values: boolean."""
+    trials: list[str] = Factory(list)
+    """With `on_nodes`, the standby is [ready](readiness.md) only if each ends with 0 there, as root. Values: shell
+    commands."""
 
     def device_to_mount(self, minor: int) -> str:
         """What is mounted, as the kernel lists it."""
@@ -67,6 +74,12 @@ class ServiceSection:
 def full_systemd_unit_name(unit: str) -> str:
     """A unit with its kind, as systemd's files are called."""
     return unit if unit.rpartition(".")[2] in KINDS else f"{unit}.service"
+
+
+def mount_unit_name(mount: str) -> str:
+    """The unit by which systemd knows a mount (systemd-escape(1))."""
+    escaped = re.sub(rb"^\.|[^\w/:.]", lambda found: b"\\x%02x" % found[0][0], mount.strip("/").encode())
+    return f"{escaped.decode().replace('/', '-')}.mount"
 
 
 def service_layer_specs(section: ServiceSection, *, made: bool) -> tuple[LayerSpec, ...]:

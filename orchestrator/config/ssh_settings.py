@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import socket
 
-from orchestrator.config.on_node_paths import NODE_CONFIG
+from orchestrator.config.on_node_paths import NODE_CONFIG, STEPS_UNIT
 from orchestrator.config.sections import Config
-from orchestrator.config.witness import WitnessSection
 from orchestrator.ssh import ASKED, Identity, Target, Timing
+from orchestrator.ssh.own_node import OwnNodeTransport, RoutingTransport
+from orchestrator.transport import Transport
 
 
 def node_targets(config: Config) -> list[Target]:
@@ -27,19 +29,18 @@ def node_targets(config: Config) -> list[Target]:
     ]
 
 
-def witness_target(config: Config, witness: WitnessSection) -> Target:
-    """How the witness is reached from this machine."""
-    left = ASKED - _written_keys(config) - {"user", *(("port",) if witness.port != 22 else ())}
-    return Target(
-        "the witness",
-        witness.address,
-        witness.port,
-        witness.user,
-        _proxy_command(config),
-        config.ssh.legacy,
-        False,
-        left,
-    )
+def bypass_ssh_to_own_node(config: Config, ssh: Transport) -> Transport:
+    """With a node's own cluster.toml, root reaches that node directly."""
+    host = socket.gethostname()
+    if config.path != NODE_CONFIG or host not in config.node or os.geteuid() != 0:
+        return ssh
+    return RoutingTransport(host, OwnNodeTransport(host, ssh_timing(config), STEPS_UNIT), ssh)
+
+
+def device_target(config: Config, name: str, address: str, port: int, user: str) -> Target:
+    """How a machine that is no node is reached. It has its own user, and no sudo."""
+    left = ASKED - _written_keys(config) - {"user", *(("port",) if port != 22 else ())}
+    return Target(name, address, port, user, _proxy_command(config), config.ssh.legacy, False, left)
 
 
 def ssh_identity(config: Config) -> Identity:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+from collections.abc import Iterator
 
 from attrs import Factory, field, frozen
 
@@ -17,6 +18,7 @@ BACK_ENDS = ("", "dns", "exec", "hosts")
 DNS_NAME = r"(?=.{0,253}\Z)(([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?)?"
 MAX_SWEEP_SECONDS = 5.0
 """Seconds: followers that say nothing for twice as long are given up."""
+ON_NODES_LOOK_SECONDS = 90.0
 ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1", "hmac-md5")
 """Algorithms of TSIG keys. The last two are for old servers."""
 UNREAD_PREFIX = "not read: "
@@ -127,6 +129,8 @@ class SuperviseSection:
     on_nodes: bool = False
     """`up` installs a supervisor on both nodes, so that [the pair looks after itself](two-servers.md). Values:
     boolean."""
+    rehearse: bool = True
+    """With `on_nodes`, each node [tries its part in a take-over](readiness.md), again and again. Values: boolean."""
     hand_over: bool = False
     """`up` installs a unit on both nodes that [stops everything in order](two-servers.md#reboot-and-shutdown) before a
     reboot. With `on_nodes`, or a service's `fencing`, it always does. Values: boolean."""
@@ -139,7 +143,8 @@ class SuperviseSection:
     sweep: float = 1.0
     """How often a node compares its processes, mounts and locks. Values: seconds, 0.2 to 5."""
     look_every: float = 300.0
-    """How often each node is looked at in full, even if nothing has changed. Values: seconds, from 5."""
+    """How often each node is looked at in full, even if nothing has changed. With `on_nodes`, at least every 90 s.
+    Values: seconds, from 5."""
     flaps: int = 3
     """After so many equal repairs within `flap_window`, it gives up and raises `flapping`. Values: number, from 1."""
     flap_window: float = 600.0
@@ -157,6 +162,16 @@ class SuperviseSection:
     page: PageSection = Factory(PageSection)
 
     @property
+    def rehearses(self) -> bool:
+        """The nodes' own supervisors make trials."""
+        return self.on_nodes and self.rehearse
+
+    @property
+    def seconds_between_looks(self) -> float:
+        """A pair that looks after itself has to notice soon what no event reports."""
+        return min(self.look_every, ON_NODES_LOOK_SECONDS) if self.on_nodes else self.look_every
+
+    @property
     def verify_window(self) -> tuple[int, int] | None:
         """`verify_hours` as two minutes of the day. None if it is empty, or cannot be read."""
         found = re.fullmatch(f"{TIME_OF_DAY}-{TIME_OF_DAY}", self.verify_hours)
@@ -167,37 +182,38 @@ class SuperviseSection:
         return 0.0 if self.resources.get(resource, self.policy) == "off" else self.verify_days
 
 
-def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> list[str]:
+def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> Iterator[str]:
     """Every mistake as `key: what was expected`."""
-    found = [
+    yield from (
         f"supervise.{key}: one of {', '.join(POLICIES)} was expected, found {value!r}"
         for key, value in _policy_keys_and_values(section)
         if value not in POLICIES
-    ]
-    found += [
+    )
+    yield from (
         f"supervise.resources.{name}: there is no such resource" for name in section.resources if name not in resources
-    ]
+    )
     if section.listen and (
         not re.fullmatch(r"\S+:[0-9]{1,5}", section.listen) or int(section.listen.rpartition(":")[2]) > 65535
     ):
-        found.append(f'supervise.listen: "ADDRESS:PORT" was expected, found {section.listen!r}')
+        yield f'supervise.listen: "ADDRESS:PORT" was expected, found {section.listen!r}'
     for key, least in (("sweep", 0.2), ("look_every", 5.0), ("flap_window", 1.0)):
         if getattr(section, key) < least:
-            found.append(f"supervise.{key}: at least {least} s was expected, found {getattr(section, key)}")
+            yield f"supervise.{key}: at least {least} s was expected, found {getattr(section, key)}"
     if section.sweep > MAX_SWEEP_SECONDS:
-        found.append(
+        yield (
             f"supervise.sweep: at most {MAX_SWEEP_SECONDS} s was expected, found {section.sweep}, which would notice a "
             "silent node too late"
         )
     if section.flaps < 1:
-        found.append(
+        yield (
             f"supervise.flaps: at least 1 was expected, found {section.flaps}. To repair nothing, write policy = "
             '"observe"'
         )
     if section.page.key and not section.page.certificate:
-        found.append("supervise.page.key: it needs a `certificate`, which it belongs to")
-    found += _verify_schedule_problems(section)
-    return found + _alerts_problems(section.alerts) + _dns_names_section_problems(section.names, nodes)
+        yield "supervise.page.key: it needs a `certificate`, which it belongs to"
+    yield from _verify_schedule_problems(section)
+    yield from _alerts_problems(section.alerts)
+    yield from _dns_names_section_problems(section.names, nodes)
 
 
 def _verify_schedule_problems(section: SuperviseSection) -> list[str]:
@@ -211,102 +227,89 @@ def _verify_schedule_problems(section: SuperviseSection) -> list[str]:
     return []
 
 
-def unknown_layer_problems(layers: dict[str, str], there: tuple[str, ...]) -> list[str]:
-    """Names in [supervise.layers] that no layer has. They would forbid nothing. `there`: the full name of every
-    layer."""
-    known = tuple(dict.fromkeys(one for name in there for one in (name.partition(" ")[0], name)))
-    return [
-        f"supervise.layers.{name!r}: there is no such layer. The layers are "
-        f"{', '.join(known) or 'none without a [filesystem.NAME]'}"
-        for name in layers
-        if name not in known
-    ]
-
-
 def _policy_keys_and_values(section: SuperviseSection) -> list[tuple[str, str]]:
     named = [("policy", section.policy)]
     named += [(f"resources.{name}", value) for name, value in section.resources.items()]
     return named + [(f"layers.{name}", value) for name, value in section.layers.items()]
 
 
-def _alerts_problems(alerts: AlertsSection) -> list[str]:
+def _alerts_problems(alerts: AlertsSection) -> Iterator[str]:
     at = "supervise.alerts"
-    found = []
     if alerts.command and not alerts.command[0]:
-        found.append(f"{at}.command: a program was expected, found {list(alerts.command)!r}")
-    found += [
+        yield f"{at}.command: a program was expected, found {list(alerts.command)!r}"
+    yield from (
         f'{at}.{key}: "https://HOST/..." was expected'  # what it is may be a secret
         for key, url in (("webhook", alerts.webhook), ("heartbeat", alerts.heartbeat))
         if url and not url.startswith(UNREAD_PREFIX) and not re.fullmatch(r"https?://[^\s/]\S*", url)
-    ]
-    found += [
+    )
+    yield from (
         f'{at}.apprise: a URL like "ntfys://HOST/TOPIC" was expected as entry {number}'
         for number, url in enumerate(alerts.apprise, 1)
         if not url.startswith(UNREAD_PREFIX) and not re.fullmatch(r"[A-Za-z0-9]{1,32}://[^\x00-\x1f]*", url)
-    ]
+    )
     if len(alerts.apprise) > MAX_APPRISE_URLS:
-        found.append(f"{at}.apprise: at most {MAX_APPRISE_URLS} URLs were expected, found {len(alerts.apprise)}")
+        yield f"{at}.apprise: at most {MAX_APPRISE_URLS} URLs were expected, found {len(alerts.apprise)}"
     if not 5 <= alerts.heartbeat_every <= 86400:
-        found.append(f"{at}.heartbeat_every: 5 to 86400 seconds were expected, found {alerts.heartbeat_every:g}")
+        yield f"{at}.heartbeat_every: 5 to 86400 seconds were expected, found {alerts.heartbeat_every:g}"
     if alerts.webhook_secret_file and not alerts.webhook:
-        found.append(f"{at}.webhook_secret_file: it needs a `webhook`, whose messages it signs")
+        yield f"{at}.webhook_secret_file: it needs a `webhook`, whose messages it signs"
     for key, addresses in (("mail_to", alerts.mail_to), ("mail_from", (alerts.mail_from,))):
-        found += [
+        yield from (
             f"{at}.{key}: a mail address was expected, found {one!r}"
             for one in addresses
             if not re.fullmatch(r"[^\s-]\S*", one, re.ASCII)
-        ]
+        )
     if alerts.repeat < 0:
-        found.append(f"{at}.repeat: 0 or more seconds were expected, found {alerts.repeat}")
-    return found
+        yield f"{at}.repeat: 0 or more seconds were expected, found {alerts.repeat}"
 
 
-def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> list[str]:
+def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> Iterator[str]:
     at = "supervise.names"
     if names.backend not in BACK_ENDS:
-        return [f"{at}.backend: one of {', '.join(BACK_ENDS[1:])} was expected, found {names.backend!r}"]
+        yield f"{at}.backend: one of {', '.join(BACK_ENDS[1:])} was expected, found {names.backend!r}"
+        return
     needs = {"dns": ("name", "zone", "server"), "exec": ("name", "command"), "hosts": ("name", "file")}.get(
         names.backend, ()
     )
-    found = [f'{at}.{key}: missing. backend = "{names.backend}" needs it' for key in needs if not getattr(names, key)]
-    found += [
+    yield from (
+        f'{at}.{key}: missing. backend = "{names.backend}" needs it' for key in needs if not getattr(names, key)
+    )
+    yield from (
         f"{at}.addresses.{node}: there is no such node. The nodes are {', '.join(nodes)}"
         for node in names.addresses
         if node not in nodes
-    ]
+    )
     if names.backend == "dns" and not f".{names.name.rstrip('.')}".endswith(f".{names.zone.rstrip('.')}"):
-        found.append(f"{at}.name: a name in the zone {names.zone} was expected, found {names.name}")
+        yield f"{at}.name: a name in the zone {names.zone} was expected, found {names.name}"
     if names.key_algorithm not in ALGORITHMS:
-        found.append(f"{at}.key_algorithm: one of {', '.join(ALGORITHMS)} was expected, found {names.key_algorithm!r}")
-    found += [
+        yield f"{at}.key_algorithm: one of {', '.join(ALGORITHMS)} was expected, found {names.key_algorithm!r}"
+    yield from (
         f"{at}.{key}: a name of letters, digits, _, - and dots was expected, found {getattr(names, key)!r}"
         for key in ("name", "zone", "key_name")
         if not re.fullmatch(DNS_NAME, getattr(names, key))
-    ]
+    )
     for key, low, high in (("port", 1, 65535), ("ttl", 0, 86400), ("timeout", 0.1, 60)):
         if not low <= getattr(names, key) <= high:
-            found.append(f"{at}.{key}: a number from {low} to {high} was expected, found {getattr(names, key)}")
+            yield f"{at}.{key}: a number from {low} to {high} was expected, found {getattr(names, key)}"
     if bool(names.key_name) != bool(names.key_file):
-        found.append(f"{at}.key_file: key_name and key_file must be given together")
+        yield f"{at}.key_file: key_name and key_file must be given together"
     for kind in ("load", "sessions"):
         high, low = getattr(names, f"{kind}_high"), getattr(names, f"{kind}_low")
         if high and not 0 < low <= high:
-            found.append(f"{at}.{kind}_low: above 0 and at most {kind}_high ({high}) was expected, found {low}")
-    return found
+            yield f"{at}.{kind}_low: above 0 and at most {kind}_high ({high}) was expected, found {low}"
 
 
-def dns_client_address_problems(names: NamesSection, nodes: dict[str, str]) -> list[str]:
+def dns_client_address_problems(names: NamesSection, nodes: dict[str, str]) -> Iterator[str]:
     """What is wrong with the addresses clients are sent to. `nodes`: those with storage, and where SSH reaches them."""
     if not names.backend:
-        return []
-    found, owners = [], dict[str, str]()
+        return
+    owners: dict[str, str] = {}
     for node, address in nodes.items():
         for one in names.addresses.get(node) or (address,):
             if not is_ip_address(one):
-                found.append(f"supervise.names.addresses.{node}: an IP address was expected, found {one!r}")
+                yield f"supervise.names.addresses.{node}: an IP address was expected, found {one!r}"
             elif owners.setdefault(one, node) != node:
-                found.append(f"supervise.names.addresses.{node}: node {owners[one]} has {one} already")
-    return found
+                yield f"supervise.names.addresses.{node}: node {owners[one]} has {one} already"
 
 
 def is_ip_address(text: str) -> bool:

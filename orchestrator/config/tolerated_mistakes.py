@@ -21,7 +21,7 @@ def missing_fencing_warnings(config: Config) -> list[str]:
     """What `plan` and `up` would refuse on any nodes that do not run like this already, in the same form."""
     if config.cluster.accept_no_fencing:
         return []
-    if config.filesystem and config.fencing_mode == "none":
+    if config.filesystem and not config.arbiter.has_handler:
         return [
             f"node.{name}: `plan` and `up` will refuse to start a file system without fencing. Write a "
             f"[node.{name}.fence]"

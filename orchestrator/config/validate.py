@@ -4,24 +4,21 @@ from __future__ import annotations
 
 import ipaddress
 import re
+from collections.abc import Iterator
 
 from orchestrator.config.drbd_value_limits import resource_value_problems
 from orchestrator.config.fence import fence_problems
 from orchestrator.config.own_files import own_files_problems
 from orchestrator.config.sections import Config, ResourceSection
-from orchestrator.config.stack_sections import (
-    NO_STORAGE,
-    KnownNodesAndResources,
-    nfs_problems,
-    rhcs_problems,
-    stack_problems,
-)
-from orchestrator.config.supervise import dns_client_address_problems, supervise_problems, unknown_layer_problems
+from orchestrator.config.stack_sections import NO_STORAGE
+from orchestrator.config.supervise import dns_client_address_problems, supervise_problems
 from orchestrator.config.three_copies import three_copies_problems
+from orchestrator.config.validate_exports import export_problems
 from orchestrator.config.validate_on_nodes import on_nodes_problems
 from orchestrator.config.validate_services import service_problems
+from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stack_problems
 from orchestrator.config.validate_volumes import volume_problems
-from states.model.profiles import STACKS
+from states.model.profiles import NO_STACK, STACKS
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
 KEYWORDS = """
@@ -50,6 +47,8 @@ def find_config_problems(config: Config) -> list[str]:
     found = [*_node_problems(config)]
     if config.cluster.drbd_version not in (0, 9):
         found.append(f"cluster.drbd_version: 9 or 0 was expected, found {config.cluster.drbd_version}")
+    if not 1 <= config.cluster.boot_timeout <= 86400:
+        found.append(f"cluster.boot_timeout: 1 to 86400 seconds were expected, found {config.cluster.boot_timeout:g}")
     if config.cluster.wants_drbd_9 and config.cluster.uses_cman:
         found.append("cluster.drbd_version: not possible with profile rhcs, whose nodes have DRBD 8.3")
     if config.cluster.profile not in STACKS:
@@ -65,11 +64,11 @@ def find_config_problems(config: Config) -> list[str]:
             name in config.resources_without_disk_keys and name != "all" and re.fullmatch(r"\w[\w.-]*", name, re.ASCII)
         )  # DRBD took it, in quotes
         wrong = [] if known else _drbd_name_problems(f"resource.{name}", name if name != "all" else "", expected)
-        found += wrong or [f"resource.{name}.{text}" for text in _resource_problems(config, name, section)]
+        found += wrong or [
+            f"resource.{name}.{text}"
+            for text in (*_disk_problems(config, name, section), *resource_value_problems(section))
+        ]
     found += volume_problems(config) or _minor_port_disk_clashes(config)
-    parts = KnownNodesAndResources(
-        config.storage_nodes, dict.fromkeys(config.resource, config.storage_nodes), config.quorum_only_nodes
-    )
     found += [
         text
         for name, node in config.node.items()
@@ -83,11 +82,12 @@ def find_config_problems(config: Config) -> list[str]:
         for key, value in node.fence.options.items()
         if value != value.rstrip()
     ]
-    found += stack_problems(parts, config.filesystem, config.share, config.samba, config.corosync)
-    found += nfs_problems(config.nfs.node, parts, config.filesystem, uses_cman=config.cluster.uses_cman)
+    found += stack_problems(config)
+    found += nfs_problems(config)
+    found += export_problems(config)
     found += service_problems(config)
     if config.cluster.uses_cman:
-        found += rhcs_problems(config.cluster.name, config.filesystem, config.samba, config.quorum_only_nodes)
+        found += rhcs_problems(config)
     if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
         found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")
     elif not NAME.fullmatch(config.cluster.name):
@@ -99,12 +99,11 @@ def find_config_problems(config: Config) -> list[str]:
     found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
     )
-    found += [] if found else on_nodes_problems(config)
+    from orchestrator.arbiters.all_arbiters import DRIVERS  # the drivers need this package's sections first
+
+    found += [] if found else [*on_nodes_problems(config), *DRIVERS[config.arbiter].problems(config)]
     if config.supervise.layers and not found:
-        stack = config.build_layer_stack()
-        found += unknown_layer_problems(
-            config.supervise.layers, tuple(one.name for one in stack.layers) if stack is not None else ()
-        )
+        found += _unknown_layer_problems(config)
     if not config.resource:
         found.append("resource: at least one [resource.NAME] is needed")
     if len(config.resource) > MOST_RESOURCES:
@@ -114,32 +113,43 @@ def find_config_problems(config: Config) -> list[str]:
     return found
 
 
-def _node_problems(config: Config) -> list[str]:
-    found = [*three_copies_problems(config), *own_files_problems(config)]
+def _unknown_layer_problems(config: Config) -> list[str]:
+    """Names in [supervise.layers] that no layer has. They would forbid nothing."""
+    layers = (config.build_layer_stack() or NO_STACK).layers
+    known = dict.fromkeys(name for one in layers for name in (one.spec.name, one.name))
+    return [
+        f"supervise.layers.{name!r}: there is no such layer. The layers are "
+        f"{', '.join(known) or 'none without a [filesystem.NAME]'}"
+        for name in config.supervise.layers
+        if name not in known
+    ]
+
+
+def _node_problems(config: Config) -> Iterator[str]:
+    yield from three_copies_problems(config)
+    yield from own_files_problems(config)
     as_found = (
         not config.filesystem and len(config.resources_without_disk_keys) == len(config.resource) > 0
     )  # then the nodes' own definitions count
     if len(config.quorum_only_nodes) > 1:
-        found.append(
+        yield (
             f"node: at most one node with storage = false was expected, found {len(config.quorum_only_nodes)}: "
             f"{', '.join(config.quorum_only_nodes)}"
         )
     seen: dict[str, str] = {}
     spelt: dict[str, str] = {}
     for name, node in config.node.items():
-        found += _drbd_name_problems(f"node.{name}", name, "a host name, as `uname -n` prints it,")
+        yield from _drbd_name_problems(f"node.{name}", name, "a host name, as `uname -n` prints it,")
         if spelt.setdefault(name.lower(), name) != name:
-            found.append(
+            yield (
                 f"node.{name}: node {spelt[name.lower()]} has the same name. Host names must differ in more than upper "
                 "and lower case"
             )
         if not 1 <= node.port <= 65535:
-            found.append(f"node.{name}.port: a number from 1 to 65535 was expected, found {node.port}")
+            yield f"node.{name}.port: a number from 1 to 65535 was expected, found {node.port}"
         wrong = _ssh_address_problem(node.address)
         if wrong:
-            found.append(
-                f"node.{name}.address: {wrong}, found {node.address!r}{_address_correction_hint(node.address)}"
-            )
+            yield f"node.{name}.address: {wrong}, found {node.address!r}{_address_correction_hint(node.address)}"
         known = node.replication_address or not wrong
         if known and not _is_valid_replication_address(node.replication_address or node.address) and not as_found:
             key = (
@@ -147,7 +157,7 @@ def _node_problems(config: Config) -> list[str]:
                 if node.replication_address
                 else "address (DRBD listens there too, without a replication_address)"
             )
-            found.append(
+            yield (
                 f"node.{name}.{key}: an IPv4 address was expected, found {node.replication_address or node.address!r}"
             )
         for key, address in (("address", node.address), ("replication_address", node.replication_address)):
@@ -155,8 +165,7 @@ def _node_problems(config: Config) -> list[str]:
                 continue
             owner = seen.setdefault(address, name)
             if owner != name:
-                found.append(f"node.{name}.{key}: node {owner} has {address} already")
-    return found
+                yield f"node.{name}.{key}: node {owner} has {address} already"
 
 
 def _drbd_name_problems(at: str, name: str, expected: str) -> list[str]:
@@ -205,34 +214,28 @@ def _address_correction_hint(address: str) -> str:
     return f". Write {keys}" + (f', and user = "{user}" in [ssh], which counts for all nodes' if user else "")
 
 
-def _resource_problems(config: Config, name: str, section: ResourceSection) -> list[str]:
-    return [*_disk_problems(config, name, section), *resource_value_problems(section)]
-
-
-def _disk_problems(config: Config, name: str, section: ResourceSection) -> list[str]:
-    found = [
+def _disk_problems(config: Config, name: str, section: ResourceSection) -> Iterator[str]:
+    yield from (
         f"disks.{node}: there is no such node. The nodes are {', '.join(config.node_names)}"
         for node in section.disks
         if node not in config.node
-    ]
+    )
     if name in config.resources_without_disk_keys:
-        return found  # the nodes know them
-    found += [
+        return  # the nodes know them
+    yield from (
         f"disks.{node}: {NO_STORAGE.format(node=node)}" for node in section.disks if node in config.quorum_only_nodes
-    ]
+    )
     for node in config.storage_nodes:
         device = config.backing_disk_of(name, node)
         if not device:
-            found.append(f"disks: no device for node {node} (give `disk` for all nodes, or one line per node)")
+            yield f"disks: no device for node {node} (give `disk` for all nodes, or one line per node)"
         elif not re.fullmatch(r"/dev/[A-Za-z0-9_./:+-]+", device):
-            found.append(f"disk: {device!r} is not a device path below /dev")
+            yield f"disk: {device!r} is not a device path below /dev"
         elif re.match(r"/dev/drbd(\d|/)", device):
-            found.append(f"disk: {device!r} is a device of DRBD. The disk below it was expected, such as /dev/sdb")
-    return found
+            yield f"disk: {device!r} is a device of DRBD. The disk below it was expected, such as /dev/sdb"
 
 
-def _minor_port_disk_clashes(config: Config) -> list[str]:
-    found = []
+def _minor_port_disk_clashes(config: Config) -> Iterator[str]:
     written = {
         name: section for name, section in config.resource.items() if name not in config.resources_without_disk_keys
     }
@@ -241,13 +244,12 @@ def _minor_port_disk_clashes(config: Config) -> list[str]:
         for name, section in written.items():
             owner = seen.setdefault(getattr(section, key), name)
             if owner != name:
-                found.append(f"resource.{name}.{key}: resource {owner} has {getattr(section, key)} already")
+                yield f"resource.{name}.{key}: resource {owner} has {getattr(section, key)} already"
     used: dict[tuple[str, str], str] = {}
     for name in written:
         for node in config.storage_nodes:
             owner = used.setdefault((node, config.backing_disk_of(name, node)), name)
             if owner != name and config.backing_disk_of(name, node):
-                found.append(
+                yield (
                     f"resource.{name}.disk: resource {owner} has {config.backing_disk_of(name, node)} on {node} already"
                 )
-    return found

@@ -10,6 +10,8 @@ from orchestrator.config.health_check_section import check_section_problems
 from orchestrator.config.sections import Config
 from orchestrator.config.service import FILE_SYSTEMS, ServiceSection, full_systemd_unit_name
 from orchestrator.config.stack_sections import LVM_NAME
+from orchestrator.config.unfit_characters import mount_path_problems
+from states.model.mount_point import system_folder_problems
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}")
 UNIT = re.compile(r"[A-Za-z0-9][A-Za-z0-9:_.@\\-]{0,200}")
@@ -17,20 +19,20 @@ MOST_INTERFACE = 15
 """Characters of a network interface's name."""
 
 
-def service_problems(config: Config) -> list[str]:
+def service_problems(config: Config) -> Iterator[str]:
     """What is wrong in these sections, each as `key: what was expected`."""
-    found = [
+    yield from (
         f"service.{name}{text}"
         for name, section in config.service.items()
         for text in _single_service_problems(config, name, section)
-    ]
+    )
     if config.service and config.filesystem:
         first = next(iter(config.service))
-        found.append(
+        yield (
             f"service.{first}: a cluster with a [filesystem.NAME] serves from both nodes at once. Write a cluster.toml "
             "of its own for a service that one node serves"
         )
-    return found + list(_clashes_between_services(config))
+    yield from _clashes_between_services(config)
 
 
 def _single_service_problems(config: Config, name: str, section: ServiceSection) -> Iterator[str]:
@@ -44,8 +46,8 @@ def _single_service_problems(config: Config, name: str, section: ServiceSection)
         yield f".resource: one node serves it, so primaries = 1 was expected in [resource.{section.resource}]"
     if not (section.mount or section.units):
         yield ": `mount` or `units` was expected, or both"
-    if section.mount and (not re.fullmatch(r"/[A-Za-z0-9_./-]*[A-Za-z0-9_]", section.mount) or ".." in section.mount):
-        yield f".mount: an absolute path was expected, found {section.mount!r}"
+    yield from mount_path_problems(section.mount) if section.mount else ()
+    yield from system_folder_problems(section.mount)
     yield from _address_problems(section)
     yield from _lvm_volume_problems(section)
     yield from check_section_problems(section.check, section.address)

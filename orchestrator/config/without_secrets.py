@@ -12,7 +12,8 @@ from orchestrator.config.section_introspection import section_key_types
 from orchestrator.config.sections import Config
 from orchestrator.text.redact import HIDDEN
 
-COMMAND_KEYS = ("command", "commands", "proxy_command")
+COMMAND_LIST_KEYS = ("commands", "trials")
+COMMAND_KEYS = ("command", "proxy_command", *COMMAND_LIST_KEYS)
 """Keys with a command line. Its arguments may hold a password that nothing marks as one."""
 
 
@@ -37,8 +38,14 @@ def command_lines(value: Any, key: str = "") -> list[str]:
         return [line for one in value.values() for line in command_lines(one)]
     if key not in COMMAND_KEYS:
         return []
-    lines = value if key == "commands" else [value if isinstance(value, str) else " ".join(value)]
+    lines = value if key in COMMAND_LIST_KEYS else [value if isinstance(value, str) else " ".join(value)]
     return [line for line in lines if len(line.split()) > 1]
+
+
+def url_queries(config: Config) -> list[str]:
+    """The queries in the URLs of checks, each with its `?`. Any part of one may be a token."""
+    urls = (url.partition("#")[0] for one in config.service.values() for url in one.check.urls)
+    return [url[url.index("?") :] for url in urls if "?" in url]
 
 
 def _without_secrets(key: str, value: Any) -> Any:
@@ -51,7 +58,9 @@ def _without_secrets(key: str, value: Any) -> Any:
         }
     if isinstance(value, dict):
         return {name: _without_secrets("", one) for name, one in value.items()}
-    if key == "commands":
+    if key == "urls":
+        return [re.sub(r"\?.*", f"?{HIDDEN}", one) for one in value]
+    if key in COMMAND_LIST_KEYS:
         return [_program_alone(one) for one in value]
     if key in COMMAND_KEYS:
         return _program_alone(value if isinstance(value, str) else " ".join(value))

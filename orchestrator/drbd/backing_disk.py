@@ -16,11 +16,12 @@ FOR_PEER = re.compile(r"^for (\S+) [0-9A-F]{16}:([0-9A-F]{16}):", re.MULTILINE)
 
 
 @lru_cache(256)  # an idle disk reads the same in every look
-def parse_backing_disk_facts(text: str, peer: int = 0) -> dict[str, Any]:
+def parse_backing_disk_facts(text: str, peer: int = 0, path: str = "the device") -> dict[str, Any]:
     """The fields of a side that its disk section tells. `peer`: the line of identifiers that counts, if there are
     several."""
     holders = tuple(line.split(" ", 1)[1] for line in text.splitlines() if line.startswith("holder "))
     sectors = re.search(r"^sectors (\d+)", text, re.MULTILINE)
+    sector_bytes = re.search(r"^sector-bytes (\d+)", text, re.MULTILINE)
     users = tuple(line.split(" ", 1)[1] for line in text.splitlines() if line.startswith("user "))
     drbd = re.search(r"^drbd (.+)", text, re.MULTILINE)
     ordinary = re.search(r"^one node (.+)", text, re.MULTILINE)
@@ -33,6 +34,7 @@ def parse_backing_disk_facts(text: str, peer: int = 0) -> dict[str, Any]:
         "touched": "\ntouched" in text,
         "mounted_behind": "\nmounted behind" in text,
         "backing_size": int(sectors[1]) // 2 if sectors else None,
+        "sector_bytes": int(sector_bytes[1]) if sector_bytes else None,
         "elsewhere": drbd[1] if drbd else "",
         "grown": "\nmetadata moved" in text,
         "blank_head": True if "\nhead blank" in text else False if "\nhead written" in text else None,
@@ -41,7 +43,7 @@ def parse_backing_disk_facts(text: str, peer: int = 0) -> dict[str, Any]:
         "alone_since": int(alone[1], 16) if alone else None,
     }
     if "\nnodevice" in text:
-        return {**found, "signature": "there is no such device"}
+        return {**found, "signature": f"{path} does not exist"}
     lines = tuple(_parse_generation_identifiers(text))
     if lines:
         identifiers = lines[min(peer, len(lines) - 1)]

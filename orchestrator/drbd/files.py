@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from operator import attrgetter
+
 from orchestrator.config import Config, ResourceSection, drbd_net_settings
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.config.sections import service_of_resource
+from orchestrator.drbd.definitions.tuning import TUNING_KEYS
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
 from states.model.facts import DrbdGeneration
 
@@ -26,17 +29,19 @@ def render_resource_file(config: Config, name: str, generation: DrbdGeneration) 
     if generation is DrbdGeneration.V9 and config.tie_breaker_node(name):
         nodes = (*nodes, config.tie_breaker_node(name))
     watched = _is_peer_watched(config, name) or (name not in config.found and len(nodes) > 2)
+    given = frozenset[str]() if old else config.given.get(name, frozenset())
     return join_nonempty_lines(
         f"# {name}: {GENERATED_FILE_NOTICE}",
         brace_block(
             f"resource {name}",
             brace_block("options", "quorum majority;", f"on-no-quorum {policy};") if policy else "",
             f"protocol {section.protocol};" if old else "",
-            _render_net_section(section, generation, fenced=fenced, watched=watched),
+            _render_net_section(section, generation, given, fenced=fenced, watched=watched),
             brace_block(
                 "disk",
                 FENCING if fenced and generation is not DrbdGeneration.V9 else "",
                 "" if old else _render_resync_options(section),
+                *_render_tuning(section, "disk", given),
             ),
             brace_block("handlers", f'fence-peer "{handler}";' if fenced else ""),
             _render_syncer_section(section) if old else "",
@@ -57,7 +62,9 @@ def seconds_to_notice_lost_peer(config: Config, name: str) -> float:
     return 1 + max(tenths, MIN_PING_TIMEOUT_TENTHS) / 10 if _is_peer_watched(config, name) else 10 + tenths / 10
 
 
-def _render_net_section(section: ResourceSection, generation: DrbdGeneration, *, fenced: bool, watched: bool) -> str:
+def _render_net_section(
+    section: ResourceSection, generation: DrbdGeneration, given: frozenset[str], *, fenced: bool, watched: bool
+) -> str:
     """`watched`: something follows from a peer's silence, so it is noticed soon, and not taken from a busy node's."""
     settings = drbd_net_settings(section)
     switches = ""
@@ -72,7 +79,17 @@ def _render_net_section(section: ResourceSection, generation: DrbdGeneration, *,
         f"ping-timeout {max(section.ping_timeout, MIN_PING_TIMEOUT_TENTHS) if watched else section.ping_timeout};",
         "ping-int 1;" if watched else "",
         FENCING if fenced and generation is DrbdGeneration.V9 else "",
+        *_render_tuning(section, "net", given),
     )
+
+
+def _render_tuning(section: ResourceSection, kind: str, given: frozenset[str]) -> list[str]:
+    values = {
+        name: attrgetter(key)(section) for (where, name), key in TUNING_KEYS.items() if where == kind and key in given
+    }
+    return [
+        f"{name} {'yes' if value is True else 'no' if value is False else value};" for name, value in values.items()
+    ]
 
 
 def _render_resync_options(section: ResourceSection) -> str:

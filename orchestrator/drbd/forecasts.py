@@ -5,10 +5,10 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.drbd.files import seconds_to_notice_lost_peer
+from states.abilities.repair.plan import RepairPolicies
+from states.health.what_if import Forecast, Forecaster
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
-from states.watch.supervisor_decision import RepairPolicies
-from states.watch.what_if import Forecast, Forecaster
 
 
 def build_forecaster(config: Config, facts: ClusterFacts) -> Forecaster:

@@ -9,6 +9,8 @@ from typing import Any
 
 from attrs import frozen
 
+from orchestrator.abilities.growth.device_growth import device_growth_from_log
+from orchestrator.abilities.growth.steps import parse_room
 from orchestrator.config.resource_on_node import VolumePlacement, volumes_with_drbdadm_names
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.connection_log import parse_connection_log
@@ -20,7 +22,6 @@ from orchestrator.drbd.definitions.compare_with_config import (
 )
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
 from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
-from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.events2 import (
     apply_drbd_event,
     as_unconfigured,
@@ -31,18 +32,21 @@ from orchestrator.drbd.events2 import (
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
-from orchestrator.drbd.room import parse_room
-from orchestrator.drbd.stalled_resync import is_resync_stalled
+from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
 from orchestrator.layers.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import DrbdGeneration, LayerFact, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.resource_on_node import ResourceOnNode, join_volumes
-from states.model.state_enums import NO_MODULE, ConnectionState, Layer
+from states.model.state_enums import ConnectionState, Layer
 
 SCRIPT = read_scripts(
-    "drbd/look.sh", "drbd/look_definition.sh", "drbd/look_disk.sh", "drbd/look_growth.sh", "drbd/look_room.sh"
+    "drbd/look.sh",
+    "drbd/look_definition.sh",
+    "drbd/look_disk.sh",
+    "abilities/growth/look_growth.sh",
+    "abilities/growth/look_room.sh",
 )
 
 
@@ -94,14 +98,10 @@ def drbd_prerequisite_facts(
     sections: OutputSections, expected: tuple[ExpectedResource, ...], read: dict[str, DefinitionComparison]
 ) -> tuple[LayerFact, ...]:
     """One fact per layer; a layer shared by several resources is as bad as its worst."""
-    loaded = (sections.get("proc-drbd") or "").startswith("version")
-    said = (sections.get("proc-drbd") or "").partition("\n")[0]
-    if said.startswith("absent"):
-        version = said.removeprefix("absent").strip()
-        said = NO_MODULE if version in ("", "none") else f"the kernel module is not loaded ({version} is installed)"
-    facts = {"module": LayerFact("module", Layer.UP if loaded else Layer.DOWN, said)}
-    boot = sections.get("boot")
-    facts["boot"] = _start_at_boot_layer_fact(boot)
+    facts = {
+        "module": _module_layer_fact(sections.get("proc-drbd") or ""),
+        "boot": _start_at_boot_layer_fact(sections.get("boot")),
+    }
     for one in expected:
         defined = read[one.resource].defined
         for fact in (LayerFact("config", defined.state, defined.detail), _firewall_port_layer_fact(sections, one)):
@@ -139,12 +139,21 @@ def read_resource_definition(
     return with_origin_of_file(read, file) if one.upgrades else read
 
 
+def _module_layer_fact(proc_drbd: str) -> LayerFact:
+    said = proc_drbd.partition("\n")[0]
+    if not said.startswith("absent"):
+        return LayerFact("module", Layer.UP if said.startswith("version") else Layer.DOWN, said)
+    if (version := said.removeprefix("absent").strip()) in ("", "none"):
+        return LayerFact("module", Layer.DOWN, "the kernel module is not installed", not_installed=True)
+    return LayerFact("module", Layer.DOWN, f"the kernel module is not loaded ({version} is installed)")
+
+
 def _start_at_boot_layer_fact(text: str | None) -> LayerFact:
     if text is None:
         return LayerFact("boot", Layer.UNKNOWN, "not seen")
     units = text.split()
     return (
-        LayerFact("boot", Layer.DOWN, " ".join(units))
+        LayerFact("boot", Layer.DOWN, " ".join(units), boot_links=tuple(units))
         if units
         else LayerFact("boot", Layer.UP, "nothing of DRBD starts at boot")
     )
@@ -189,6 +198,7 @@ def _read_volume_state(
         defined=read.defined,
         number=place.number,
         metadata_on=place.metadata_device_and_index[0],
+        named_in=_line_that_names_disk(node, sections, one, read.defined.place, place.disk),
     )
     if sections.get(f"resource {one.resource}") is None:
         return side
@@ -197,15 +207,15 @@ def _read_volume_state(
         return side
     kernel, marks, disk = (sections.get(f"{kind} {label}") or "" for kind in ("kernel", "marks", "disk"))
     others = tuple(link.peer for link in side.several_peers) or (one.tie,)
-    if is_resync_stalled(
-        sections.get("proc-drbd") or "", place.minor, sections.get(f"progress {one.resource}") or "", place.number
-    ):
+    resync = sections.get("proc-drbd") or "", place.minor, sections.get(f"progress {one.resource}") or "", place.number
+    if is_resync_stalled(*resync):
         side = side.changed(stalled_at=side.out_of_sync)
     shown = sections.get(f"show {one.resource}") or ""
     side = side.changed(
+        resync_rate=parse_resync_rate(*resync),
         running=parse_running_net_settings(shown),
         on_no_quorum=parse_no_quorum_policy(shown),
-        **parse_backing_disk_facts(disk),
+        **parse_backing_disk_facts(disk, path=place.disk),
         in_force=compare_running_settings(shown, node, read.wished, read.ends),
         room=parse_room(sections.get(f"room {label}") or "", shown, place.minor),
         growth=device_growth_from_log(sections.get("grown") or "", place.minor),
@@ -222,6 +232,21 @@ def _read_volume_state(
             told["identifiers"] = parse_backing_disk_facts(disk, line).get("identifiers")
         side = side.changed_towards(link.peer, **told)
     return side
+
+
+def _line_that_names_disk(
+    node: str, sections: OutputSections, one: ExpectedResource, defined_at: str, disk: str
+) -> str:
+    """FILE:LINE in a definition that others wrote, or "". The node's own section counts before what all nodes share."""
+    if not one.as_found:
+        return ""
+    text = re.sub(r"#.*", "", sections.get(f"source {one.resource}") or sections.get(f"file {one.resource}") or "")
+    named = [found.start() for found in re.finditer(rf'\bdisk\s+"?{re.escape(disk)}["\s;]', text)]
+    if not named or not defined_at:  # it is in a file that this one includes
+        return defined_at
+    own = re.search(rf'\bresource\s+"?{re.escape(one.resource)}\b.*?\bon\s+"?{re.escape(node)}["\s{{]', text, re.DOTALL)
+    at = next((start for start in named if own is not None and start >= own.end()), named[0])
+    return f"{defined_at.partition(':')[0]}:{len(text[: at + 1].splitlines())}"
 
 
 def _connection_facts_from_log(kernel: str, marks: str, others: tuple[str, ...], *, connected: bool) -> dict[str, Any]:
@@ -271,7 +296,9 @@ def _refresh_volume_counters(
 ) -> ResourceOnNode:
     after = _read_kernel_drbd_state(before, sections, one, label, place)
     return after.changed(
-        identifiers=before.identifiers if not may_have_new_identifiers(before, after) else None, size=before.volume.size
+        resync_rate=parse_resync_rate(sections.get("proc-drbd") or "", place.minor, "", place.number),
+        identifiers=before.identifiers if not may_have_new_identifiers(before, after) else None,
+        size=before.volume.size,
     )
 
 

@@ -69,7 +69,7 @@ resource_9() { # NAME[/VOLUME]
 		printf '%s\n' "$events"
 		case ${brief:-no}$events in no*" replication:Sync"*)
 			say progress "$resource"
-			$setup status --json "$resource" 2>&1 | grep -E '"(volume|rs-dt1-ms)"' ;;
+			$setup status --json "$resource" 2>&1 | grep -E '"(volume|rs-dt0-ms|rs-db0-sectors|rs-dt1-ms)"' ;;
 		esac
 	fi
 	case $events in *"exists resource"*) known=yes ;; esac

@@ -13,6 +13,8 @@ look_disk() { # DISK MINOR ZEROS ATTACHED NAME
 	look_users "$2"
 	[ -b "$disk" ] || { printf 'nodevice\n'; return; }
 	printf 'sectors '; first "$sys/size"
+	if [ -e "$sys/partition" ]; then queue=$sys/../queue; else queue=$sys/queue; fi
+	[ ! -r "$queue/logical_block_size" ] || { printf 'sector-bytes '; first "$queue/logical_block_size"; }
 	taker='' # the DRBD device that has the disk, if it is not the one of cluster.toml
 	for holder in "$sys"/holders/* "$sys"/*/holders/*; do # those of its partitions, too
 		[ -e "$holder" ] && [ "${holder##*/}" != "drbd$2" ] || continue
@@ -27,7 +29,7 @@ look_disk() { # DISK MINOR ZEROS ATTACHED NAME
 		for part in "$sys"/*/partition; do [ ! -e "$part" ] || { part=${part%/partition}; number_of_device "${part##*/}"; }; done
 		mounts_of holder
 	fi
-	[ ! -s "/var/lib/orchestrate/alone/$5" ] || { printf 'alone since '; first "/var/lib/orchestrate/alone/$5"; }
+	[ ! -s "$ALONE_DIR/$5" ] || { printf 'alone since '; first "$ALONE_DIR/$5"; }
 	look_mark "$5" "$4$taker" "${taker:-drbd$2}"
 	[ "$4$taker" != no ] || look_unused "$1" "$2" "$3"
 }
@@ -94,7 +96,7 @@ drbd_has() { # HOLDER: it is a DRBD device, or below one: said, and into $taker
 }
 
 look_mark() { # NAME HELD DRBD: a run of ours wrote down that somebody had the disk while DRBD had it not
-	mark=/var/lib/orchestrate/touched/$1
+	mark=$TOUCHED_DIR/$1
 	[ -e "$mark" ] || return 0
 	by=''
 	read -r by <"$mark"
@@ -108,7 +110,7 @@ look_mark() { # NAME HELD DRBD: a run of ours wrote down that somebody had the d
 
 forget_use() { # NAME[/VOLUME]: whatever used the disk while DRBD had it not no longer matters
 	kept_as "$1"
-	[ ! -e "/var/lib/orchestrate/touched/$kept" ] || { rm "/var/lib/orchestrate/touched/$kept" && sync /var/lib/orchestrate/touched; }
+	[ ! -e "$TOUCHED_DIR/$kept" ] || { rm "$TOUCHED_DIR/$kept" && sync $TOUCHED_DIR; }
 }
 
 had_before() { # DRBD FILE: this device has had its disk since before the file was written, by the kernel's log
@@ -183,19 +185,23 @@ look_contents() { # DISK ZEROS SYS [head]: what a device holds; head: but for it
 	done
 	sectors=0
 	read -r sectors <"$3/size" && [ "$sectors" -gt 0 ] || { printf 'zeros not readable\n'; return; }
-	mebi=$((sectors / 2048))
 	if [ "$2" = 1 ]; then
 		cmp -s -n $((sectors * 512)) "$1" /dev/zero && printf 'zeros all\n' || printf 'zeros not\n'
 		return
 	fi
-	size=4194304
-	[ $((sectors * 512)) -gt $size ] || size=$((sectors * 512))
-	tail=$((sectors * 512 - size))
-	if [ "${4:-}" = head ]; then tail=0; [ $size = 4194304 ] || size=4096; fi
-	for at in 0 $tail $((mebi / 12 * 4194304)) $((mebi / 6 * 4194304)); do # sampled at a third and two thirds: 4 MiB steps
+	samples_of "$sectors" "${4:-}"
+	for at in $samples; do
 		cmp -s -n $size -i "$at:0" "$1" /dev/zero || { printf 'zeros not at %s\n' "$at"; return; }
 	done
 	printf 'zeros sampled\n'
+}
+
+samples_of() { # SECTORS [head]: a blank disk has $size bytes of zeros at each of $samples: its start, its end, a third and two thirds
+	size=4194304 mebi=$(($1 / 2048))
+	[ $(($1 * 512)) -gt $size ] || size=$(($1 * 512))
+	tail=$(($1 * 512 - size))
+	if [ "${2:-}" = head ]; then tail=0; [ $size = 4194304 ] || size=4096; fi
+	samples="0 $tail $((mebi / 12 * 4194304)) $((mebi / 6 * 4194304))"
 }
 
 zeros_below_metadata() { # DISK MINOR: does all that DRBD would replicate read as zeros

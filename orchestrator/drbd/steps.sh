@@ -176,7 +176,21 @@ demote() { # NAME MINOR: a look of ours or udev may just be reading the device; 
 # that were looked at: Diskless for a side that has lost its own, and uses the other one's
 promote() {
 	second=$3 own_disk=$4 peer_disk=$5
-	each is_whole "$@" && $adm primary "$1" && renew_activity_log "$1"
+	each has_all_data "$@" && $adm primary "$1" && renew_activity_log "$1"
+}
+
+has_all_data() { # NAME MINOR
+	link_now "$1" "$2"
+	case $seen in *[:/]Primary*) ;; *) ! seen_as_source || return 0 ;; esac
+	seen_whole
+}
+
+seen_as_source() { # by $seen: it has the only good copy, and DRBD has begun to copy that
+	case $seen in
+	*cs:SyncSource*ds:UpToDate/Inconsistent* | *cs:PausedSyncS*ds:UpToDate/Inconsistent*) ;;
+	*" disk:UpToDate"*replication:SyncSource*peer-disk:Inconsistent* | *" disk:UpToDate"*replication:PausedSyncS*peer-disk:Inconsistent*) ;;
+	*) return 1 ;;
+	esac
 }
 
 # NAME: beside a Primary, DRBD 9 keeps its activity log only in memory, and does not write it down when it is promoted (seen: 9.3.3).
@@ -194,8 +208,9 @@ renew_activity_log() {
 	done || printf 'the activity log of %s was not renewed\n' "$1" # it serves all the same
 }
 
-is_whole() { # NAME MINOR: connected and UpToDate on both sides at this moment. $second: no: the other side may not be Primary
-	link_now "$1" "$2"
+is_whole() { link_now "$1" "$2"; seen_whole; } # NAME MINOR
+
+seen_whole() { # by $seen: connected and UpToDate on both sides. $second: no: the other side may not be Primary
 	case $second$seen in no*ro:*/Primary*|no*role:Primary*) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
 	case $seen in
 	*cs:Connected*ds:UpToDate/UpToDate*) return 0 ;;
@@ -215,12 +230,11 @@ is_whole() { # NAME MINOR: connected and UpToDate on both sides at this moment. 
 note_use() { # NAME MINOR DISK: something has the disk while DRBD has it not: what is on it may change unseen
 	kept_as "$1"
 	by=$(look_disk "$3" "$2" - no "$kept" | while read -r kind who; do [ "$kind" != holder ] || printf ' %s' "$who"; done)
-	kept=$STATE/touched/$kept before=''
+	kept=$TOUCHED_DIR/$kept before=''
 	[ ! -r "$kept" ] || read -r before <"$kept"
 	[ -n "$by" ] || return 0
 	case $before in *mount:*) return 0 ;; esac # that it was mounted stays written
-	mkdir -p $STATE/touched && printf 'used by%s\n' "$by" >"$kept" &&
-		sync "$kept" $STATE/touched $STATE ${STATE%/*} # the power may go before the file system commits
+	write_mark "$kept" "used by$by"
 }
 
 release_backing() { # NAME MINOR DISK: volumes that stand on it and that nobody uses; device mapper itself refuses for one that is open
@@ -254,16 +268,16 @@ promote_alone() { # NAME MINOR DISK IDENTIFIERS PEER TICKET: the peer is known t
 	link_now "$1" "$2"
 	case $seen in *cs:Connected*|*connection:Connected*) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
 	# TICKET yes: the look saw one. The node may have given way since, and half a handshake makes its disk UpToDate again
-	[ "${6:-no}" = no ] || [ -e "/run/orchestrate/ticket.$1" ] || { printf 'its ticket is gone\n'; return 76; }
-	[ "${6:-no}" = yes ] || drop_ticket "$1" || return # with a witness, the handler asks for the win that belongs to a ticket
-	# With a witness the peer may still run, frozen. It would go on with its old data if it met this node without a disk
-	[ ! -e /run/orchestrate/round ] || $adm disconnect "$1" 2>/dev/null
-	mkdir -p /run/orchestrate && printf '%s\n' $$ >"/run/orchestrate/promoting.$1"
+	[ "${6:-no}" = no ] || [ -e "$TICKET_FILE.$1" ] || { printf 'its ticket is gone\n'; return 76; }
+	[ "${6:-no}" = yes ] || drop_ticket "$1" || return # in a round, the handler asks for the win that belongs to a ticket
+	# A peer that has only lost a round may still run, frozen. It would go on with its old data if it met this node without a disk
+	[ ! -e $ROUND_FILE ] || $adm disconnect "$1" 2>/dev/null
+	mkdir -p "$RUN" && printf '%s\n' $$ >"$PROMOTING_FILE.$1"
 	$adm primary "$1"
 	promoted=$?
-	rm -f "/run/orchestrate/promoting.$1"
+	rm -f "$PROMOTING_FILE.$1"
 	[ $promoted != 0 ] || renew_activity_log "$1"
-	[ $promoted != 0 ] || [ ! -e "/run/orchestrate/off.${5:-}" ] || note_alone "$1" "$2" "$3" || : # without the record it only asks more
+	[ $promoted != 0 ] || [ ! -e "$OFF_FILE.${5:-}" ] || note_alone "$1" "$2" "$3" || : # without the record it only asks more
 	return $promoted
 }
 
@@ -353,16 +367,16 @@ fence_silent() { fence_as=--silent; fence_lost "$@"; } # the same words, where D
 ask_power() { # NODE: it is recorded as off if its power switch says so. If not, the question is recorded, and asked again later
 	/usr/local/sbin/orchestrate-fence --if-off "$1" && return
 	now
-	printf '%s\n' "$uptime" >/run/orchestrate/power-asked
+	printf '%s\n' "$uptime" >$POWER_ASKED_FILE
 }
 
 give_ticket() { # NAME MINOR DISK IDENTIFIERS WORDS: the other node runs, so what was kept about its power is over
 	second=yes own_disk='' peer_disk=''
-	each still "$@" && each is_whole "$@" && mkdir -p /run/orchestrate || return
-	rm -f /run/orchestrate/off.* /run/orchestrate/failed.* /run/orchestrate/power-asked
-	printf '%s\n' "$5" >"/run/orchestrate/ticket.$1"
+	each still "$@" && each is_whole "$@" && mkdir -p "$RUN" || return
+	rm -f $OFF_FILE.* $FAILED_FILE.* $POWER_ASKED_FILE
+	printf '%s\n' "$5" >"$TICKET_FILE.$1"
 }
-drop_ticket() { [ ! -e "/run/orchestrate/ticket.${1%/*}" ] || rm "/run/orchestrate/ticket.${1%/*}"; } # NAME
+drop_ticket() { [ ! -e "$TICKET_FILE.${1%/*}" ] || rm "$TICKET_FILE.${1%/*}"; } # NAME
 
 outdate() { # NAME MINOR DISK IDENTIFIERS: the other side has newer data. Whoever is to start this one later may not know
 	for _ in 1 2 3; do # a link that is just coming up needs no such note
@@ -392,22 +406,22 @@ outdate_volume() { # NAME MINOR DISK IDENTIFIERS: in the kernel if that has the 
 	esac
 }
 
-note_alone() { # NAME MINOR DISK: it serves while the other node is off, so after a boot it knows that no copy is newer
+note_alone() { # NAME MINOR DISK: it serves while the other node is off or Inconsistent, so after a boot it knows that no copy is newer
 	each_volume note_parting "$@"
 }
 
 note_parting() { # NAME MINOR DISK: the record is the last generation that both sides have
 	gi_of "$1" "$2" "$3"
 	link_now "$1" "$2"
-	case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) return 0 ;; esac
+	case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) seen_as_source && [ "$bitmap" != 0000000000000000 ] || return 0 ;; esac
 	case $bitmap in 0000000000000000) bitmap=$current ;; ????????????????) ;; *) printf 'no identifiers: %s\n' "$gi"; return 76 ;; esac
 	kept_as "$1"
-	mkdir -p $STATE/alone && printf '%s\n' "$bitmap" >"$STATE/alone/$kept" && sync "$STATE/alone/$kept" $STATE/alone $STATE ${STATE%/*}
+	write_mark "$ALONE_DIR/$kept" "$bitmap"
 }
 
 forget_alone() { # NAME: from now on the other side may get all of its data
 	kept_as "$1"
-	[ ! -e "$STATE/alone/$kept" ] || { rm "$STATE/alone/$kept" && sync $STATE/alone; }
+	[ ! -e "$ALONE_DIR/$kept" ] || remove_record "$ALONE_DIR/$kept"
 }
 
 force_primary() { # NAME MINOR DISK IDENTIFIERS STAYS: "no" where no Primary is wanted: the copying needs none
@@ -443,13 +457,12 @@ join_tie_breaker() { # NAME [OPTION...]: on a node with a disk. The options make
 
 # -- a split brain's end ------------------------------------------------------------------------------------------------
 record() { # NAME LINE: what was agreed about a resource and where its archive is; durable before anything is done
-	mkdir -p $STATE/recovery && printf '%s\n' "$2" >"$STATE/recovery/$1.new" && sync "$STATE/recovery/$1.new" || return
-	mv "$STATE/recovery/$1.new" "$STATE/recovery/$1" && sync "$STATE/recovery/$1" $STATE/recovery $STATE ${STATE%/*}
+	mkdir -p $RECOVERY_DIR && replace_record "$RECOVERY_DIR/$1" "$2"
 }
 
 forget() { # NAME: kept beside, for people
-	[ -e "$STATE/recovery/$1" ] || return 0
-	mkdir -p $STATE/recovered && mv "$STATE/recovery/$1" "$STATE/recovered/$1" && sync $STATE/recovered $STATE/recovery
+	[ -e "$RECOVERY_DIR/$1" ] || return 0
+	mkdir -p $RECOVERED_DIR && mv "$RECOVERY_DIR/$1" "$RECOVERED_DIR/$1" && sync $RECOVERED_DIR $RECOVERY_DIR
 }
 
 cib_is_written() { # a look reads the file that Pacemaker writes a moment after each change
@@ -464,8 +477,7 @@ cib_is_written() { # a look reads the file that Pacemaker writes a moment after 
 
 pause_pacemaker() { # NAME CALLED: it neither starts, stops nor monitors DRBD; what depends on DRBD runs on, and is monitored
 	# That it was us is written down first: who finds it paused has to know.
-	mkdir -p $STATE/paused && printf '%s\n' "$2" >"$STATE/paused/$1" || return
-	sync "$STATE/paused/$1" $STATE/paused $STATE || return
+	write_mark "$PAUSED_DIR/$1" "$2" || return
 	crm_resource --resource "$2" --meta --set-parameter maintenance --parameter-value true || return
 	monitors="//lrm_resource[@id='$2' or starts-with(@id,'$2:')]/lrm_rsc_op[@operation='monitor' and @interval!='0']"
 	# A monitor that still runs would call what we do a failure.
@@ -483,7 +495,7 @@ resume_pacemaker() { # NAME CALLED MINOR: a side that is down would be a failure
 	code=$?
 	case $code in 0 | 105) ;; *) return $code ;; esac # 105, no such object: the other node has just taken it away
 	cib_is_written || return
-	rm -f "$STATE/paused/$1" && sync $STATE/paused
+	remove_record "$PAUSED_DIR/$1"
 }
 
 written() { # NAME MINOR: KiB that were written to the disk since it was attached, into $kib; $seen is as the kernel has it

@@ -21,7 +21,7 @@ ticks() { now; tick=$((${uptime%.*} * 100 + 1${uptime#*.} - 100)); } # hundredth
 
 service() { # start|stop UNIT
 	# During a hand-over systemd has a stop job for the unit already, and that job waits for the hand-over.
-	if [ "$1" = stop ] && [ -e /run/orchestrate/leaving ]; then systemctl --job-mode=ignore-dependencies stop "$2"
+	if [ "$1" = stop ] && [ -e $LEAVING_FILE ]; then systemctl --job-mode=ignore-dependencies stop "$2"
 	else systemctl "$1" "$2"; fi && return
 	code=$?
 	systemctl status --no-pager -n 15 "$2" 2>&1
@@ -30,21 +30,71 @@ service() { # start|stop UNIT
 
 at_primary() { is_primary "$1" || { printf 'drbd%s is not Primary here any more\n' "$1"; return 76; }; }
 
-detached() { # SECONDS COMMAND...: what may hang in the kernel gets no file of ours but its own
-	limit=$1; shift
-	words=/run/orchestrate.$$.words code=/run/orchestrate.$$.code
-	[ ! -e $code ] || rm -f $code
-	("$@" >$words 2>&1 </dev/null; echo $? >$code) >/dev/null 2>&1 </dev/null &
-	for nap in ${first_naps:-}; do [ -s $code ] || sleep "$nap"; done
-	await "$limit" test -s $code || { printf '%s has not ended after %s s: something below it hangs\n' "$*" "$limit"; return 1; }
-	copy $words
-	read -r done_code <$code
-	rm -f $words $code
+# DEVICE SECONDS COMMAND...: waits for the command, until nothing has been written to the device for so long. The command may hang in the
+# kernel, so it gets no file of ours but its own. Reads do not count, because each look reads.
+while_writing() {
+	written_to=$1 limit=$2; shift 2
+	words=/run/orchestrate.$$.$1.words code=/run/orchestrate.$$.$1.code
+	[ ! -e "$code" ] || rm -f "$code"
+	("$@" >"$words" 2>&1 </dev/null; echo $? >"$code") >/dev/null 2>&1 </dev/null &
+	for nap in ${first_naps:-}; do [ -s "$code" ] || sleep "$nap"; done
+	written_before=''
+	until [ -s "$code" ]; do
+		written_now=$(sectors_written "$written_to")
+		[ "$written_now" != "$written_before" ] ||
+			{ printf '%s has not ended, and has written nothing for %s s: something below it hangs\n' "$*" "$limit"; return 1; }
+		written_before=$written_now
+		await "$limit" test -s "$code" >/dev/null
+	done
+	copy "$words"
+	read -r done_code <"$code"
+	rm -f "$words" "$code"
 	return "$done_code"
+}
+sectors_written() { # DEVICE
+	resolve "$1"
+	if [ -r "$sys/stat" ] && read -r _ _ _ _ _ _ count _ <"$sys/stat"; then printf '%s' "$count"; else printf unknown; fi
+}
+device_at() { while read -r what where _; do [ "$where" != "$1" ] || { printf '%s' "$what"; return; }; done </proc/mounts; } # PLACE
+
+# -- writing out while clients are still served. Otherwise they would wait for all of it during the unmount ---------------
+FLUSH_FROM_KIB=16384 FLUSH_STALL_SECONDS=20
+is_much_dirty() {
+	dirty_kib=0
+	[ -r /proc/meminfo ] && while read -r counter amount _; do
+		case $counter in Dirty:) dirty_kib=$amount ;; Writeback:) dirty_kib=$((dirty_kib + amount)); break ;; esac
+	done </proc/meminfo
+	[ "$dirty_kib" -ge $FLUSH_FROM_KIB ]
+}
+
+flush_mount() { # DEVICE PLACE: fails only if the device takes no writes. Clients write meanwhile, so a further pass has less to do
+	for _ in 1 2 3; do
+		is_much_dirty || return 0
+		while_writing "$1" $FLUSH_STALL_SECONDS flush "$2" || return
+	done
+}
+flush() { env sync -f "$1"; return 0; } # PLACE: a file system that reports an error has to be stopped all the more
+
+flush_drbd_mounts() { # all that is mounted from a DRBD device that is not frozen, or from a volume on one. A stop follows in any case
+	is_much_dirty || return 0
+	for flushed in /sys/class/block/drbd*; do
+		[ -e "$flushed" ] && ! is_suspended "${flushed##*drbd}" || continue
+		mounted_on "${flushed##*/}" user | while read -r _ user; do
+			case $user in mount:*) flush_mount "/dev/${flushed##*/}" "${user#mount:}" || break ;; esac
+		done
+	done
+	return 0
 }
 
 called_here() { # UNIT: its name on this node
 	names_of "$1"
 	for each in $names; do ! is_unit "$each" || { printf '%s' "$each"; return; }; done
 	printf '%s' "$1"
+}
+
+forget_prepared() { # MOUNT: the other node may have changed the file system since this one had it
+	for record in "$PREPARED_DIR"/*; do
+		# shellcheck disable=SC2094 # nothing is read after it is emptied
+		[ ! -s "$record" ] || while IFS= read -r line; do [ "$line" != "$1" ] || { : >"$record"; break; }; done <"$record"
+	done
 }

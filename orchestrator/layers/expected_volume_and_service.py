@@ -52,6 +52,8 @@ class ExpectedService:
     writes: bool = True
     node: str = ""
     address_first: bool = False
+    options_for_shares: tuple[str, ...] = ()
+    has_shares: bool = False
 
     @property
     def device_to_mount(self) -> str:

@@ -67,12 +67,15 @@ def call(function: str) -> StepCall:
 @frozen
 class LayerDriver:
     """How one kind of layer is read, started and stopped. `daemon`: its unit or process, which a look asks for and a
-    supervisor watches."""
+    supervisor watches. `scripts`: files below `orchestrator/` that are sent only with its start. `look_call`: made
+    where a node has the layer."""
 
     read: FactReader
     start: StepCall | None = None
     stop: StepCall | None = None
     daemon: str = ""
+    scripts: tuple[str, ...] = ()
+    look_call: Call = ()
 
 
 def _return_empty_tuple(*_: object) -> tuple[()]:

@@ -39,3 +39,27 @@ first_mib() { # DEVICE
 	timeout -k 1 5 cmp -s -n 1048576 "$1" /dev/zero
 	case $? in 0) printf 'blank\n' ;; 1) ;; *) printf 'unread\n' ;; esac
 }
+
+look_mount_point() { # MOUNT FOLDER, while nothing is mounted there
+	for entry in "$2"/* "$2"/.[!.]* "$2"/..?*; do
+		[ -e "$entry" ] || [ -L "$entry" ] || continue
+		list_files "$1" "$2" timeout -k 1 5 find "$2"
+		return
+	done
+}
+
+list_files() { # MOUNT FOLDER FIND...: the first files that a mount there hides. Empty folders do not count
+	say mount-point "$1"
+	printf 'folder %s\n' "$2"
+	[ -z "${SUDO_USER:-}" ] || case $(timeout -k 1 5 getent passwd "$SUDO_USER") in
+	*":$1"[/:]* | *":$2"[/:]*) printf 'login %s\n' "$SUDO_USER" ;;
+	esac
+	shift 2
+	"$@" -xdev -name '*[[:cntrl:]]*' -printf 'file (a name with control characters)\n' -prune \
+		-o ! -type d -printf 'file %P\n' 2>/dev/null | head -n 6
+}
+
+look_prepared() { # see once_per_mount.sh
+	say prepared
+	for record in "$PREPARED_DIR"/*; do [ ! -s "$record" ] || { printf '%s ' "${record##*/}"; first "$record"; }; done
+}

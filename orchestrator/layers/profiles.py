@@ -10,6 +10,7 @@ from attrs import evolve
 from orchestrator.config import Config
 from orchestrator.layers.cluster import CLUSTER
 from orchestrator.layers.cluster.parse import uptime_when_locks_hung
+from orchestrator.layers.ctdb import CTDB
 from orchestrator.layers.fencing import FENCING
 from orchestrator.layers.fencing.files import FENCE_FOLDER
 from orchestrator.layers.gfs2 import GFS2
@@ -20,13 +21,15 @@ from orchestrator.layers.rhcs import RHCS
 from orchestrator.layers.samba import SAMBA
 from orchestrator.layers.service import SERVICE
 from orchestrator.layers.service.steps import expected_service
+from orchestrator.layers.settings import file_server_of_service
 from orchestrator.layers.setup import SETUP
 from orchestrator.layers.step_context import StepContext
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.goal import Step
-from states.model.profiles import PROFILES
+from states.model.layer_id import layer_id
+from states.model.profiles import FILE_SERVER_ROWS, PROFILES
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
@@ -37,9 +40,11 @@ def _with_plain_layers(*subjects: Subject) -> tuple[Subject, ...]:
     return (*subjects, *(import_module(f"orchestrator.layers.{name}").SUBJECT for name in plain))
 
 
-MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, FENCING))
+MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, CTDB, FENCING))
 RHCS_PROFILE = Profile((RHCS,), base=MODERN_PROFILE, reboot_command=("/sbin/shutdown", "-r", "now"))
-SERVICE_PROFILE = Profile((SERVICE,), base=MODERN_PROFILE)
+_SERVER_LAYERS = {"samba", *(row.name for row in FILE_SERVER_ROWS)}
+FILE_SERVERS = Profile(tuple(one for one in MODERN_PROFILE.subjects if _SERVER_LAYERS & set(one.layers)))
+SERVICE_PROFILE = Profile((SERVICE, file_server_of_service(FILE_SERVERS)), base=MODERN_PROFILE)
 PROFILES_BY_NAME = {"modern": MODERN_PROFILE, "rhcs": RHCS_PROFILE}
 """What `profile` in cluster.toml chooses from."""
 
@@ -88,7 +93,9 @@ def stack_probe_shell_text(expected: ExpectedStack | None) -> str:
     if expected is None:
         return ""
     subjects = expected.profile.subjects
-    above = " ".join(f"{shlex.join(one)};" for subject in subjects for one in subject.look_calls(expected))
+    calls = [one for subject in subjects for one in subject.look_calls(expected)]
+    calls += dict.fromkeys(expected.profile.drivers[layer_id(name).kind].look_call for name in expected.layers)
+    above = " ".join(f"{shlex.join(one)};" for one in calls if one)
     links = " ".join(dict.fromkeys(link for subject in subjects for link in subject.boot_links(expected)))
     more = "".join(f"{shlex.join(one)}; " for subject in subjects for one in subject.boot_link_calls(expected))
     return f"above() {{ {above} }}; more_units='{links}'; {more}"
@@ -97,7 +104,7 @@ def stack_probe_shell_text(expected: ExpectedStack | None) -> str:
 def read_stack_layer_facts(sections: OutputSections, expected: ExpectedStack) -> tuple[LayerFact, ...]:
     """One fact for every layer this node has, in its order."""
     drivers = expected.profile.drivers
-    facts = (drivers[name.partition(" ")[0]].read(name, sections, expected) for name in expected.layers)
+    facts = (drivers[layer_id(name).kind].read(name, sections, expected) for name in expected.layers)
     return tuple(
         evolve(fact, since=uptime_when_locks_hung(sections)) if fact.state is Layer.HUNG else fact for fact in facts
     )
@@ -106,12 +113,19 @@ def read_stack_layer_facts(sections: OutputSections, expected: ExpectedStack) ->
 def layer_step_argv(step: Step, sender: StepContext) -> list[str]:
     """The function on the node for one step, with its arguments. Raises KeyError if the layer has no such step."""
     profile = profile_of(sender.config)
-    kind, _, instance = step.layer.partition(" ")
+    kind, instance = layer_id(step.layer)
     driver = profile.drivers[kind]
-    make_call = driver.start if step.do is Action.START_LAYER else driver.stop
+    make_call = driver.start if step.kind is Action.START_LAYER else driver.stop
     if make_call is None:
         raise KeyError(step.layer)
     return list(make_call(LayerStep(step, sender, profile, instance)))
+
+
+def layer_step_scripts(step: Step, config: Config) -> tuple[str, ...]:
+    """The files with functions that only this step needs."""
+    if step.resource or step.kind is not Action.START_LAYER:
+        return ()
+    return profile_of(config).drivers[layer_id(step.layer).kind].scripts
 
 
 def fence_file_arguments(config: Config, node: str) -> tuple[str, ...]:

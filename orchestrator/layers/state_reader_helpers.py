@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from typing import Any
 
 from orchestrator.layers.layer_driver_types import ExpectedStack, FactReader, LayerDriver, StepCall
 from orchestrator.text.output_sections import OutputSections
@@ -14,6 +15,7 @@ from states.model.state_enums import Layer
 UP, DOWN, FAILED, HUNG = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.HUNG
 STARTING, UNKNOWN = Layer.STARTING, Layer.UNKNOWN
 StateAndDetail = tuple[Layer, str]
+FieldReader = Callable[[OutputSections], Any]
 StateReader = Callable[[OutputSections, ExpectedStack], StateAndDetail]
 
 TIMED_OUT_CODE = re.compile(r"^code (?:124|137)$", re.MULTILINE)
@@ -26,9 +28,11 @@ def is_daemon_running(sections: OutputSections, service: str) -> bool | None:
     return None if text is None else f"running {service}" in text.splitlines()
 
 
-def fact_reader(read_state: StateReader) -> FactReader:
-    """The reader of a layer that a node has only once."""
-    return lambda name, sections, expected: LayerFact(name, *read_state(sections, expected))
+def fact_reader(read_state: StateReader, **fields: FieldReader) -> FactReader:
+    """The reader of a layer that a node has only once. `fields`: readers of further fields of its fact."""
+    return lambda name, sections, expected: LayerFact(
+        name, *read_state(sections, expected), **{field: read(sections) for field, read in fields.items()}
+    )
 
 
 def debian_unit_of(layer: str) -> str:
@@ -42,6 +46,7 @@ def make_systemd_layer_driver(
     stop: StepCall,
     running: Callable[[OutputSections], StateAndDetail] | None = None,
     ended: Callable[[OutputSections], StateAndDetail | None] | None = None,
+    **fields: FieldReader,
 ) -> LayerDriver:
     """A layer that is a unit of systemd. `running`: reads what the daemon says of itself. `ended`: finds what it has
     left behind."""
@@ -54,4 +59,4 @@ def make_systemd_layer_driver(
             return (ended(sections) if ended is not None else None) or (DOWN, f"{unit} does not run")
         return running(sections) if running is not None else (UP, f"{unit} runs")
 
-    return LayerDriver(fact_reader(read_daemon_state), start, stop, unit)
+    return LayerDriver(fact_reader(read_daemon_state, **fields), start, stop, unit)

@@ -60,9 +60,17 @@ def sorted_addresses(addresses: frozenset[Address]) -> list[Address]:
 
 
 def client_addresses_by_node(config: Config) -> dict[str, frozenset[Address]]:
-    """The addresses clients use, for each node with storage: `[supervise.names] addresses`, else `[node.X] address`."""
-    given = {
-        name: config.supervise.names.addresses.get(name) or (config.node[name].address,)
-        for name in config.storage_nodes
-    }
-    return {name: frozenset(map(ipaddress.ip_address, addresses)) for name, addresses in given.items()}
+    """The addresses clients use, for each node with storage. ctdb keeps all `[samba] addresses` on nodes that serve."""
+    moving = frozenset(ipaddress.ip_interface(one).ip for one in config.samba.addresses)
+    return {name: moving or _fixed_addresses(config, name) for name in config.storage_nodes}
+
+
+def our_addresses(config: Config) -> frozenset[Address]:
+    """All that may be removed from the name. The nodes' own ones may be there from a time when no address moved."""
+    fixed = (_fixed_addresses(config, name) for name in config.storage_nodes)
+    return frozenset().union(*client_addresses_by_node(config).values(), *fixed)
+
+
+def _fixed_addresses(config: Config, node: str) -> frozenset[Address]:
+    given = config.supervise.names.addresses.get(node) or (config.node[node].address,)
+    return frozenset(map(ipaddress.ip_address, given))

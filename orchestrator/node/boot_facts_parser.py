@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 from orchestrator.node.client_access import (
     ClientEndpoint,
@@ -11,9 +10,10 @@ from orchestrator.node.client_access import (
     mounts_with_wrong_selinux_label,
 )
 from orchestrator.text.output_sections import OutputSections
-from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
+from orchestrator.text.read_shell_scripts import read_scripts
+from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
 
-SCRIPT = Path(__file__).with_name("look_boot.sh").read_text("utf-8")
+SCRIPT = read_scripts("node/look_boot.sh")
 Properties = dict[str, list[str]]
 
 

@@ -12,7 +12,7 @@ from orchestrator.config import Config
 from orchestrator.config.service import ServiceSection
 from orchestrator.layers.firewall.firewalld import Packet, firewalld_verdict, interface_towards
 from orchestrator.text.output_sections import OutputSections
-from states.advice.boot_facts import FirewallBlockedService
+from states.health.boot_facts import FirewallBlockedService
 from states.model.distributions import all_unit_names
 
 PORTS = {"samba": 445, "nfs": 2049}
@@ -34,9 +34,10 @@ class ClientEndpoint:
 def client_endpoints(config: Config, node: str) -> Iterator[ClientEndpoint]:
     """Where clients of Samba and NFS come in on a node."""
     address = config.node[node].address
-    if config.share and config.samba.clustering != "none":
-        yield ClientEndpoint("samba", address)
-    if config.nfs.node == node:
+    if config.filesystem and config.share and config.samba.clustering != "none":
+        for used in config.samba.addresses or [address]:
+            yield ClientEndpoint("samba", used.partition("/")[0], config.samba.interface)
+    if config.nfs.node == node or (config.filesystem and config.nfs_address):
         yield ClientEndpoint("nfs", address)
     for one in config.service.values():
         for service in PORTS:
@@ -48,7 +49,7 @@ def mounts_served_by_samba(config: Config) -> list[str]:
     """The mounts that hold Samba's shares."""
     shared = {share.filesystem for share in config.share.values()} if config.samba.clustering != "none" else set()
     return [
-        *(config.filesystem[name].mount for name in sorted(shared)),
+        *(config.filesystem[name].mount for name in sorted(shared) if name),
         *(one.mount for one in config.service.values() if one.mount and _has_unit_of_kind(one, "samba")),
     ]
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from orchestrator.abilities.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.arbiters import all_arbiters
 from orchestrator.drbd.look import SCRIPT as DRBD_SCRIPT
 from orchestrator.drbd.look import (
     ExpectedResource,
@@ -18,7 +20,6 @@ from orchestrator.drbd.look import (
     read_resource_state,
 )
 from orchestrator.drbd.other_resources import resources_not_in_config
-from orchestrator.installation.parse import ExpectedInstallation, installation_facts
 from orchestrator.layers.fencing.parse import parse_fencing_records
 from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.layer_driver_types import ExpectedStack
@@ -31,8 +32,7 @@ from orchestrator.node.records import parse_node_records
 from orchestrator.node.supervisor_lock import parse_supervisor_lock
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.witness.parse import witness_facts
-from states.model.discard_consent import RecoveryRecord
+from states.abilities.recovery.facts import RecoveryRecord
 from states.model.distributions import PACKAGES, parse_os_release
 from states.model.facts import NodeFacts, OperationClaimFact
 from states.model.fast_evolve import evolve
@@ -41,7 +41,8 @@ from states.model.state_enums import Node
 SCRIPT = "\n".join(
     (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_records.sh", "node/look_supervisor_lock.sh"),
-        read_scripts("installation/look.sh"),
+        read_scripts("abilities/installation/look.sh"),
+        all_arbiters.LOOK_SCRIPT,
         FIREWALL.look_script,
         DRBD_SCRIPT,
     )
@@ -68,9 +69,6 @@ def node_facts_from_sections(
     layers = drbd + (read_stack_layer_facts(sections, stack) if stack is not None else ())
     seen = [(one, (one.resource, read_resource_state(name, sections, one, read[one.resource]))) for one in expected]
     installed = installation_facts(sections, installation)
-    if installation is not None and (text := sections.get("installation")) is not None:
-        said = dict(line.partition(" ")[::2] for line in text.splitlines())
-        installed["witness"] = witness_facts(said, installation.config, name)
     lacks = installed["installation"].lacks if "installation" in installed else ()
     return NodeFacts(
         name,
@@ -86,20 +84,21 @@ def node_facts_from_sections(
         layers,
         tuple([side for one, side in seen if one.tie != name]),
         _parse_step_claims(sections.get("claims") or ""),
-        ties=tuple([side for one, side in seen if one.tie == name]),
+        tie_breakers=tuple([side for one, side in seen if one.tie == name]),
         off=tuple((sections.get("off") or "").split()),
-        froze=tuple(parse_seconds(word) / 100 for word in (sections.get("froze") or "").split()),
+        freeze_uptimes=tuple(parse_seconds(word) / 100 for word in (sections.get("froze") or "").split()),
         off_since=parse_seconds(sections.get("off-since") or "") / 100,
         **_parse_recovery_records(sections.get("recovery") or ""),
         **installed,
         fencing=parse_fencing_records(sections.get("fencing") or ""),
-        kept=parse_node_records(sections.get("kept")),
+        records=parse_node_records(sections.get("kept")),
         maintenance=(sections.get("maintenance") or "").strip(),
-        leased=_current_lease_holder(
+        lease_holder=_current_lease_holder(
             sections.get("lease") or "", head["boot_id"], parse_seconds(head.get("uptime", ""))
         ),
         lease_epoch=int(parse_seconds((sections.get("lease") or "").strip().partition(" ")[0])),
         sessions=count_smb_sessions(sections),
+        watcher_logged_in=bool((sections.get("watcher") or "").strip()),
         watcher=parse_supervisor_lock(sections.get("watcher") or ""),
         user=head.get("user", ""),
         next_version=head.get("next_version", ""),
@@ -161,4 +160,4 @@ def _parse_recovery_records(text: str) -> dict[str, Any]:
             found.append(RecoveryRecord.parse(resource, words))
         except ValueError:
             unread.append(resource)
-    return {"recoveries": tuple(found), "unread": tuple(unread)}
+    return {"recoveries": tuple(found), "unreadable_recoveries": tuple(unread)}

@@ -40,7 +40,7 @@ look_node() {
 
 look_claims() {
 	say claims
-	for claim in /var/lib/orchestrate/claims/*; do
+	for claim in "$CLAIMS_DIR"/*; do
 		[ -r "$claim/intent" ] || continue
 		printf 'claim %s ' "${claim##*/}"; first "$claim/intent" # STEP RESOURCE BOOT_ID PID
 		if [ -r "$claim/outcome" ]; then printf 'outcome '; first "$claim/outcome"; else
@@ -51,15 +51,15 @@ look_claims() {
 		fi
 	done
 	say recovery
-	for record in /var/lib/orchestrate/recovery/*; do
+	for record in "$RECOVERY_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -e "$record" ] && { printf '%s ' "${record##*/}"; first "$record" || printf 'unread\n'; } # it is there: that must not be lost
 	done
 	say lease
-	[ -r /var/lib/orchestrate/lease ] && first /var/lib/orchestrate/lease
+	[ -r $LEASE_FILE ] && first $LEASE_FILE
 	say maintenance
-	if [ -r /var/lib/orchestrate/maintenance ]; then first /var/lib/orchestrate/maintenance
-	elif [ -e /var/lib/orchestrate/taken-down ]; then printf 'down\n'; fi
+	if [ -r $MAINTENANCE_FILE ]; then first $MAINTENANCE_FILE
+	elif [ -e $TAKEN_DOWN_FILE ]; then printf 'down\n'; fi
 }
 
 above() { :; } # what stands on DRBD: written anew by the caller where there is a stack, for it knows what is wanted

@@ -4,14 +4,18 @@ unit_runs() { # UNIT: a process of it is there, as systemd's own bookkeeping has
 	for place in /sys/fs/cgroup/system.slice /sys/fs/cgroup/systemd/system.slice; do
 		[ -r "$place/$1.service/cgroup.procs" ] && read -r line <"$place/$1.service/cgroup.procs" && return 0
 	done
-	return 1
+	[ "$1" = corosync ] && corosync_runs
+}
+
+corosync_runs() { # it leaves its unit if only the root cgroup may run in real time (move_to_root_cgroup in corosync.conf(5))
+	{ read -r line </run/corosync.pid && read -r line <"/proc/$line/comm"; } 2>/dev/null && [ "$line" = corosync ]
 }
 
 look_managers() {
 	say managers
 	managers=''
 	if [ -d /run/systemd/system ]; then
-		for unit in pacemaker pacemaker_remote drbd-reactor linstor-satellite ganeti-noded pve-cluster; do
+		for unit in pacemaker pacemaker_remote drbd-reactor linstor-satellite ganeti-noded pve-cluster keepalived heartbeat; do
 			if unit_runs $unit; then manager runs $unit
 			elif [ -L /etc/systemd/system/multi-user.target.wants/$unit.service ]; then manager boots $unit; fi
 		done
@@ -21,15 +25,27 @@ look_managers() {
 			case $line in
 			*"(pacemakerd)"*) manager runs pacemaker ;;
 			*"(ganeti-noded)"*) manager runs ganeti-noded ;;
+			*"(keepalived)"*) manager runs keepalived ;;
+			*"(heartbeat)"*) manager runs heartbeat ;;
 			esac
 		done
 	fi
 	case $managers in *pacemaker*) look_pacemaker ;; esac
 	say paused
-	for record in /var/lib/orchestrate/paused/*; do [ ! -e "$record" ] || printf '%s\n' "${record##*/}"; done
+	for record in "$PAUSED_DIR"/*; do [ ! -e "$record" ] || printf '%s\n' "${record##*/}"; done
 	case $managers in *drbd-reactor*) look_reactor ;; esac
 	case $managers in *linstor*) look_linstor ;; esac
 	case $managers in *pve*) look_proxmox ;; esac
+	case $managers in *keepalived*) look_keepalived /etc/keepalived/*.conf /etc/keepalived/*/*.conf ;; esac
+	case $managers in *heartbeat*) say heartbeat; grep -soE '^[^#]+' /etc/ha.d/haresources | grep -oE 'drbddisk[^ ]*|/dev/drbd[^ :]*' ;; esac
+}
+
+look_keepalived() { # FILE...: the commands about DRBD in them, and in the scripts that they call at a change of state
+	say keepalived
+	# shellcheck disable=SC2013 # words are wanted
+	for file in "$@" $(grep -hsoE '^[^#!]*notify[^#!]*' "$@" | grep -oE '/[A-Za-z0-9_./+-]+'); do
+		[ ! -f "$file" ] || grep -oE '^[^#]+' "$file" 2>/dev/null # it may be a program
+	done | grep -vE '^[^a-z]*!.*notify' | grep -oiE 'drbd(adm|setup)[^;&|>)]*|mount [^;&|]*/dev/drbd[^ ]*'
 }
 
 manager() { # runs|boots UNIT

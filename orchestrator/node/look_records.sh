@@ -1,16 +1,16 @@
 # The records of services, of peers that run without their guards, and of the last drill and verify. After look.sh and look_managers.sh. Reads only.
 look_kept() { # $named: " RESOURCE:KIND:NAME ... ", the parts that cluster.toml names. Only the others are asked whether they run
 	say kept
-	[ ! -r /var/lib/orchestrate/drill/last ] || { printf 'drill '; first /var/lib/orchestrate/drill/last || echo; }
-	for record in /var/lib/orchestrate/verified/*; do
+	[ ! -r $DRILL_FILE ] || { printf 'drill '; first $DRILL_FILE || echo; }
+	for record in "$VERIFIED_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'verified %s ' "${record##*/}"; first "$record" || echo; }
 	done
-	for record in /var/lib/orchestrate/unguarded/*; do
+	for record in "$UNGUARDED_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'unguarded '; first "$record"; }
 	done
-	for record in /var/lib/orchestrate/started/*; do
+	for record in "$STARTED_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] || continue
 		printf 'started %s\n' "${record##*/}"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator
-from pathlib import Path
 
 import anyio
 from attrs import Factory, define, evolve
@@ -14,11 +13,12 @@ from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.advice.next_kernel import NextKernel
+from states.health.next_kernel import NextKernel
 
-SCRIPT = Path(__file__).with_name("look_next_kernel.sh").read_text("utf-8")
+SCRIPT = read_scripts("node/look_next_kernel.sh")
 
 
 async def fetch_next_kernels(remote: NodeScriptRunner, nodes: Iterable[str]) -> tuple[NextKernel, ...]:

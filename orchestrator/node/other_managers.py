@@ -58,6 +58,10 @@ class ConfiguredResource:
         by_disk = f"/dev/drbd/by-disk/{self.disk.removeprefix('/dev/')}"
         return f"/dev/drbd{self.minor}", f"/dev/drbd/by-res/{self.name}", f"/dev/drbd_{self.name}", by_disk
 
+    def is_device(self, path: str) -> bool:
+        """True for one of those names, or for a volume below it."""
+        return any(path == device or path.startswith(f"{device}/") for device in self.device_paths)
+
 
 Found = OtherManagerFact | None
 Reader = Callable[[OutputSections, ConfiguredResource], Found]
@@ -110,7 +114,7 @@ def _find_resource_in_pacemaker(sections: OutputSections, ours: ConfiguredResour
                 paused.add(inside[-1] if name == "maintenance" else "")
         elif inside and name == "drbd_resource" and ours.name in re.split(r"[\s,]+", value):
             has[inside[-1]] = tuple(inside)
-        elif inside and any(value == device or value.startswith(f"{device}/") for device in ours.device_paths):
+        elif inside and ours.is_device(value):
             uses[inside[-1]] = tuple(inside)
         opens -= set(inside[-1:]) if value.startswith("/dev/drbd") else set()
     if opens and not has and not uses and '"drbd_resource"' not in text:
@@ -174,6 +178,25 @@ def _find_resource_in_proxmox(sections: OutputSections, ours: ConfiguredResource
     return OtherManagerFact("Proxmox", ours.name, ours.name) if mine else None
 
 
+def _find_resource_in_keepalived(sections: OutputSections, ours: ConfiguredResource) -> Found:
+    """A keepalived that only follows DRBD's role with its address manages nothing."""
+    unsure = False
+    for line in (sections.get("keepalived") or "").splitlines():
+        tool, *words = re.findall(r"""[^\s"'`()]+""", line) or [""]
+        if tool == "mount" or "primary" in words:
+            if {ours.name, "all"} & set(words) or any(map(ours.is_device, words)):
+                return OtherManagerFact("keepalived", ours.name)
+            unsure = unsure or (tool != "mount" and "$" in line)
+    return OtherManagerFact("keepalived", ours.name, sure=False) if unsure else None
+
+
+def _find_resource_in_heartbeat(sections: OutputSections, ours: ConfiguredResource) -> Found:
+    """`drbddisk` without a name promotes all resources."""
+    words = (sections.get("heartbeat") or "").split()
+    mine = {"drbddisk", "drbddisk::all", f"drbddisk::{ours.name}"} & set(words) or any(map(ours.is_device, words))
+    return OtherManagerFact("Heartbeat", ours.name) if mine else None
+
+
 READERS: dict[str, Reader] = {
     "pacemaker": _find_resource_in_pacemaker,
     "pacemaker_remote": _find_resource_in_pacemaker,
@@ -181,5 +204,7 @@ READERS: dict[str, Reader] = {
     "linstor-satellite": _find_resource_in_linstor,
     "ganeti-noded": _find_resource_in_ganeti,
     "pve-cluster": _find_resource_in_proxmox,
+    "keepalived": _find_resource_in_keepalived,
+    "heartbeat": _find_resource_in_heartbeat,
 }
 """By systemd unit."""

@@ -11,10 +11,12 @@ import shlex
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import cache
+from html import escape
 
 from attrs import evolve, frozen
 
 from orchestrator.config import Config
+from orchestrator.config.without_secrets import url_queries
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import PACKAGE
 from orchestrator.text.redact import HIDDEN, redact_secrets
@@ -34,6 +36,8 @@ word."""
 SHOWN_SECTIONS = re.compile(rb"^==(?:step |fencing$).*?(?=^==(?!step )|\Z)", re.MULTILINE | re.DOTALL)
 """Parts of a look or of a batch of steps that people are shown: what a step's tool said, and what a fence agent did."""
 
+QUOTING = r"""['"\\]+"""
+
 AUTHKEY = re.compile(r"\bwrite_authkey [\w+/=]{8,}")
 """The key of the cluster on its way to a node. It stands in no cluster.toml."""
 
@@ -45,15 +49,27 @@ def _all_shell_script_text() -> str:
     return "".join(path.read_text("utf-8") for path in PACKAGE.rglob("*.sh"))
 
 
+@cache
+def _patterns_in_scripts(texts: tuple[str, ...]) -> tuple[re.Pattern[str], ...]:
+    """Each text as a script has it, however often it was quoted."""
+    return tuple(
+        re.compile(QUOTING.join(map(re.escape, re.split(QUOTING, one))))
+        for one in texts
+        if one not in _all_shell_script_text()
+    )
+
+
 @frozen(repr=False)
 class SecretRedactor:
-    """The secrets of a cluster.toml, the longest first."""
+    """The secrets of a cluster.toml, the longest first. `private`: further texts that no list of processes may show."""
 
     known: tuple[str, ...] = ()
+    private: tuple[str, ...] = ()
 
     @classmethod
     def from_config(cls, config: Config) -> SecretRedactor:
-        """Shared secrets, whatever a fence agent is given for a password, and the URLs of [supervise.alerts]."""
+        """Shared secrets, whatever a fence agent is given for a password, the queries of checks, and the URLs of
+        [supervise.alerts]."""
         fences = [
             one.options
             for node in config.node.values()
@@ -61,16 +77,26 @@ class SecretRedactor:
             for one in node.fence.configured_devices.values()
         ]
         found = {section.shared_secret for section in config.resource.values()}
-        found |= {
-            value
+        passwords = {
+            (name, value)
             for options in fences
             for name, value in options.items()
             if re.search("pass|secret|key|token|community", name)
         }
+        # with its name, a password is found even if it is short, or a word of our scripts
+        private = {f'shared-secret "{one}"' for one in found if one}
+        private |= {
+            text for name, one in passwords for text in (f"{name}={one}", f'{name}="{escape(one, quote=False)}"')
+        }
+        private |= {line for one in config.service.values() for line in (*one.check.commands, *one.trials)}
+        found |= {value for _, value in passwords} | set(url_queries(config))
         alerts = config.supervise.alerts
         found |= {alerts.webhook, alerts.heartbeat, *alerts.apprise}
         found |= {shlex.quote(one) for one in found}
-        return cls(tuple(sorted((one for one in found if len(one) >= MIN_SECRET_CHARACTERS), key=len, reverse=True)))
+        return cls(
+            tuple(sorted((one for one in found if len(one) >= MIN_SECRET_CHARACTERS), key=len, reverse=True)),
+            tuple(sorted(private)),
+        )
 
     def redact_text(self, text: str) -> str:
         """The text without any of them, nor what is a secret by its looks."""
@@ -83,7 +109,7 @@ class SecretRedactor:
         to its stdin."""
         script = command.argv[2] if len(command.argv) > 2 else ""
         told = (
-            any(one in script and one not in _all_shell_script_text() for one in self.known)
+            any(one.search(script) for one in _patterns_in_scripts((*self.known, *self.private)))
             or AUTHKEY.search(script) is not None
         )
         return command.with_script_on_stdin() if told else command

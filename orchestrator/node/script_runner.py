@@ -12,25 +12,24 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Protocol
 
-from anyio import to_thread
 from attrs import field, frozen
 
+from orchestrator.abilities.growth.steps import sized_devices_variable
+from orchestrator.abilities.installation.parse import ExpectedInstallation
+from orchestrator.abilities.installation.steps import store_upload_command
 from orchestrator.config import Config
 from orchestrator.config.sections import service_records_from_config
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
-from orchestrator.drbd.room import room_scripts, sized_devices_variable
-from orchestrator.drbd.upgrade import upgrade_scripts
+from orchestrator.drbd.step_call import OutgoingStep
 from orchestrator.errors import StepFailedError
-from orchestrator.installation.archive import pack
-from orchestrator.installation.parse import ExpectedInstallation
-from orchestrator.installation.steps import store_upload_command, upload_command
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import (
     MODERN_PROFILE,
     SERVICE_PROFILE,
     expected_stack,
+    layer_step_scripts,
     profile_of,
     stack_probe_shell_text,
 )
@@ -38,6 +37,7 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node import boot_facts_parser as boot_probe
 from orchestrator.node import look
 from orchestrator.node.client_access import client_endpoints, mounts_served_by_samba
+from orchestrator.node.disk_progress import devices_of_resource, devices_of_step, run_while_disks_work
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
     LeaseHeldByOther,
@@ -48,8 +48,8 @@ from orchestrator.node.lease import (
     parse_unwritable_lease_disk,
     parse_user_denied_lease,
 )
+from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
-from orchestrator.node.steps import step_shell_command
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
@@ -64,16 +64,17 @@ from orchestrator.transport import (
     Transport,
     TransportFailure,
 )
-from orchestrator.witness import steps as witness
-from states.advice.boot_facts import BootFacts
+from states.health.boot_facts import BootFacts
 from states.model.facts import NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Step
-from states.model.state_enums import Node
-from states.model.step_kinds import Action
+from states.model.per_volume_facts import map_volumes
+from states.model.resource_on_node import ResourceOnNode
+from states.model.state_enums import DiskContents, Node
+from states.model.step_definition import WorksOn
 
 LOOK_TIMEOUT_SECONDS = 60.0
-"""Seconds a look may take on the node. Reading a whole blank disk (skip_initial_sync) is given ten times that."""
+"""Seconds a look may take on the node."""
 
 BOOT_LOOK_TIMEOUT_SECONDS = 240.0
 """Seconds that a look at the boot may take. It asks systemd and LVM, which are slow on a busy node."""
@@ -222,13 +223,17 @@ class NodeScriptRunner:
         return f"{above}{peer_id}{tie_breaker}{drbd.external_metadata_variable(self.config, node)}{shlex.join(words)}"
 
     async def look_at_node(self, node: str, zeros: bool = False) -> NodeReply:
-        """Look, and change nothing."""
-        return await self._run_script_and_parse(
-            node,
-            f"{self._look_script}\n{self._cached_look_command(node, zeros)}",
-            CommandEffect.READ,
-            self._look_timeout_seconds(zeros),
+        """Look, and change nothing. `zeros`: for a forecast, expect that a disk with blank samples is all zeros. Only a
+        run that is to skip the first copy reads that disk to its end."""
+        script = f"{self._look_script}\n{self._cached_look_command(node, zeros=False)}"
+        reply = await self._run_script_and_parse(node, script, CommandEffect.READ, LOOK_TIMEOUT_SECONDS)
+        skipping = self._resources_without_first_copy(node) if zeros else ()
+        if not skipping:
+            return reply
+        sides = tuple(
+            (name, map_volumes(side, _expect_zeros) if name in skipping else side) for name, side in reply.facts.sides
         )
+        return evolve(reply, facts=evolve(reply.facts, sides=sides))
 
     async def fetch_boot_facts(self, node: str) -> BootFacts:
         """What a boot of this node starts; changes nothing. Unread where it does not answer."""
@@ -265,7 +270,7 @@ class NodeScriptRunner:
         """Only the counters, for a resync that is watched: no fork on an 8.x node. Unseen leaves the facts as they
         are."""
         script = f"{look.SCRIPT}\n{shlex.join(('glance', *self.config.resource))}"
-        outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), CommandEffect.READ, 20.0))
+        outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), limit=20.0, may_repeat=True))
         if not isinstance(outcome, CommandExited):
             return facts
         return refresh_resync_counters(
@@ -280,7 +285,7 @@ class NodeScriptRunner:
         look_call = self._cached_look_command(node, zeros, contents=zeros or contents)
         lines = [self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over)), "tidy=yes", look_call]
         return await self._run_script_and_parse(
-            node, "\n".join(lines), CommandEffect.IDEMPOTENT, self._look_timeout_seconds(zeros)
+            node, "\n".join(lines), CommandEffect.IDEMPOTENT, LOOK_TIMEOUT_SECONDS, self._disks_read_whole(node, zeros)
         )
 
     async def try_take_lease(self, node: str, holder: str, over: str) -> NodeReply:
@@ -326,54 +331,46 @@ class NodeScriptRunner:
         places = drbd.tie_breaker_shell_variables(self.config, node) + drbd.external_metadata_variable(
             self.config, node
         )
-        # the last service was taken out
-        dropped = not self.config.service and any(step.do is Action.RETIRE for step, _ in steps)
+        calls = [CALLS[step.kind] for step, _ in steps]
+        dropped = not self.config.service and any(call.stops_service for call in calls)
         more = (*SERVICE_PROFILE.look_scripts, *SERVICE_PROFILE.act_scripts) if dropped else ()
-        installs = any(step.do.kind.installs for step, _ in steps)
-        for step, _ in steps if installs else ():
-            try:
-                await self._upload_files(step, sender)
+        for step, _ in steps:
+            try:  # the step itself says what is wrong with an upload that has failed
+                if (archive := CALLS[step.kind].archive) is not None:
+                    await self.transport.run(store_upload_command(node, await archive(OutgoingStep(step, sender))))
             except StepFailedError as error:
                 seen = await self.look_after_steps(node, holder, connected=False)
                 return evolve(seen, results=(StepResult(step.key, 1, seen.began, seen.began, str(error)),))
+        of_layers = dict.fromkeys(path for step, _ in steps for path in layer_step_scripts(step, self.config))
         lines = [
             *map(strip_shell_comments, more),
             self._script,
-            *([read_scripts("installation/steps.sh")] if installs else []),
-            *([witness.witness_step_script()] if any(step.do in witness.ACTIONS for step, _ in steps) else []),
-            *room_scripts(step for step, _ in steps),
-            *upgrade_scripts(step for step, _ in steps),
+            *(strip_shell_comments(read_scripts(path)) for path in of_layers),
+            *map(read_scripts, dict.fromkeys(path for call in calls for path in call.scripts)),
             f"{places}which_generation",
             shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-")),
         ]
-        connected = any(step.do is Action.CONNECT for step, _ in steps)
+        connected = any(step.kind.connects for step, _ in steps)
         lines.append("" if connected else "brief=yes")
         lines += [
             f"{'act_next' if step.follows else 'act'} {shlex.join((step.key, holder, str(epoch)))} "
             f"{step_shell_command(step, sender, op)}"
             for step, op in steps
         ]
-        lines.append(self._cached_look_command(node, connected, contents=False) if look is None else "")
+        zeros = connected and not self._was_read_as_zeros(sender.facts.node(node))
+        lines.append(self._cached_look_command(node, zeros, contents=False) if look is None else "")
         lines.append(shlex.join(("lease_wanted", holder)))  # who asked meanwhile goes before the next step
-        destructive = any(step.destructive for step, _ in steps)
-        limit = (
-            sum(drbd.step_timeout_seconds(step) + self._fence_agent_wait_seconds(step) for step, _ in steps)
-            + LOOK_TIMEOUT_SECONDS
-        )
-        answer = await self._run_script_and_parse(
-            node, "\n".join(lines), CommandEffect.DESTRUCTIVE if destructive else CommandEffect.IDEMPOTENT, limit
-        )
+        answer = await self._run_step_script(node, "\n".join(lines), [step for step, _ in steps], zeros)
         if look is None or answer.epoch is None or answer.held is not None:
             return answer
         return evolve(await look(node, answer.results, connected=connected), results=answer.results)
 
-    async def _upload_files(self, step: Step, sender: StepContext) -> None:
-        """The step says what is wrong with an upload that has failed. Raises StepFailedError."""
-        upload = await to_thread.run_sync(upload_command, step, self.config)
-        if files := await witness.files_for_step(step, sender):
-            upload = store_upload_command(step.node, pack(files))
-        if upload is not None:
-            await self.transport.run(upload)
+    async def _run_step_script(self, node: str, script: str, steps: list[Step], zeros: bool) -> NodeReply:
+        effect = CommandEffect.DESTRUCTIVE if any(step.destructive for step in steps) else CommandEffect.IDEMPOTENT
+        limit = sum(step_timeout_seconds(step, self.config) for step in steps)
+        devices = {one for step in steps for one in devices_of_step(self.config, step)}
+        working = tuple(sorted({*devices, *self._disks_read_whole(node, zeros)}))
+        return await self._run_script_and_parse(node, script, effect, limit + LOOK_TIMEOUT_SECONDS, working)
 
     async def look_after_steps(self, node: str, holder: str, *, connected: bool) -> NodeReply:
         """Renew the lease and look as `run_steps` does after its steps. `connected`: a connection was among them."""
@@ -383,28 +380,40 @@ class NodeScriptRunner:
             "" if connected else "brief=yes",
         ]
         lines.append(self._cached_look_command(node, connected, contents=False))
-        return await self._run_script_and_parse(node, "\n".join(lines), CommandEffect.IDEMPOTENT, LOOK_TIMEOUT_SECONDS)
-
-    def _fence_agent_wait_seconds(self, step: Step) -> float:
-        """Seconds that a step may wait for fence agents."""
-        return (
-            self.config.fence_timeout_seconds(step.says)
-            if step.do in (Action.FENCE_PEER, Action.POWER_CYCLE, Action.ASK_POWER)
-            else 0.0
+        return await self._run_script_and_parse(
+            node,
+            "\n".join(lines),
+            CommandEffect.IDEMPOTENT,
+            LOOK_TIMEOUT_SECONDS,
+            self._disks_read_whole(node, connected),
         )
 
-    def _look_timeout_seconds(self, zeros: bool) -> float:
-        return (
-            LOOK_TIMEOUT_SECONDS * 10
-            if zeros and any(one.skip_initial_sync for one in self.config.resource.values())
-            else LOOK_TIMEOUT_SECONDS
-        )
+    def _resources_without_first_copy(self, node: str) -> tuple[str, ...]:
+        skipping = (name for name, one in self.config.resource.items() if one.skip_initial_sync)
+        return tuple(skipping) if node in self.config.storage_nodes else ()
 
-    async def _run_script_and_parse(self, node: str, script: str, effect: CommandEffect, limit: float) -> NodeReply:
-        outcome = await self.transport.run(Command(node, ("sh", "-c", script), effect, limit))
+    def _disks_read_whole(self, node: str, zeros: bool) -> tuple[str, ...]:
+        names = self._resources_without_first_copy(node) if zeros else ()
+        return tuple(one for name in names for one in devices_of_resource(self.config, name, node, WorksOn.DISK))
+
+    def _was_read_as_zeros(self, node: NodeFacts) -> bool:
+        """To read a large disk a second time would take hours."""
+        sides = map(node.side, self._resources_without_first_copy(node.name))
+        return all(one.volume.contents is DiskContents.ZEROS for side in sides for one in side.each)
+
+    async def _run_script_and_parse(
+        self, node: str, script: str, effect: CommandEffect, limit: float, working: tuple[str, ...] = ()
+    ) -> NodeReply:
+        outcome = await run_while_disks_work(
+            self.transport, Command(node, ("sh", "-c", script), effect, limit), working
+        )
         return parse_node_reply(
             node, outcome, self.expected_resources(node), self._clock(), self._stacks[node], self._installations[node]
         )
+
+
+def _expect_zeros(side: ResourceOnNode) -> ResourceOnNode:
+    return side.changed(contents=DiskContents.ZEROS) if side.volume.contents is DiskContents.BLANK else side
 
 
 def _probe_and_action_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -415,6 +424,7 @@ def _probe_and_action_scripts(config: Config) -> tuple[tuple[str, ...], tuple[st
     return (look.SCRIPT, *profile.look_scripts), (ACT_SCRIPT, *profile.act_scripts)
 
 
+TIMED_OUT_CODES = (124, 137)
 FAILURES_OF_RUNNING_NODE = frozenset(
     {TransportFailure.HOST_KEY, TransportFailure.AUTHENTICATION, TransportFailure.NO_SESSION}
 )
@@ -442,7 +452,7 @@ def parse_node_reply(
     else:
         facts = look.node_facts_from_sections(node, sections, expected, at, stack, installation)
         if not facts.reachable:
-            facts = evolve(facts, why=_explain_incomplete_reply(outcome))
+            facts = evolve(facts, why=_explain_incomplete_reply(outcome), look_hangs=outcome.code in TIMED_OUT_CODES)
     results = _parse_step_results(text)
     if isinstance(outcome, CommandExited) and outcome.span is not None and facts.reachable:
         facts = evolve(facts, uptime=outcome.span[0], ended=outcome.span[1])
@@ -463,7 +473,7 @@ def parse_node_reply(
 
 
 def _explain_incomplete_reply(outcome: CommandExited) -> str:
-    if outcome.code in (124, 137):
+    if outcome.code in TIMED_OUT_CODES:
         return "it answers, but a look did not end in time: something hangs there"
     words = decode_and_sanitize(outcome.stderr).strip().splitlines()
     if words and "sudo: " in words[-1]:

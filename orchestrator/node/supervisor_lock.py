@@ -5,12 +5,12 @@ The lock itself is taken by the follower (`watching` in follow/follow.sh), and e
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS, SupervisorIdentity
 
-SCRIPT = Path(__file__).with_name("look_supervisor_lock.sh").read_text("utf-8")
+SCRIPT = read_scripts("node/look_supervisor_lock.sh")
 
 
 def parse_supervisor_lock(text: str) -> SupervisorIdentity | None:
@@ -26,10 +26,10 @@ def parse_supervisor_lock(text: str) -> SupervisorIdentity | None:
 
 RENEW_SECONDS = 2.5
 """Between two signs of life, so that two of them may be lost before the lock runs out."""
-RENEW_SCRIPT = """\
-read -r holder _ </run/orchestrate/watching && [ "$holder" = "$1" ] || exit 75
+RENEW_SCRIPT = f"""\
+read -r holder _ <{RECORD_PATHS["WATCHING_FILE"]} && [ "$holder" = "$1" ] || exit 75
 read -r uptime _ </proc/uptime
-printf '%s %s %s\\n' "$1" "${uptime%.*}" "$2" 1<>/run/orchestrate/watching.alive"""
+printf '%s %s %s\\n' "$1" "${{uptime%.*}}" "$2" 1<>{RECORD_PATHS["WATCHING_FILE"]}.alive"""
 """Arguments: HOLDER DIGEST. The file is overwritten and not emptied, so that a reader always finds a line."""
 
 

@@ -21,15 +21,18 @@ REPORT_COMMANDS = (
     "cat /proc/mounts",
     "cat /proc/meminfo",
     "ip address; ip route; ip rule",
-    "systemctl --no-pager --failed",
+    "systemctl --no-pager list-units --failed",
     "corosync-quorumtool -s || cman_tool status",
     "dlm_tool ls",
-    "ls -lR /var/lib/orchestrate",
+    "ls -lR /var/lib/orchestrate /run/orchestrate",
+    "find /run/orchestrate -type f -size -9k -exec grep -HI '' {} +",
+    "grep -H '' /sys/class/watchdog/*/identity /sys/class/watchdog/*/state /sys/class/watchdog/*/timeout",
+    *(f"journalctl --no-pager -q -o short-iso -u 'orchestrate-{units}' -n {LOG_LINES}" for units in ("node*", "[!n]*")),
     f"dmesg | tail -n {LOG_LINES}",
     f"journalctl --no-pager -q -o short-iso -p warning -n {LOG_LINES} || tail -n {LOG_LINES} /var/log/messages",
 )
 """`$@`: the cluster's resources. No command reads a DRBD device or its file system, as `df` or `lvs` would, because
-that hangs while DRBD is frozen."""
+that hangs while DRBD is frozen. The supervisor's log is read by itself, so that it does not push out the guard's."""
 
 
 async def read_system_report(transport: Transport, node: str, resources: tuple[str, ...]) -> tuple[str, str]:

@@ -21,37 +21,46 @@ from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
-from states.advice.finding import Finding, FindingSeverity
-from states.advice.quorum_messages import describe_tie_breaker_links, quorum_warnings
-from states.advice.service_status import TAKE_OVER_TEXTS, UNSUPERVISED_TAKE_OVER_TEXTS, lost_node_fencing_method
-from states.advice.serving_summary import ServingState, summarize_serving, why_unreachable
-from states.advice.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
+from states.abilities.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
+from states.abilities.drill.facts import DrillResult
+from states.abilities.drill.last import last_drill
+from states.abilities.installation.leadership import supervisor_status_of_nodes
+from states.abilities.rehearsal.problems import rehearsal_problems
+from states.abilities.symptoms.problems import next_step_with_symptoms
+from states.arbiters.by_hand import BY_HAND, NO_ARBITER
+from states.arbiters.quorum.messages import describe_tie_breaker_links, quorum_warnings
+from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.formatting import describe_awaited_event
+from states.health.alarms import is_lowest_faulty_layer
+from states.health.assessment import Assessment
+from states.health.problem_kinds import UNGUARDED
+from states.health.serving_summary import ServingState, why_unreachable
+from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
-from states.machines.quorum import tie_breaker_is_primary
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import crash_overcount_note
-from states.model.drill import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
-from states.model.goal import RunLedger, WantedResource
+from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume
+from states.model.problem import Problem, Severity
 from states.model.profiles import LayerStack
 from states.model.remedy import Advice
-from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
-from states.model.state_enums import Direction, Layer
+from states.model.state_enums import Direction, Layer, Role
 from states.model.supervisor_status import SupervisorStatus
-from states.planning.drift_remarks import STANDING_KINDS, DriftKind, all_drift_remarks, why_takeover_is_disabled
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import refuse_node_in_maintenance
-from states.watch.alarms import is_lowest_faulty_layer
-from states.watch.drill_plan import last_drill
-from states.watch.leadership import supervisor_status_of_nodes
-from states.watch.state_colours import GOOD, HARMLESS_CAUSES, HealthColour, health_colour_of_state
+from states.watch.state_colours import (
+    GOOD,
+    HARMLESS_CAUSES,
+    HealthColour,
+    connection_state_label,
+    health_colour_of_state,
+)
 
 STYLES = {HealthColour.WELL: "green", HealthColour.BAD: "bold red", HealthColour.BETWEEN: "yellow"}
 
@@ -63,6 +72,7 @@ def make_console(stream: TextIO, kind: type[Console] = Console) -> Console:
         width=None if stream.isatty() else 200,
         highlight=False,
         markup=False,
+        emoji=False,
         soft_wrap=not stream.isatty(),
     )
 
@@ -93,9 +103,12 @@ PROXY_FAILURE = re.compile(r"""proxy command (?:'.*?'|".*?") ended with \d+: (.+
 # -- status ------------------------------------------------------------------------------------------------------------
 
 
-def print_status_and_next_step(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False) -> None:
-    """What was seen, and the next step."""
+def print_status_and_next_step(
+    config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False, between: Iterable[str] = ()
+) -> None:
+    """What was seen, the lines of `between`, and the next step."""
     print_cluster_state(config, facts, stream, why=why)
+    stream.writelines(f"{line}\n" for line in between)
     print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
 
 
@@ -112,12 +125,12 @@ def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, 
     out = make_console(stream)
     goal = config.build_goal(Direction.UP)
     stack = None if goal.stack is None else stack_with_services_placed(goal, facts)
-    answer = summarize_serving(goal, facts)
+    answer = Assessment(goal, facts).serving
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
     out.print(_resource_status_table(config, facts, roomy=out.width >= WIDE_TERMINAL_COLUMNS))
     if stack is not None:
         out.print(_layer_status_table(stack, facts))
-        print_wrapped(out, *_fencing_summary_and_style(config, facts))
+        print_wrapped(out, *_fencing_summary_and_style(config, goal, facts))
     watching = supervisor_status(config, facts)
     if watching.watched is not None:
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
@@ -127,32 +140,37 @@ def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, 
         print_wrapped(out, f"Last drill, {when:%Y-%m-%d %H:%M}: {drill.summary}.", style)
     for name in config.resource:
         _print_resource_problems(config, facts, name, out, why=why)
-    for remark in all_drift_remarks(goal, facts):
+    for problem in rehearsal_problems(facts):
+        # the forecast names what a standby lacks
+        if any(side.role is Role.PRIMARY for _, side in facts.node(problem.about).sides):
+            print_wrapped(out, f"{problem.what}: {problem.evidence}", "yellow")
+    for remark in drift_problems(goal, facts):
         # `up` does not do that, so it is not the next step
         until = f"; {remark.advice}" if remark.kind in STANDING_KINDS else ""
-        print_wrapped(out, f"{remark.words}{until}", "bold red" if remark.kind is DriftKind.GUARD else "yellow")
+        print_wrapped(out, f"{remark.evidence}{until}", "bold red" if remark.kind is UNGUARDED else "yellow")
     for node in facts.nodes if stack is not None else ():
         for fencing in node.fencing:
-            print_wrapped(out, _pending_fence_message(node, fencing), "bold red")
-    silent = {Layer.DOWN, *([Layer.UNKNOWN] if config.service else [])}  # the disk of a Secondary cannot be read
+            print_wrapped(out, _pending_fence_message(goal, node, fencing), "bold red")
     for node in facts.nodes:
-        above = (
-            set()
-            if why or stack is None
-            else {
-                placed.name
-                for placed in stack.layers
-                if node.reachable
-                and (
-                    effective_layer_fact(stack, facts, placed, node.name).state is Layer.UP
-                    or (
-                        node.layer(placed.name).state in silent
-                        and not is_lowest_faulty_layer(goal, stack, facts, placed, node)
-                    )
-                )
-            }
-        )
-        _print_node_problems(node, above, out, why=why)
+        _print_node_problems(node, set() if why else _layers_without_own_fault(goal, facts, node), out, why=why)
+
+
+def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) -> set[str]:
+    """Those that are down only because a lower one is, and those that `up` leaves alone in a pair that was made by
+    hand. `check` reports the latter."""
+    stack = stack_with_services_placed(goal, facts)
+    # the disk of a Secondary cannot be read
+    silent = {Layer.DOWN, *([Layer.UNKNOWN] if stack.profile.fails_over else [])}
+    return {
+        placed.name
+        for placed in stack.layers
+        if effective_layer_fact(stack, facts, placed, node.name).state is Layer.UP
+        or (node.layer(placed.name).state in silent and not is_lowest_faulty_layer(goal, stack, facts, placed, node))
+    } | {
+        name
+        for name in ("boot", "port")
+        if node.layer(name).state is Layer.DOWN and all(name not in one.layers for one in goal.resources)
+    }
 
 
 def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) -> Table:
@@ -169,7 +187,7 @@ def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) 
         for number, node in enumerate(wanted.nodes):
             side = facts.node(node).side(name)
             links = [side.towards([peer]) for peer in wanted.nodes if peer != node]
-            link = ", ".join(dict.fromkeys(map(_connection_state_label, links)))
+            link = ", ".join(dict.fromkeys(map(connection_state_label, links)))
             table.add_row(
                 name if number == 0 else "",
                 Text(state.value, colour_of_state(state)) if number == 0 else "",
@@ -183,12 +201,6 @@ def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) 
             role = "Primary" if tie_breaker_is_primary(facts, wanted) else "tie-breaker"
             table.add_row("", "", wanted.tie_breaker, role, "none", describe_tie_breaker_links(facts, wanted), "-")
     return table
-
-
-def _connection_state_label(side: ResourceOnNode) -> str:
-    return (
-        side.replication.value if side.connected and side.replication.value != "Established" else side.connection.value
-    )
 
 
 def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out: Console, *, why: bool) -> None:
@@ -260,7 +272,10 @@ def _layer_status_table(stack: LayerStack, facts: ClusterFacts) -> Table:
     return table
 
 
-FENCED_BY = {"agent": "by agent", "manual": "by hand", "quorum": "by DRBD's quorum", "witness": "by the witness"}
+FENCING_OF_TWO_PRIMARIES = {
+    NO_ARBITER: "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
+    BY_HAND: "Fencing: by hand. If the nodes lose contact, both stop until you have switched one off and confirmed that.",
+}
 
 
 def supervisor_status(config: Config, facts: ClusterFacts) -> SupervisorStatus:
@@ -268,43 +283,30 @@ def supervisor_status(config: Config, facts: ClusterFacts) -> SupervisorStatus:
     return supervisor_status_of_nodes(facts, config_digest(config))
 
 
-def _fencing_summary_and_style(config: Config, facts: ClusterFacts) -> tuple[str, str]:
+def _fencing_summary_and_style(config: Config, goal: Goal, facts: ClusterFacts) -> tuple[str, str]:
     """How lost nodes are dealt with, and the style of that. It is said every time, so that nobody relies on fencing
     that is not there."""
-    how = lost_node_fencing_method(config.build_goal(Direction.UP)) if config.service else config.fencing_mode
-    words = (
-        TAKE_OVER_TEXTS
-        if config.service
-        else {
-            "agent": "Fencing: by agent.",
-            "none": "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
-            "manual": (
-                "Fencing: by hand. If the nodes lose contact, both stop until you have switched one off and confirmed "
-                "that."
-            ),
-        }
-    )[how]
-    watching = supervisor_status(config, facts)
-    unwatched = bool(config.service) and how != "manual" and (not watching.watched or watching.same_file is False)
-    if unwatched:
-        words = UNSUPERVISED_TAKE_OVER_TEXTS[how]
-    if not all(facts.node(name).reachable for name in config.storage_nodes) and how != "none":
-        words = f"Fencing: {FENCED_BY[how]}."  # what to do now is the next step
-    forecast = loss_of_serving_node(config, facts)
-    if forecast is not None:
+    arbiter, watching = goal.arbiter, supervisor_status(config, facts)
+    unwatched = bool(config.service) and arbiter.is_automatic and (not watching.watched or watching.same_file is False)
+    words = f"Fencing: {arbiter.words.by}."  # enough while a node is lost, because the next step says what to do
+    whole = all(facts.node(name).reachable for name in config.storage_nodes)
+    if (forecast := loss_of_serving_node(config, facts)) is not None:
         words, unwatched = forecast.sentence, forecast.needs_person
-    words = why_takeover_is_disabled(config.build_goal(Direction.UP), facts) or words
+    elif config.service and whole:
+        words = arbiter.words.take_over_unsupervised if unwatched else arbiter.words.take_over
+    elif not config.service and (whole or arbiter is NO_ARBITER):
+        words = FENCING_OF_TWO_PRIMARIES.get(arbiter, words)
+    words = why_takeover_is_disabled(goal, facts) or words
     if facts.nodes_known_off:
         words += (
-            f" {'Shut out' if how == 'witness' else 'Known to be off'}: {', '.join(sorted(facts.nodes_known_off))}."
+            f" {'Shut out' if arbiter.shuts_out else 'Known to be off'}: {', '.join(sorted(facts.nodes_known_off))}."
         )
-    return words, "" if how in ("agent", "quorum", "witness") and not unwatched else "bold yellow"
+    return words, "" if arbiter.is_automatic and not unwatched else "bold yellow"
 
 
-def _pending_fence_message(node: NodeFacts, fencing: PendingFenceFact) -> str:
-    why = f": {fencing.said}" if fencing.said else ""
-    until = f"for {fencing.victim} or the witness" if node.witness.guard else f"until {fencing.victim} is off"
-    return f"{node.name} waits {until}, {_format_since_time(node, fencing.since)}{why}"
+def _pending_fence_message(goal: Goal, node: NodeFacts, fencing: PendingFenceFact) -> str:
+    waits = goal.arbiter.words.waits.format(node=node.name, peer=fencing.victim)
+    return f"{waits}, {_format_since_time(node, fencing.since)}{f': {fencing.said}' if fencing.said else ''}"
 
 
 def _format_since_time(node: NodeFacts, uptime: float) -> str:
@@ -313,8 +315,8 @@ def _format_since_time(node: NodeFacts, uptime: float) -> str:
     return f"since {dt.datetime.now(dt.UTC) - dt.timedelta(seconds=seconds):%H:%M:%S} UTC ({seconds:.0f} s)"
 
 
-def _print_node_problems(node: NodeFacts, above: set[str], out: Console, *, why: bool) -> None:
-    """What is wrong with one node. `above`: layers that are down only because a lower one is: the table shows them."""
+def _print_node_problems(node: NodeFacts, skipped: set[str], out: Console, *, why: bool) -> None:
+    """What is wrong with one node. `skipped`: layers that get no line."""
     if not node.reachable:
         reason = why_unreachable(node) if why else PROXY_FAILURE.sub(r"the proxy says: \1", why_unreachable(node))
         print_wrapped(out, f"{node.name} cannot be reached: {one_sentence_per_line(reason, INDENT)}", "bold red")
@@ -323,7 +325,7 @@ def _print_node_problems(node: NodeFacts, above: set[str], out: Console, *, why:
     if kept is not None:
         print_wrapped(out, f"{kept[0]}, so the supervisor repairs nothing there\n    {kept[1]}", "yellow")
     for fact in node.layers:
-        if fact.state is not Layer.UP and fact.name not in above:
+        if fact.state is not Layer.UP and fact.name not in skipped:
             when = "" if fact.since is None else f" {_format_since_time(node, fact.since)}"
             print_wrapped(out, f"{node.name}: {fact.name} is {fact.state.value}{when}: {fact.detail}", "yellow")
     if node.unwatched:
@@ -340,10 +342,12 @@ def _print_node_problems(node: NodeFacts, above: set[str], out: Console, *, why:
 
 # -- check -------------------------------------------------------------------------------------------------------------
 
-WEIGHTS = {FindingSeverity.DANGER: "bold red", FindingSeverity.PROBLEM: "yellow", FindingSeverity.NOTE: ""}
+SEVERITY_STYLES = {Severity.CRITICAL: "bold red", Severity.WARNING: "yellow", Severity.NOTICE: ""}
 
 
-def print_supervisor_and_next_step(config: Config, facts: ClusterFacts, stream: TextIO) -> None:
+def print_supervisor_and_next_step(
+    config: Config, facts: ClusterFacts, stream: TextIO, found: tuple[Problem, ...] = ()
+) -> None:
     """The end of `check`: what each fault would do, whether a supervisor watches, and the next step that `status`
     gives."""
     if (table := what_if_table(config, facts)) is not None:
@@ -351,16 +355,16 @@ def print_supervisor_and_next_step(config: Config, facts: ClusterFacts, stream: 
     watching = supervisor_status(config, facts)
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
-    print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
+    print_next_step(next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found), stream)
 
 
-def print_findings(found: tuple[Finding, ...], stream: TextIO) -> None:
+def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
     """Three lines each: what, what was seen, what to do."""
     out = make_console(stream)
     if not found:
         out.print("nothing found", style="green")
     for one in found:
-        print_wrapped(out, f"{one.weight.value}: {one.where}: {one.what}", WEIGHTS[one.weight])
+        print_wrapped(out, f"{one.severity.weight}: {one.where}: {one.what}", SEVERITY_STYLES[one.severity])
         print_wrapped(out, f"    seen: {one.evidence}")
         print_wrapped(out, f"    do:   {one_sentence_per_line(one.remedy, ' ' * 10)}")
 
@@ -408,12 +412,25 @@ def print_journal(records: Iterable[Record], unfinished: tuple[UnfinishedStep, .
         out.print(f"outcome not known: {intent.key} ({intent.op}) on {intent.node}", style="bold yellow")
 
 
+JOURNAL_LINES = {
+    "run": "run {run}: {goal}",
+    "intent": "  intent   {key} ({effect}): {because}",
+    "known": "  known    {resource} on {node}: {identifiers}",
+    "end": "end {run}: {said}",
+    "consent": "agreed {resource}: {victim} loses its changes (token {token}), says {by}",
+    "fence": "fence {node}: switched off from {told[0]}, typed by {by}",
+    "fence-ack": "fence-ack {node}: it has no power, says {by}",
+    "reported": "report of {resource}: {place}",
+    "repairing": "  repairs  {resource}: blocks of {node} that differ are saved, then overwritten",
+    "kept": "  kept     {resource}: blocks of {node} in {place}",
+}
+"""By the kind of record, for those that need no more than their fields."""
+
+
 def _format_journal_record(record: Record) -> str:
     match record["kind"]:
-        case "run":
-            return f"run {record['run']}: {record['goal']}"
-        case "intent":
-            return f"  intent   {record['key']} ({record['effect']}): {record['because']}"
+        case kind if kind in JOURNAL_LINES:
+            return JOURNAL_LINES[kind].format_map(record)
         case "outcome" if record["said"] == "exited":
             told = f": {record['text']}" if record.get("text") else ""
             return (
@@ -427,18 +444,21 @@ def _format_journal_record(record: Record) -> str:
             return f"  moved    {record['resource']}: {record['from'] or '-'} -> {record['to']}{mark}"
         case "looked":
             return f"  looked   {record['node']}: {record['state']}{': ' + record['why'] if record['why'] else ''}"
-        case "known":
-            return f"  known    {record['resource']} on {record['node']}: {record['identifiers']}"
         case "marked":
             return f"  marked   {record['node']}: {record['text'] or 'no longer in maintenance'}"
         case "awaits":
             return f"  waits    {_describe_awaited_event(record)}"
         case "came":
             return f"  waited   {_describe_awaited_event(record)}, for {record['waited']:.2f} s"
-        case "end":
-            return f"end {record['run']}: {record['said']}"
-        case _:
-            return _format_other_journal_record(record)
+        case "assessed":
+            return f"shown {record['resource']}: {'' if record['split'] else 'no '}split brain, token {record['token']}"
+        case "verified":
+            ended = f"{record['blocks']} blocks differ" if record["finished"] else "broken off"
+            return f"  verified {record['resource']} on {record['node']}: {ended}"
+        case kind:
+            return f"  {kind} " + " ".join(
+                f"{key}={value}" for key, value in record.items() if key not in ("at", "kind", "run")
+            )
 
 
 def _describe_awaited_event(record: Record) -> str:
@@ -448,37 +468,3 @@ def _describe_awaited_event(record: Record) -> str:
         if resource
         else f"until {describe_awaited_event(record['event'], 'a layer')}"
     )
-
-
-def _format_other_journal_record(record: Record) -> str:
-    """What single commands write down beside a run; of a kind that is not known here, all of it."""
-    match record["kind"]:
-        case "assessed":
-            return (
-                f"shown {record['resource']}: {'split brain' if record['split'] else 'no split brain'}, token "
-                f"{record['token']}"
-            )
-        case "consent":
-            return (
-                f"agreed {record['resource']}: {record['victim']} loses its changes (token {record['token']}), says "
-                f"{record['by']}"
-            )
-        case "fence":
-            return f"fence {record['node']}: switched off from {record['told'][0]}, typed by {record['by']}"
-        case "fence-ack":
-            return f"fence-ack {record['node']}: it has no power, says {record['by']}"
-        case "reported":
-            return f"report of {record['resource']}: {record['place']}"
-        case "verified":
-            ended = f"{record['blocks']} blocks differ" if record["finished"] else "broken off"
-            return f"  verified {record['resource']} on {record['node']}: {ended}"
-        case "repairing":
-            return (
-                f"  repairs  {record['resource']}: blocks of {record['node']} that differ are saved, then overwritten"
-            )
-        case "kept":
-            return f"  kept     {record['resource']}: blocks of {record['node']} in {record['place']}"
-        case kind:
-            return f"  {kind} " + " ".join(
-                f"{key}={value}" for key, value in record.items() if key not in ("at", "kind", "run")
-            )

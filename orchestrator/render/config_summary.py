@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
+from orchestrator.arbiters.all_arbiters import DRIVERS
 from orchestrator.config import Config, NodeSection, ResourceSection
 
 
@@ -20,9 +21,11 @@ def config_summary_lines(config: Config) -> Iterator[str]:
         on = f"on resource {filesystem.resource or '?'} (volume {group}/{volume})"
         yield f"  file system {name}: GFS2 at {filesystem.mount or '?'}, {on}"
     for name, share in config.share.items():
-        below = config.filesystem.get(share.filesystem)
-        folder = f"{below.mount}/{share.path}".rstrip("/") if below is not None else "?"
+        folder = config.folder_of(share) if config.mount_of(share) else "?"
         yield f"  share {name}: {folder}, {_describe_samba_servers(config)}"
+    for name, export in config.export.items():
+        folder = config.folder_of(export) if config.mount_of(export) else "?"
+        yield f"  export {name}: {folder} at {config.nfs_address or config.nfs.node or '?'}"
     if config.nfs.node:
         yield f"  NFS: served by {config.nfs.node}"
     for name, service in config.service.items():
@@ -34,7 +37,7 @@ def config_summary_lines(config: Config) -> Iterator[str]:
         yield f"  service {name}: on resource {service.resource or '?'}" + "".join(
             f", {part}" for part in parts if part
         )
-    yield f"  fencing: {_describe_fencing(config)}"
+    yield f"  fencing: {DRIVERS[config.arbiter].summary(config)}"
     yield f"  alerts: {_describe_alert_targets(config)}"
 
 
@@ -73,23 +76,11 @@ def _describe_resource(config: Config, name: str, section: ResourceSection) -> s
 
 
 def _describe_samba_servers(config: Config) -> str:
+    if config.samba_service:
+        return f"served by service {config.samba_service}"
     if config.samba.clustering == "none":
         return 'not served, because [samba] has clustering = "none"'
     return f"served by {' and '.join(config.samba.serve_on or config.storage_nodes)}"
-
-
-def _describe_fencing(config: Config) -> str:
-    if config.witness is not None:
-        return f"the witness {config.witness.user}@{config.witness.address} decides which node goes on"
-    if config.service:
-        by_agent = "a supervisor, or the command `fence`, switches a lost node off"
-        return by_agent if config.fencing_mode == "agent" else "a lost node is switched off by hand"
-    if not config.filesystem:
-        return "none, because there is no [filesystem.NAME] and no [service.NAME]"
-    missing = [name for name in config.storage_nodes if config.node[name].fence is None]
-    if missing:
-        return f"none, because there is no {' and no '.join(f'[node.{name}.fence]' for name in missing)}"
-    return "a lost node is switched off " + ("by hand" if config.fencing_mode == "manual" else "automatically")
 
 
 def _describe_alert_targets(config: Config) -> str:

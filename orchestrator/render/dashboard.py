@@ -14,36 +14,35 @@ from rich.table import Table
 from rich.text import Text
 
 from orchestrator.advice_output import add_current_config_flag
-from orchestrator.render import INDENT, colour_of_state, unhealthy_volume_lines
+from orchestrator.render import INDENT, SEVERITY_STYLES, colour_of_state, unhealthy_volume_lines
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.diagnosis import Cause, diagnose
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import crash_overcount_note
-from states.model.alarm import Severity
 from states.model.facts import NodeFacts
 from states.model.goal import RunLedger
-from states.model.resource_on_node import ResourceOnNode
+from states.model.problem import worst_first
+from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
-from states.model.state_enums import Layer, ReplicationState
+from states.model.state_enums import Layer
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 from states.watch.resync_progress import ResyncProgress
-from states.watch.state_colours import HARMLESS_CAUSES
+from states.watch.state_colours import HARMLESS_CAUSES, connection_state_label
 
-WEIGHT = {Severity.CRITICAL: "bold red", Severity.WARNING: "yellow", Severity.NOTICE: ""}
 RESYNC_BAR_COLUMNS = 20
 """Columns of a resync's bar."""
 
 
-def render_dashboard(picture: ClusterSnapshot, now: float, console: Console, height: int | None = None) -> Group:
+def render_dashboard(snapshot: ClusterSnapshot, now: float, console: Console, height: int | None = None) -> Group:
     """All of it, in at most `height` lines: what is wrong comes first, and what has no room is counted. `now`: seconds
     since the epoch."""
     parts = [
-        _header_line(picture, now),
-        *_alarm_and_diagnosis_lines(picture),
-        *_render_resources(picture, now),
-        *_render_nodes(picture, now),
+        _header_line(snapshot, now),
+        *_alarm_and_diagnosis_lines(snapshot),
+        *_render_resources(snapshot, now),
+        *_render_nodes(snapshot, now),
     ]
-    moves = [move for move in picture.moves if move.before is not None]
+    moves = [move for move in snapshot.moves if move.before is not None]
     if height is not None:
         lines = console.render_lines(Group(*parts), console.options.update(height=None))
         used = len(lines)
@@ -57,38 +56,38 @@ def render_dashboard(picture: ClusterSnapshot, now: float, console: Console, hei
     return Group(*parts)
 
 
-def _header_line(picture: ClusterSnapshot, now: float) -> Text:
-    seen = sum(node.reachable for node in picture.facts.nodes)
+def _header_line(snapshot: ClusterSnapshot, now: float) -> Text:
+    seen = sum(node.reachable for node in snapshot.facts.nodes)
     line = Text.assemble(
-        (f"cluster {picture.cluster}", "bold"),
-        f"  {seen} of {len(picture.facts.nodes)} nodes seen  {format_utc_time(now)} UTC",
+        (f"cluster {snapshot.cluster}", "bold"),
+        f"  {seen} of {len(snapshot.facts.nodes)} nodes seen  {format_utc_time(now)} UTC",
     )
-    if picture.doing:
-        line.append(f"  {picture.doing}", "bold yellow")
+    if snapshot.doing:
+        line.append(f"  {snapshot.doing}", "bold yellow")
     return line
 
 
 # -- what is there -----------------------------------------------------------------------------------------------------
 
 
-def _render_resources(picture: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
-    copying = dict(picture.progress)
-    for wanted in picture.goal.resources:
+def _render_resources(snapshot: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
+    copying = dict(snapshot.progress)
+    for wanted in snapshot.goal.resources:
         yield Text.assemble(
             (wanted.name, "bold"),
             "  ",
-            _state_with_duration(picture.state_of_machine(wanted.name), _seconds_in_state(picture, wanted.name, now)),
+            _state_with_duration(snapshot.state_of_machine(wanted.name), _seconds_in_state(snapshot, wanted.name, now)),
         )
         rows: list[tuple[RenderableType, ...]] = []
-        for side in picture.facts.resource_sides(wanted.name, wanted.nodes):
+        for side in snapshot.facts.resource_sides(wanted.name, wanted.nodes):
             differs = (
                 ""
                 if side.out_of_sync is None
                 else f"{format_size(side.out_of_sync)} out of sync{crash_overcount_note(side)}"
             )
-            rows.append((side.node, side.role.value, side.disk.value, _connection_state_label(side), differs))
+            rows.append((side.node, side.role.value, side.disk.value, connection_state_label(side), differs))
         yield _indented_grid(*rows)
-        yield from (Text(f"  {words}", "yellow") for words in unhealthy_volume_lines(picture.facts, wanted))
+        yield from (Text(f"  {words}", "yellow") for words in unhealthy_volume_lines(snapshot.facts, wanted))
         if wanted.name in copying:
             yield _indented_grid(_resync_bar(copying[wanted.name]))
 
@@ -101,69 +100,64 @@ def _indented_grid(*rows: tuple[RenderableType, ...]) -> Table:
     return table
 
 
-def _connection_state_label(side: ResourceOnNode) -> str:
-    copying = side.connected and side.replication not in (ReplicationState.ESTABLISHED, ReplicationState.UNKNOWN)
-    return side.replication.value if copying else side.connection.value
-
-
 def _state_with_duration(state: Enum | None, since: float | None) -> Text:
     if state is None:
         return Text("not seen yet", "yellow")
     return Text(state.value + (f" {format_duration(since)}" if since is not None else ""), colour_of_state(state))
 
 
-def _seconds_in_state(picture: ClusterSnapshot, machine: str, now: float) -> float | None:
+def _seconds_in_state(snapshot: ClusterSnapshot, machine: str, now: float) -> float | None:
     """Seconds since a machine got its present state. None if it had that state when the watch began."""
-    at = picture.last_state_change_time(machine)
+    at = snapshot.last_state_change_time(machine)
     return None if at is None else max(0.0, now - at)
 
 
 def _resync_bar(progress: ResyncProgress) -> tuple[RenderableType, ...]:
-    rate = f"{progress.rate / 1024:.0f} MiB/s" if progress.rate else "- MiB/s"
-    eta = f"ETA {format_duration(progress.eta)}" if progress.eta is not None else "ETA ?"
+    rate = f"{format_size(progress.rate)}/s" if progress.rate else "- MiB/s"
+    eta = f"ETA {format_time_left(progress.eta)}" if progress.eta is not None else "ETA ?"
     return ProgressBar(
         100, progress.percent, RESYNC_BAR_COLUMNS
     ), f"{progress.percent:.0f} %, {format_size(progress.left)} left, {rate}, {eta}"
 
 
-def _render_nodes(picture: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
-    for node in picture.facts.nodes:
-        yield _node_status_line(picture, node, now)
+def _render_nodes(snapshot: ClusterSnapshot, now: float) -> Iterator[RenderableType]:
+    for node in snapshot.facts.nodes:
+        yield _node_status_line(snapshot, node, now)
         if node.reachable:
-            yield _indented_grid((_layer_states_line(picture, node),))
+            yield _indented_grid((_layer_states_line(snapshot, node),))
 
 
-def _node_status_line(picture: ClusterSnapshot, node: NodeFacts, now: float) -> Text:
+def _node_status_line(snapshot: ClusterSnapshot, node: NodeFacts, now: float) -> Text:
     line = Text.assemble(
         (node.name, "bold"),
         "  ",
         _state_with_duration(
-            picture.state_of_machine(node.name) or node.state, _seconds_in_state(picture, node.name, now)
+            snapshot.state_of_machine(node.name) or node.state, _seconds_in_state(snapshot, node.name, now)
         ),
     )
-    if node.name in picture.facts.nodes_known_off:
-        line.append("  shut out" if picture.facts.has_witness else "  known to be off", "yellow")
+    if node.name in snapshot.facts.nodes_known_off:
+        line.append("  shut out" if snapshot.goal.arbiter.shuts_out else "  known to be off", "yellow")
     if not node.reachable:
         return line.append(f"  {node.why}", "yellow")
-    load = next((load for load in picture.loads if load.node == node.name), None)
+    load = next((load for load in snapshot.loads if load.node == node.name), None)
     if load is not None:
         line.append(f"  load {load.averages[0]:.2f} on {load.cores}")
         line.append("" if load.sessions is None else f"  {load.sessions} sessions")
-    mark = dict(picture.marks).get(node.name, "")
-    if mark or node.name in picture.maintenance:
+    mark = dict(snapshot.marks).get(node.name, "")
+    if mark or node.name in snapshot.maintenance:
         line.append(f"  maintenance{': ' + mark if mark else ''}", "bold yellow")
-    if dict(picture.leases).get(node.name):
+    if dict(snapshot.leases).get(node.name):
         line.append("  a run is at work", "bold yellow")
-    if node.name not in picture.followed:
+    if node.name not in snapshot.followed:
         line.append("  events do not come: as last looked at", "yellow")
     return line
 
 
-def _layer_states_line(picture: ClusterSnapshot, node: NodeFacts) -> Text:
+def _layer_states_line(snapshot: ClusterSnapshot, node: NodeFacts) -> Text:
     """Every layer, lowest first; one that is not Up with what it is."""
     line = Text()
-    for name in picture.expected_layer_names(node.name):
-        state = picture.state_of_machine(f"{name} on {node.name}") or node.layer(name).state
+    for name in snapshot.expected_layer_names(node.name):
+        state = snapshot.state_of_machine(f"{name} on {node.name}") or node.layer(name).state
         words = name.replace(" ", "\N{NO-BREAK SPACE}") + ("" if state is Layer.UP else f"={state.value}")
         line.append("  " if line else "").append(words, colour_of_state(state))
     return line
@@ -172,16 +166,16 @@ def _layer_states_line(picture: ClusterSnapshot, node: NodeFacts) -> Text:
 # -- what is wrong -----------------------------------------------------------------------------------------------------
 
 
-def _alarm_and_diagnosis_lines(picture: ClusterSnapshot) -> Iterator[Text]:
+def _alarm_and_diagnosis_lines(snapshot: ClusterSnapshot) -> Iterator[Text]:
     """Alarms, the worst first, and what is wrong with a resource that has none."""
-    for alarm in sorted(picture.alarms, key=lambda one: list(WEIGHT).index(one.severity)):
+    for alarm in worst_first(snapshot.alarms):
         evidence = f": {alarm.evidence}" if alarm.evidence else ""
-        yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", WEIGHT[alarm.severity])
+        yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", SEVERITY_STYLES[alarm.severity])
         if alarm.remedy:
             yield Text(f"    {one_sentence_per_line(add_current_config_flag(alarm.remedy), INDENT)}")
-    alarmed = {alarm.about for alarm in picture.alarms}
-    for wanted in picture.goal.resources:
-        found = diagnose(worst_pair(picture.facts, wanted, RunLedger()), picture.facts)
+    alarmed = {alarm.about for alarm in snapshot.alarms}
+    for wanted in snapshot.goal.resources:
+        found = diagnose(worst_pair(snapshot.facts, wanted, RunLedger()), snapshot.facts)
         if found.kind is Cause.HEALTHY or wanted.name in alarmed:
             continue
         yield Text(

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from rich.text import Text
 
 from orchestrator.config import Config
-from states.advice.serving_summary import summarize_serving
+from states.health.assessment import Assessment
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import Direction, Layer, Node
 
@@ -15,7 +15,7 @@ from states.model.state_enums import Direction, Layer, Node
 def first_answer_lines(config: Config, answers: Mapping[str, NodeFacts], seconds: float) -> list[Text]:
     """No diagnosis and no advice, because both depend on the answer that is missing. `seconds`: waited so far."""
     facts = ClusterFacts(tuple(answers.get(name) or NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
-    serving = summarize_serving(config.build_goal(Direction.UP), facts).nodes
+    serving = Assessment(config.build_goal(Direction.UP), facts).serving.nodes
     lines = [
         line for node in facts.nodes if node.name in answers for line in _node_lines(config, node, node.name in serving)
     ]

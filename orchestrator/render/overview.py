@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
 from pathlib import Path
 from typing import TextIO
 
@@ -12,8 +13,10 @@ from attrs import Factory, frozen
 from rich.text import Text
 
 from orchestrator.advice_output import add_config_flag_to_commands
+from orchestrator.node.records import drill_to_json
 from orchestrator.render import make_console
 from orchestrator.text.sanitize import sanitize_text
+from states.abilities.drill.facts import DrillResult
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 
 LEVEL_STYLES = {
@@ -52,6 +55,9 @@ class ClusterRow:
             "cluster": self.cluster or None,
             "state": self.health.level.value,
             "served": self.health.served.value if self.health.served is not None else None,
+            "take_over": self.health.take_over.value if self.health.take_over is not None else None,
+            "drill": drill_to_json(self.health.tests.drill),
+            "verified_at": self.health.tests.verified_at,
             "summary": self.summary,
             "exit_code": self.exit_code,
             "error": None,
@@ -76,29 +82,37 @@ def count_by_level(rows: Sequence[ClusterRow]) -> str:
     return f"{len(rows)} cluster{'' if len(rows) == 1 else 's'}: {parts}"
 
 
+def _date(at: float | None) -> str:
+    return "" if at is None else f"{datetime.fromtimestamp(at).astimezone():%Y-%m-%d}"
+
+
+def _cells(row: ClusterRow) -> dict[str, str]:
+    health, drill = row.health, row.health.tests.drill
+    return {
+        "cluster": row.name,
+        "served": f"{health.served.value:7}" if health.served else "",
+        "take-over": health.take_over.value if health.take_over else "",
+        "drill": "" if drill is None else _date(drill.at) if drill.result is DrillResult.PASSED else drill.result.value,
+        "verify": _date(health.tests.verified_at),
+    }
+
+
 def overview_lines(rows: Sequence[ClusterRow]) -> list[Text]:
-    """A heading, then a line for each row, in columns."""
-    width = max(len("cluster"), *(len(row.name) for row in rows))
-    asked = any(row.health.served is not None for row in rows)
+    """A heading, then a line for each row, in columns. A column that is empty in all rows is left out."""
+    table = [_cells(row) for row in rows]
+    longest = {name: max(len(cells[name]) for cells in table) for name in table[0]}
+    widths = {name: max(len(name), length) for name, length in longest.items() if length}
 
-    def line(level: Text, name: str, served: str, summary: str) -> Text:
+    def line(level: Text, cells: Mapping[str, str], summary: str) -> Text:
         level.pad_right(len("CRITICAL") - len(level))
-        return Text.assemble(level, f"  {name:{width}}  ", f"{served:7}  " if asked else "", summary)
+        return Text.assemble(
+            level, *(f"  {cells[name] or '-':{width}}" for name, width in widths.items()), "  ", summary
+        )
 
-    heading = line(Text("state"), "cluster", "served", "summary")
+    heading = line(Text("state"), {name: name for name in widths}, "summary")
     heading.stylize("bold")
-    return [
-        heading,
-        *(
-            line(
-                Text(row.health.level.name, LEVEL_STYLES[row.health.level]),
-                row.name,
-                row.health.served.value if row.health.served is not None else "-",
-                row.summary,
-            )
-            for row in rows
-        ),
-    ]
+    levels = (Text(row.health.level.name, LEVEL_STYLES[row.health.level]) for row in rows)
+    return [heading, *map(line, levels, table, (row.summary for row in rows))]
 
 
 def overview_screen(rows: Iterable[ClusterRow], waiting: Sequence[str], height: int) -> list[Text]:

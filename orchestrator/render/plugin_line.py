@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Sequence
 
 from orchestrator.render.overview import ClusterRow, count_by_level, on_one_line, worst_first
-from states.advice.serving_summary import ServingState
+from states.abilities.drill.facts import DrillResult
+from states.health.serving_summary import ServingState
+from states.health.take_over_readiness import TakeOver
 from states.model.facts import ClusterFacts
 from states.watch.cluster_health import HealthLevel
 
@@ -47,6 +50,13 @@ def _cluster_data(row: ClusterRow, facts: ClusterFacts) -> Iterator[str]:
     if row.health.served is not ServingState.UNKNOWN:
         yield f"served={int(row.health.served is ServingState.YES)};;;0;1"
     yield f"alarms={len(row.health.alarms)};;;0"
+    if row.health.take_over is not None:
+        yield f"ready={int(row.health.take_over is TakeOver.AUTOMATIC)};;;0;1"
+    drill = row.health.tests.drill
+    passed_at = drill.at if drill is not None and drill.result is DrillResult.PASSED else None
+    for label, at in (("drill_age", passed_at), ("verify_age", row.health.tests.verified_at)):
+        if at is not None:
+            yield f"{label}={max(0, time.time() - at):.0f}s;;;0"
     kibibytes: dict[str, int] = {}
     for name, side in (pair for node in facts.nodes for pair in node.sides):
         counted = [one.out_of_sync for one in side.each if one.out_of_sync is not None]

@@ -13,10 +13,12 @@ from rich.progress import Progress as Bars
 from orchestrator.render import colour_of_state, make_console, print_wrapped
 from states.machines.state_tracker import StateChanged
 from states.model.goal import Step
-from states.model.size_format import format_size
 from states.model.state_enums import Resource
 from states.planning.plan import describe_step
 from states.watch.resync_progress import ResyncProgress
+
+LINE_SECONDS = 600.0
+"""A file gets a line of progress at least this often."""
 
 
 class BrokenPipeSafeConsole(Console):
@@ -38,14 +40,14 @@ class ProgressScreen:
         self._log = log
         self._bars: Bars | None = None
         self._tasks: dict[str, TaskID] = {}
-        self._told: dict[str, int] = {}
+        self._told: dict[str, ResyncProgress] = {}
 
     def __enter__(self) -> Self:
         if self._out.is_terminal and not self._quiet:
             self._bars = Bars(
-                TextColumn("{task.description}"),
+                TextColumn("{task.description}", markup=False),
                 BarColumn(),
-                TextColumn("{task.fields[words]}"),
+                TextColumn("{task.fields[words]}", markup=False),
                 console=self._out,
                 transient=True,
             )
@@ -57,6 +59,7 @@ class ProgressScreen:
     ) -> None:
         if self._bars is not None:
             self._bars.stop()
+        self._tasks.clear()
 
     def _print_unless_quiet(self, text: str, style: str = "") -> None:
         if not self._quiet:
@@ -94,9 +97,7 @@ class ProgressScreen:
 
     def on_progress(self, resource: str, progress: ResyncProgress) -> None:
         """See ProgressListener."""
-        rate = f"{progress.rate / 1024:.0f} MiB/s" if progress.rate else "- MiB/s"
-        eta = f"ETA {progress.eta:.0f} s" if progress.eta is not None else "ETA ?"
-        words = f"{progress.percent:.0f} %, {format_size(progress.left)} left, {rate}, {eta}"
+        words = f"{progress.percent:.0f} %, {progress.estimate}"
         what = resource if ": " in resource else f"{resource}: copying"  # "r0: saving" says itself what is going on
         if self._bars is not None:
             if resource not in self._tasks:
@@ -104,11 +105,18 @@ class ProgressScreen:
             self._bars.update(self._tasks[resource], completed=progress.percent, words=words)
             if what == resource and not progress.left:
                 self._bars.remove_task(self._tasks.pop(resource))
-        elif int(progress.percent) // 10 != self._told.get(resource, -1):
-            self._told[resource] = int(progress.percent) // 10
+        elif resource not in self._told or _is_line_due(self._told[resource], progress):
+            self._told[resource] = progress
             self._print_unless_quiet(f"{what}: {words}")
 
     def show_message(self, text: str) -> None:
         """See ProgressListener."""
         self._log.info("note", text=text)
         self._print_unless_quiet(text, "yellow")
+
+
+def _is_line_due(told: ResyncProgress, now: ResyncProgress) -> bool:
+    """At each tenth, as soon as the rate is known, and after a long silence."""
+    silence = now.samples[-1][0] - told.samples[-1][0] if now.samples and told.samples else 0.0
+    first_rate = told.rate is None and now.rate is not None
+    return first_rate or silence >= LINE_SECONDS or int(now.percent) // 10 != int(told.percent) // 10

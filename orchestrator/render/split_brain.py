@@ -7,8 +7,8 @@ from typing import TextIO
 from rich.table import Table
 
 from orchestrator.render import WIDE_TERMINAL_COLUMNS, make_console, print_wrapped
+from states.abilities.recovery.assessment import SplitBrainAssessment, VictimOption
 from states.model.size_format import format_size
-from states.planning.split_brain_assessment import SplitBrainAssessment, VictimOption
 
 
 def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from enum import Enum
 from typing import Any
 
 import anyio
@@ -17,6 +18,7 @@ from anyio.abc import TaskGroup
 from anyio.streams.memory import MemoryObjectReceiveStream
 from attrs import define, field
 
+from orchestrator.abilities.symptoms.failed_step import explain_and_record_failure
 from orchestrator.errors import LeaseYieldedError, OrchestrateError, RefusedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.follow.event_streams import DrbdEventReceived, DrbdEventStreams
@@ -38,6 +40,8 @@ from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_u
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
+from states.abilities.recovery.steps import SAVE
+from states.abilities.symptoms.failed_step import StepFailed
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair
@@ -62,8 +66,10 @@ from states.model.per_volume_facts import has_unread_identifiers
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 from states.planning.decide import decide
+from states.planning.during_resync import is_only_resync_left, is_wait_for_resync
 from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_steps, prepare_promotion
 from states.planning.node_record_steps import pending_record_steps
+from states.watch.resync_progress import ResyncProgress
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""
@@ -71,6 +77,14 @@ RECORD_AFTER_SECONDS = 5.0
 """Two sides that can connect do so sooner, and then need no record of which one is older."""
 MAX_SENDS = 4
 """How often a run may send the same step if no look shows an effect."""
+
+
+class ResyncPatience(Enum):
+    """Which resyncs a run waits for, when nothing else is left to do."""
+
+    ALL = "all"
+    SHORT = "short"
+    NONE = "none"
 
 
 @define
@@ -102,25 +116,33 @@ class Engine:
     leave_within: float = RELEASE_TIMEOUT_SECONDS
     unseen: tuple[NodeFacts, ...] = ()
     ahead: LookMadeAhead | None = None
-    _sight: FactStore = field(factory=FactStore)
+    patience: ResyncPatience = ResyncPatience.ALL
+    ended_before_resync: bool = field(default=False, init=False)
+    _store: FactStore = field(factory=FactStore)
     _looking: set[str] = field(factory=set)
     _sends: dict[str, int] = field(factory=dict)
+    _began: dict[str, float] = field(factory=dict)  # the node's uptime when each step last began
     _wait: CurrentWait | None = None
-    _doubt: str = ""
+    _unconfirmed_refusal: str = ""
     _promotions: list[PreparedPromotion] = field(factory=list)
-    _tenure: LeaseHolder = field(init=False)
+    _lease: LeaseHolder = field(init=False)
     _executor: StepExecutor = field(init=False)
-    _narrator: MoveTracker = field(init=False)
+    _move_tracker: MoveTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._tenure = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead)
-        self._narrator = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
+        self._lease = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead)
+        self._move_tracker = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
         self._executor = StepExecutor(self.remote, self.journal, self.goal, self.holder, self.run_id)
 
     @property
     def facts(self) -> ClusterFacts:
         """What is known now."""
-        return self._sight.facts
+        return self._store.facts
+
+    @property
+    def resyncs(self) -> dict[str, ResyncProgress]:
+        """The progress of each resource that is being copied."""
+        return self._move_tracker.progress
 
     async def run(self, *why: Record) -> GoalReached:
         """Take the goal's resources there. The lease is given back on every way out. `why`: records that come before
@@ -136,7 +158,7 @@ class Engine:
             raise
         finally:
             with anyio.CancelScope(shield=True), anyio.move_on_after(self.leave_within):
-                await self._tenure.release_all()
+                await self._lease.release_all()
         self._write_journal(kind="end", said="reached", code=0)
         return reached
 
@@ -144,9 +166,9 @@ class Engine:
         self.journal.write({"run": self.run_id, **record}, note=record["kind"] in UNSYNCED_RECORD_KINDS)
 
     async def _take_lease_and_look(self) -> None:
-        answers = await self._tenure.acquire_all()
-        self._sight.record_first_looks({name: answers[name] for name in self.remote.config.node_names})
-        await self._tenure.clear_fenced_marks(self.facts)
+        answers = await self._lease.acquire_all()
+        self._store.record_first_looks({name: answers[name] for name in self.remote.config.node_names})
+        await self._lease.clear_fenced_marks(self.facts)
         for node in self.facts.nodes:
             self._write_journal(
                 kind="looked", node=node.name, began=node.uptime, ended=node.ended, state=node.state.value, why=node.why
@@ -167,8 +189,17 @@ class Engine:
                 ended = error
             group.cancel_scope.cancel()
         if isinstance(ended, OrchestrateError):
-            raise ended
+            raise await self._with_kernel_lines(ended)
         return ended
+
+    async def _with_kernel_lines(self, error: OrchestrateError) -> OrchestrateError:
+        """Of a step that has failed. A node that lacks programs needs no further explanation."""
+        if not isinstance(error, RefusedError) or not isinstance(failed := error.refused, StepFailed):
+            return error
+        node, began = self.facts.node(failed.step.node), self._began.get(failed.step.key)
+        if began is None or not node.reachable or node.to_install:
+            return error
+        return RefusedError(await explain_and_record_failure(self.remote, failed, began))
 
     async def _decide_and_act_loop(
         self, group: TaskGroup, send: Inbox, receive: MemoryObjectReceiveStream[Message]
@@ -178,16 +209,18 @@ class Engine:
 
         streams = DrbdEventStreams(self.remote, group, enqueue_event)
         # a poll waits for a node that hangs, and the other one's lease must not run out
-        group.start_soon(self._tenure.renew_forever, group)
+        group.start_soon(self._lease.renew_forever, group)
         while True:
             # to start a stream would slow the steps of a take-over down
-            if not self._tenure.has_skipped_look or (self.ledger.sent and not self.ledger.in_flight):
-                streams.start_following(self._sight.nodes_with_event_stream)
+            if not self._lease.has_skipped_look or (self.ledger.sent and not self.ledger.in_flight):
+                streams.start_following(self._store.nodes_with_event_stream)
             self._start_promotions(group, send)
             decision = self._decide_with_deadline()
-            self._narrator.update_state_machines(self.facts, self.ledger)
+            self._move_tracker.update_state_machines(self.facts, self.ledger)
             # who is lost later may have gone on alone before
-            self.ledger = self._narrator.ledger_with_identifiers(self.ledger)
+            self.ledger = self._move_tracker.ledger_with_identifiers(self.ledger)
+            self.ended_before_resync = self._leaves_resync_running(decision)
+            decision = GoalReached() if self.ended_before_resync else decision
             if isinstance(decision, ReadySteps | GoalReached):
                 decision = await self._write_wanted_up_down_marks(decision)
             decision = self._insert_pending_record_steps(decision)
@@ -196,13 +229,22 @@ class Engine:
                 return decision
             if self.goal.unasked and not self.ledger.in_flight and (ended := self._end_repair_early(decision)):
                 return ended
-            if self.goal.unasked and self._tenure.wanted:  # a command waits for the step in flight
+            if self.goal.unasked and self._lease.wanted:  # a command waits for the step in flight
                 await self._wait_and_handle_messages(receive, decision, group)
                 continue
             if isinstance(decision, Refused) and not self.ledger.in_flight:
                 decision = self._look_again_or_refuse(decision)
             self._start_steps_or_looks(decision, group, send)
             await self._wait_and_handle_messages(receive, decision, group)
+
+    def _leaves_resync_running(self, decision: Decision) -> bool:
+        run = RunState(self.goal, self.facts, self.ledger)
+        if self.patience is ResyncPatience.ALL or not is_only_resync_left(run, decision):
+            return False
+        # a resync begins slowly, so its first rate says little
+        waited = self._wait is not None and anyio.current_time() - self._wait.since >= RECORD_AFTER_SECONDS
+        long = waited and not self.ledger.stalled and any(one.estimate.is_long for one in self.resyncs.values())
+        return long or self.patience is ResyncPatience.NONE
 
     def _insert_pending_record_steps(self, decision: Decision) -> Decision:
         """Before a run ends or waits for long, the nodes write down what it has learnt about their copies."""
@@ -218,7 +260,7 @@ class Engine:
     async def _write_wanted_up_down_marks(self, decision: ReadySteps | GoalReached) -> Decision:
         """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo
         what it did."""
-        told = await self._tenure.mark_nodes_up_or_down(self.goal, self.facts)
+        told = await self._lease.mark_nodes_up_or_down(self.goal, self.facts)
         return (
             decision
             if told or isinstance(decision, ReadySteps)
@@ -228,18 +270,18 @@ class Engine:
     def _end_repair_early(self, decision: Decision) -> GoalReached | None:
         """End a repair that would only wait, because the supervisor sees what comes next. Raises LeaseYieldedError if a
         command wants the lease."""
-        if self._tenure.wanted:
-            raise LeaseYieldedError(f"a command ({self._tenure.wanted}) asked for the lease")
+        if self._lease.wanted:
+            raise LeaseYieldedError(f"a command ({self._lease.wanted}) asked for the lease")
         return GoalReached((f"waits: {decision.why}",)) if isinstance(decision, Waiting) else None
 
     def _look_again_or_refuse(self, refused: Refused) -> FreshFactsNeeded:
         """Look once more before a rule may refuse, because the nodes are not looked at in the same moment. Then raises
         RefusedError."""
         final = refused.kind not in (RefusalKind.RULE, RefusalKind.FAILED) or refused.rule == "step-failed"
-        if final or (self._doubt == refused.rule and not self._looking):
+        if final or (self._unconfirmed_refusal == refused.rule and not self._looking):
             raise RefusedError(refused)
-        nodes = self.remote.config.node_names if self._doubt != refused.rule else ()
-        self._doubt = refused.rule
+        nodes = self.remote.config.node_names if self._unconfirmed_refusal != refused.rule else ()
+        self._unconfirmed_refusal = refused.rule
         return FreshFactsNeeded(nodes, f"rule {refused.rule} refuses: to see it twice")
 
     def _decide_with_deadline(self) -> Decision:
@@ -281,7 +323,7 @@ class Engine:
     def _start_steps_or_looks(self, decision: Decision, group: TaskGroup, send: Inbox) -> None:
         """Start what the decision asks for; nothing here waits for an answer."""
         old = (
-            self._sight.nodes_with_stale_facts(self.remote.config.node_names)
+            self._store.nodes_with_stale_facts(self.remote.config.node_names)
             if isinstance(decision, ReadySteps)
             else ()
         )
@@ -326,7 +368,9 @@ class Engine:
     def _mark_steps_in_flight(self, batch: tuple[Step, ...]) -> None:
         began = self.facts.node(batch[0].node).uptime
         sent = {**dict(self.ledger.sent), **{step.key: began for step in batch}}
-        chosen = {step.resource: step.node for step in batch if step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
+        chosen = {
+            step.resource: step.node for step in batch if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)
+        }
         for step in batch:
             self._sends[step.key] = self._sends.get(step.key, 0) + 1
         self.ledger = evolve(
@@ -347,17 +391,17 @@ class Engine:
         """`then`: what is sent if all of the batch succeeds. `expected`: the facts of a batch that was prepared."""
         node, asked = batch[0].node, anyio.current_time()
         try:
-            if batch[0].do is Action.SAVE:
+            if batch[0].kind is SAVE:
                 send.send_nowait(await self._save_victim_changes(batch[0]))
                 return
             sender = StepContext(
-                self.remote.config, expected or self.facts, self._sight.firewalls.get(node, ""), self._sight.authkey
+                self.remote.config, expected or self.facts, self._store.firewalls.get(node, ""), self._store.authkey
             )
             sent = await self._executor.send_steps(
                 batch,
                 sender,
                 self.ledger,
-                self._tenure.epochs[node],
+                self._lease.epochs[node],
                 self.watch.on_step_sent,
                 lambda succeeded: send.send_nowait(StepsEnded(batch, then if succeeded else None)),
                 answer_before_look=then is not None,
@@ -372,7 +416,7 @@ class Engine:
         return VictimChangesSaved(
             step,
             await self._executor.save_victim_changes(
-                step, self.facts, self.ledger, self.saver, self._tenure.epochs, self.watch.on_step_sent
+                step, self.facts, self.ledger, self.saver, self._lease.epochs, self.watch.on_step_sent
             ),
         )
 
@@ -384,7 +428,7 @@ class Engine:
     async def _look_at_node(self, node: str, send: Inbox) -> None:
         asked = anyio.current_time()
         answer = await self.remote.take_lease_and_look(
-            node, self.holder, contents=self._sight.needs_blank_disk_check(node)
+            node, self.holder, contents=self._store.needs_blank_disk_check(node)
         )
         send.send_nowait(LookReturned(answer, asked))
 
@@ -401,7 +445,7 @@ class Engine:
         await anyio.lowlevel.checkpoint()  # half a burst of events is not yet a state
         while self._handle_queued_messages(receive):
             await anyio.lowlevel.checkpoint()
-        self._tenure.start_due_renewals(group)
+        self._lease.start_due_renewals(group)
 
     def _handle_queued_messages(self, receive: MemoryObjectReceiveStream[Message]) -> bool:
         """Take in what has come; False if it was nothing."""
@@ -417,15 +461,15 @@ class Engine:
         left = math.inf
         if decision.deadline is not None and self._wait is not None:
             left = max(0.05, self._wait.since + decision.deadline - anyio.current_time())
-        progress = self._narrator.progress.get(decision.resource)
+        progress = self._move_tracker.progress.get(decision.resource)
         return min(seconds_until_next_poll(decision, progress.eta if progress else None, self.facts), left)
 
     async def _poll_awaited_nodes(self, waiting: Waiting) -> None:
         """Look at the waiting resource's nodes, both at once; while blocks are copied, only at the counters."""
-        if waiting.event.startswith(("synced", "moves_again")):
+        if is_wait_for_resync(waiting):
             async with anyio.create_task_group() as group:
                 for name in nodes_to_poll_for_counters(waiting, self.facts):
-                    group.start_soon(self._sight.refresh_counters, self.remote, name)
+                    group.start_soon(self._store.refresh_counters, self.remote, name)
             self._update_resync_progress()
             return
         answers: list[LookReturned] = []
@@ -441,7 +485,7 @@ class Engine:
 
     def _handle_message(self, message: Message) -> None:
         if isinstance(message, DrbdEventReceived):
-            self._sight.record_event(message)
+            self._store.record_event(message)
         elif isinstance(message, LookReturned):
             self._looking.discard(message.answer.facts.name)
             self._check_lease_and_store_look(message.answer, message.asked_at)
@@ -460,8 +504,8 @@ class Engine:
             raise message.error
 
     def _check_lease_and_store_look(self, answer: NodeReply, asked_at: float) -> None:
-        self._tenure.check_still_held(answer, asked_at)
-        self._sight.record_look(answer, asked_at)
+        self._lease.check_still_held(answer, asked_at)
+        self._store.record_look(answer, asked_at)
         self._update_resync_progress()
 
     def _handle_step_results(self, sent: BatchResult, asked_at: float) -> None:
@@ -471,6 +515,7 @@ class Engine:
         self._check_lease_and_store_look(sent.answer, asked_at)
         for result in sent.answer.results:
             self.watch.on_step_finished(result.key, result.code, result.ended - result.began)
+            self._began[result.key] = result.began
             late = DRBDADM_TIMEOUT_TEXT in result.text and result.key not in destructive
             if result.code not in (0, 75, 76) and not late and not _is_transient_error(result.text):
                 self._mark_step_failed(result.key, f"exit {result.code}: {result.text or 'it said nothing'}")
@@ -479,11 +524,8 @@ class Engine:
                 last = next(
                     (result.text for result in sent.answer.results if result.key == step.key), sent.answer.facts.why
                 )
-                self._mark_step_failed(
-                    step.key,
-                    f"sent {MAX_SENDS} times, and no look shows that anything came of it; last said: "
-                    f"{last or 'nothing'}",
-                )
+                how = f": {last}" if last else ", and without a message. Another program may undo it"
+                self._mark_step_failed(step.key, f"tried {MAX_SENDS} times without a lasting effect{how}")
 
     def _mark_step_failed(self, key: str, seen: str) -> None:
         self.ledger = evolve(self.ledger, failed=(*self.ledger.failed, (key, seen)))
@@ -496,8 +538,8 @@ class Engine:
 
     def _update_resync_progress(self) -> None:
         """Progress of every resync, and which have stalled."""
-        stalled = self._narrator.measure_resyncs(self.facts, self.ledger)
-        for resource, progress in self._narrator.progress.items():
+        stalled = self._move_tracker.measure_resyncs(self.facts, self.ledger)
+        for resource, progress in self._move_tracker.progress.items():
             self.watch.on_progress(resource, progress)
         if stalled != self.ledger.stalled:
             self.ledger = evolve(self.ledger, stalled=stalled)

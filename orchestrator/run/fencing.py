@@ -1,5 +1,5 @@
 """Switches a node off, records that it is off, or asks its agents. All use the fencing script on the other nodes
-(`fence.sh`)."""
+(`orchestrate-fence`)."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
@@ -137,7 +138,7 @@ async def _fail_if_victim_still_runs(remote: NodeScriptRunner, before: ClusterFa
     if rebooted or not (now.reachable or now.answers):
         return
     outcome = await remote.transport.run(
-        Command(shooter, ("rm", "-f", f"/run/orchestrate/off.{victim}"), CommandEffect.IDEMPOTENT, 20.0)
+        Command(shooter, ("rm", "-f", f"{RECORD_PATHS['OFF_FILE']}.{victim}"), CommandEffect.IDEMPOTENT, 20.0)
     )
     kept = (
         ""
@@ -201,7 +202,7 @@ def evidence_victim_runs(facts: ClusterFacts, victim: str) -> str:
 
 def _does_victim_answer(facts: ClusterFacts, victim: str) -> bool:
     node = facts.node(victim)
-    return node.reachable or node.answers or "hangs" in node.why
+    return node.reachable or node.answers or node.look_hangs
 
 
 async def _run_fence_script(

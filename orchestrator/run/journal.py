@@ -30,8 +30,8 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_other_live_local_holder
 from orchestrator.text.redact import redact_secrets_in_json
+from states.abilities.recovery.steps import DISCARD
 from states.model.generation_identifiers import Identifiers
-from states.model.step_kinds import Action
 
 Record = dict[str, Any]
 NEWER_FORMAT_PREFIX = re.compile(rb"v(\d+) ")
@@ -237,7 +237,7 @@ def records_kept_after_rotation(records: Iterable[Record], since: float) -> Iter
             about = kind, *(record.get(name) for name in KEEP_LATEST_BY_KIND[kind])
         elif kind in ("intent", "outcome", "run"):
             about = kind, record["run" if kind == "run" else "op"]
-            if kind != "intent" and record["at"] < since and not record.get("key", "").startswith(Action.DISCARD.value):
+            if kind != "intent" and record["at"] < since and not record.get("key", "").startswith(DISCARD.value):
                 kept.pop(("intent", record.get("op")), None)
                 continue
         else:

@@ -112,7 +112,7 @@ class LeaseHolder:
             if taken.epoch is not None:
                 self.epochs[name] = taken.epoch
             known = self.ahead(name)  # with the events that have come meanwhile
-            if known is not None and not known.facts.leased and taken.epoch == known.facts.lease_epoch + 1:
+            if known is not None and not known.facts.lease_holder and taken.epoch == known.facts.lease_epoch + 1:
                 self.has_skipped_look = True
                 return evolve(known, epoch=taken.epoch, wanted=taken.wanted)
         return await self.remote.take_lease_and_look(name, self.holder, zeros=True)
@@ -168,7 +168,7 @@ class LeaseHolder:
                     "needs-root",
                     f"every step on {answer.facts.name}",
                     f"{answer.forbidden} is not root there",
-                    SUDO.format(answer.forbidden),
+                    SUDO.format(answer.forbidden, answer.facts.name),
                 )
             )
         if answer.unwritten:

@@ -13,11 +13,9 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.advice.next_kernel import next_kernel_finding
+from states.health.next_kernel import next_kernel_finding
 from states.model.goal import RefusalKind, Refused
 
-BOOT_TIMEOUT_SECONDS = 300.0
-"""Seconds a node may take to come back."""
 POLL_SECONDS = 1.0
 """Seconds between two looks at a node that boots: nothing there can tell us yet."""
 
@@ -32,7 +30,7 @@ async def refuse_boot_without_drbd(remote: NodeScriptRunner, nodes: Iterable[str
 async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
     """Reboot one node and wait until it answers with a new boot id.
 
-    Raises RefusedError if that takes longer than BOOT_TIMEOUT_SECONDS, if the node has no boot id to compare, or if
+    Raises RefusedError if that takes longer than `boot_timeout`, if the node has no boot id to compare, or if
     it would come back without its DRBD. Raises StepFailedError if it refuses."""
     facts = (await remote.look_at_node(node)).facts
     before = facts.boot_id
@@ -52,7 +50,8 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
     )
     if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
         raise StepFailedError(f"reboot {node}: {decode_and_sanitize(outcome.stderr).strip() or f'exit {outcome.code}'}")
-    with anyio.move_on_after(BOOT_TIMEOUT_SECONDS):
+    limit = remote.config.cluster.boot_timeout
+    with anyio.move_on_after(limit):
         while True:
             facts = (await remote.look_at_node(node)).facts
             if facts.reachable and facts.boot_id != before:
@@ -62,7 +61,7 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
         Refused(
             "deadline",
             f"reboot {node}",
-            f"{node} did not come back within {BOOT_TIMEOUT_SECONDS:.0f} s",
+            f"{node} did not come back within {limit:.0f} s (cluster.boot_timeout)",
             f"look at the console of {node}",
             RefusalKind.DEADLINE,
         )

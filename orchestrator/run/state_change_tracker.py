@@ -9,9 +9,9 @@ from enum import Enum
 
 import anyio
 
-from states.machines.quorum import is_primary_without_quorum
+from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
+from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, worst_pair
-from states.machines.split_brain_recovery import current_recovery_stage, recovery_case_for
 from states.machines.state_tracker import StateChanged, StateTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.fast_evolve import evolve

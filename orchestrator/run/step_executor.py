@@ -13,9 +13,9 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, StepResult
 from orchestrator.run.coalesced_node_probes import SharedLooks
 from orchestrator.run.journal import Journal
+from states.abilities.recovery.facts import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState, Step
-from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_step
 from states.planning.step_safety_gate import refuse_if_rule_violated
 
@@ -52,8 +52,9 @@ class StepExecutor:
 
     def _next_operation_id(self, step: Step) -> str:
         self._count += 1
-        consent = f"-{step.says}" if step.do is Action.DISCARD else ""  # a claim names the consent it was made under
-        return f"{self._run_id}-{self._count:03d}-{step.do.value}-{step.claim_subject}{consent}"
+        # a claim names the consent it was made under
+        consent = f"-{step.arguments(Consent).identifiers_token}" if step.kind.takes is Consent else ""
+        return f"{self._run_id}-{self._count:03d}-{step.kind.value}-{step.claim_subject}{consent}"
 
     async def send_steps(
         self,
@@ -120,7 +121,7 @@ class StepExecutor:
         return place
 
     def _refuse_if_rule_violated(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> None:
-        """Ask the step's machine once more, as the gate did, on what is known now. Raises RefusedError."""
+        """Ask the step's rules once more, as the gate did, on what is known now. Raises RefusedError."""
         run = RunState(self._goal, facts, ledger)
         refused = refuse_if_rule_violated(run, self._goal.resources.find(step.resource), step)
         if refused is not None:
@@ -136,7 +137,7 @@ class StepExecutor:
             "row": step.event,
             "effect": "destructive" if step.destructive else "idempotent",
             "because": step.because,
-            "expect": step.expect,
+            "expect": step.kind.journal_expect(step),
         }
 
     def _outcome_record(self, step: Step, op: str, answer: NodeReply) -> dict[str, Any]:

@@ -4,6 +4,8 @@ Importing this package is cheap; asyncssh itself (some 0.2 s of CPU) is imported
 
     connection_settings  what a node, an identity and the timeouts are
     transport            one connection per node, opened on first use, kept, shared, replaced when spoiled
+    own_node             the transport to the node on which this program runs, without SSH
+    local_processes      its child processes, in the place of sessions
     connect              how a connection is made
     connection           one connection: its slots, one command on it, its end
     shell_reuse          which commands go through a connection's warm shell, and what becomes of it

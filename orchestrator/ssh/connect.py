@@ -91,7 +91,7 @@ class Connector:
                 tunnel = made
             if tunnel is None:
                 raise RuntimeError(f"no way to {target.name}")
-            root = await negotiate_sudo(way[-1].target, tunnel, self._password, self._timing.session)
+            root = await negotiate_sudo(way[-1].target, tunnel, self._password, self._timing.first_session)
             if isinstance(root, CommandNotSent):
                 return root
             done = True

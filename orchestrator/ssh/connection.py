@@ -12,6 +12,7 @@ import asyncssh
 
 from orchestrator.remote_command import Command, CommandEffect, command_line_with_timeout, exceeds_argument_limit
 from orchestrator.ssh.connection_settings import Target, Timing
+from orchestrator.ssh.local_processes import LocalProcesses
 from orchestrator.ssh.open_socket import ProxyProcess
 from orchestrator.ssh.session import ByteStreamSession, CommandSession, Follower, OutputCollector
 from orchestrator.ssh.shell_reuse import ReusableShellSlot
@@ -26,6 +27,7 @@ SESSION_RETRY_SECONDS = (0.02, 0.05, 0.1)  # seconds; sshd frees a session a mom
 # READs are tied to their stdin, on which we send nothing: it ends when we say so, when the channel closes, and when the
 # connection dies, with any sshd and any user, and then `timeout` (which is "$1" here) gets TERM, passes it on to all of
 # the command, and follows with KILL. Signals through sshd do not reach a root login's command at all (`session.stop`).
+# A `timeout` that gets TERM right after its fork ends alone (coreutils 9.1), so its process group gets TERM from us.
 # What changes a node is not tied: a broken link must not stop it half-way.
 # Every command gets LC_ALL=C, here, by `shell.PRELUDE` or by `env`: the words of many tools depend on the node's
 # language.
@@ -35,6 +37,7 @@ exec 3<&0
 { read -r _ <&3; kill "$c"; } >/dev/null 2>&1 & w=$!
 exec 3<&-
 wait "$c"; r=$?
+[ "$r" != 143 ] || kill -TERM "-$c" 2>/dev/null
 kill "$w" 2>/dev/null
 exit "$r\""""
 KILL_AFTER_SECONDS = 2  # seconds; for a followed command
@@ -57,7 +60,7 @@ class SshConnection:
         self,
         target: Target,
         timing: Timing,
-        connection: asyncssh.SSHClientConnection,
+        connection: asyncssh.SSHClientConnection | LocalProcesses,
         proxy: ProxyProcess | None,
         shell_refused: set[str],
         root: SudoWrapper | None = None,
@@ -75,6 +78,7 @@ class SshConnection:
         self._most: int | None = None  # sessions that sshd gives at once; None: it has refused none yet
         self._warm = ReusableShellSlot(timing, target.name, shell_refused, self._start_session, self._close_session)
         self._spare = ReusableShellSlot(timing, target.name, shell_refused, self._start_session, self._close_session)
+        self._reserved = ReusableShellSlot(timing, target.name, shell_refused, self._start_session, self._close_session)
 
     @property
     def is_usable(self) -> bool:
@@ -105,16 +109,22 @@ class SshConnection:
         return True
 
     @property
+    def _login(self) -> asyncssh.SSHClientConnection:
+        if isinstance(self._connection, LocalProcesses):
+            raise TypeError(f"{self.target.name} is reached without SSH")
+        return self._connection
+
+    @property
     def host_key(self) -> str:
         """The key that the server has shown, as known_hosts has it."""
-        key = self._connection.get_server_host_key()
+        key = self._login.get_server_host_key()
         return "" if key is None else " ".join(key.export_public_key().decode().split()[:2])
 
     async def run_plain_script(self, script: str, seconds: float) -> Outcome:
         """Run a script with nothing but `sh`. A small device may lack the tools that other commands are wrapped in."""
         try:
             with anyio.fail_after(seconds):
-                done = await self._connection.run("sh", input=script.encode(), encoding=None)
+                done = await self._login.run("sh", input=script.encode(), encoding=None)
         except TimeoutError:
             return OutcomeUnknown(TransportFailure.TIMEOUT, f"{self.target.name}: no answer within {seconds:g} s")
         except FAILURES as error:
@@ -186,15 +196,23 @@ class SshConnection:
         """Through a warm shell, if one is idle. None when nothing was sent.
 
         A supervisor's check waits for a dead address just when the take-over needs a shell. So its periodic commands
-        open a second one, which every command may use."""
-        spare = self._spare.has_idle_shell or (command.may_repeat and self._warm.is_busy and self._most is None)
-        for slot in (self._warm, self._spare) if spare else (self._warm,):
-            if self.is_usable and slot.can_run_now(command):
+        open a second one, which every command may use. A third one is theirs alone: with sudo and PAM, a session for
+        each of them is so slow on a busy node that the supervisor's lock runs out."""
+        may_open = command.may_repeat and self._warm.is_busy and self._most is None
+        for slot, allowed in (
+            (self._warm, True),
+            (self._spare, self._spare.has_idle_shell or may_open),
+            (self._reserved, may_open and self._spare.is_busy),
+        ):
+            if allowed and self.is_usable and slot.can_run_now(command):
                 return await slot.run_command(command)
         return None
 
     async def _close_idle_shell(self) -> bool:
-        return await self._spare.close_idle_shell() or await self._warm.close_idle_shell()
+        for slot in (self._reserved, self._spare, self._warm):
+            if await slot.close_idle_shell():
+                return True
+        return False
 
     async def _run_in_own_session(self, command: Command) -> Outcome | None:
         if not self.is_usable:
@@ -237,7 +255,9 @@ class SshConnection:
         """Open a channel and send `line`. None when it went out, or when the link is dead and nothing went out: the
         session knows which."""
         # whatever ends the line has to be root, too
-        far = line if self._root is None else self._root.wrap_command(line)
+        far, first = (
+            (line, b"") if self._root is None else self._root.command_and_stdin(line, old_node=self.target.legacy)
+        )
         try:
             await self._connection.create_session(lambda: session, far, encoding=None)
         except asyncssh.ChannelOpenError as error:
@@ -262,8 +282,7 @@ class SshConnection:
             self.refuse_new_commands()
             return None
         self._sessions = [one for one in self._sessions if not one.closed.is_set()] + [session]
-        if self._root is not None:
-            session.write_stdin(self._root.password_stdin_prefix)
+        session.write_stdin(first)
         if not session.tied:
             session.send_stdin_and_eof(stdin)
         return None

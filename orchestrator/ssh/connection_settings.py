@@ -90,6 +90,8 @@ class Timing:
     """Key exchange and authentication."""
     session: float = field(default=10.0, validator=gt(0))
     """From asking for a channel to having it; the command has not been sent yet."""
+    first_session: float = field(default=60.0, validator=gt(0))
+    """For the question to sudo after a login. PAM may first have systemd start the user's own manager."""
     keepalive: float = field(default=5.0, validator=gt(0))
     keepalive_count: int = field(default=3, validator=ge(1))
     """A connection without any answer for `keepalive` x (`keepalive_count` + 1) is dead."""

@@ -54,6 +54,7 @@ _w_word=$1 _w_tied=$2 _w_busy=1 _w_again=1 _w_from=; shift 2
 _w_pid=$!
 [ -z "$_w_over" ] || [ -z "$_w_tied" ] || kill -s ALRM "$_w_pid"
 while [ "$_w_again" ]; do _w_again=; wait "$_w_pid" 2>/dev/null; _w_code=$?; done
+[ -z "$_w_over" ] || [ "$_w_code" != 143 ] || kill -TERM "-$_w_pid" 2>/dev/null
 _w_busy= _w_to=
 { read -r _w_to _ </proc/uptime; } 2>/dev/null
 _w_say "$_w_word $_w_code $_w_from $_w_to"
@@ -80,6 +81,7 @@ GREETING = b"{ _w_say %s\n}\n"
 def can_run_in_shell(command: Command) -> bool:
     """Whether a warm shell can run it: it has no stdin of its own, and its words are text that a program can be
     given."""
+    command = command.with_script_in_pieces()
     if command.stdin is not None or any("\0" in word or exceeds_argument_limit(word) for word in command.argv):
         return False
     try:
@@ -92,7 +94,7 @@ def can_run_in_shell(command: Command) -> bool:
 def encode_shell_command(command: Command, end: bytes) -> bytes:
     """What makes the shell run the command, and then say END and its code on both streams."""
     tied = b"1" if command.effect is CommandEffect.READ else b"''"
-    return b"{ _w_run %s %s %s\n}\n" % (end, tied, command.shell_command_line().encode())
+    return b"{ _w_run %s %s %s\n}\n" % (end, tied, command.with_script_in_pieces().shell_command_line().encode())
 
 
 class Stream:

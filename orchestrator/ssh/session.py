@@ -6,6 +6,7 @@ import math
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Protocol
 
 import anyio
 import asyncssh
@@ -14,7 +15,17 @@ from orchestrator.ssh.connection_settings import MEBIBYTE, Timing
 from orchestrator.ssh.line_splitter import LineSplitter
 from orchestrator.transport import CommandExited, KilledBySignal, Outcome, OutcomeUnknown, TransportFailure
 
-Channel = asyncssh.SSHClientChannel[bytes]
+
+class Channel(Protocol):
+    """What is used of asyncssh's channel. A process on the own node has the same."""
+
+    def write(self, data: bytes) -> None: ...
+    def write_eof(self) -> None: ...
+    def send_signal(self, signal: str) -> None: ...
+    def pause_reading(self) -> None: ...
+    def resume_reading(self) -> None: ...
+    def is_closing(self) -> bool: ...
+    def close(self) -> None: ...
 
 
 class CommandSession(asyncssh.SSHClientSession[bytes]):

@@ -26,6 +26,9 @@ from orchestrator.transport import CommandNotSent, TransportFailure
 START = "orchestrate: the command starts here"
 SKIP = f"while IFS= read -r skipped; do [ \"$skipped\" != '{START}' ] || break; done; unset skipped; "
 TRIES = 3
+NO_ANSWER = -1
+LONGEST_LOGGED_LINE = 900
+"""sudo logs its arguments, in pieces of about this size. A whole script would flood the journal, and take seconds."""
 BLANKS = b"\n" * (TRIES - 1)
 """If the password has changed, sudo asks again, and must not wait for more input."""
 IS_ROOT = '[ "$(id -u)" != 0 ] || { echo root; exit; }; '
@@ -50,6 +53,15 @@ class SudoWrapper:
             return f"exec sudo -n -- sh -c {shlex.quote(line)}"
         return f"exec sudo -S -p '' -- sh -c {shlex.quote(SKIP + line)}"
 
+    def command_and_stdin(self, line: str, *, old_node: bool) -> tuple[str, bytes]:
+        """What to run instead of `line`, and what goes to its standard input first. A long line goes there, too: `dd`
+        reads no byte beyond it, and a shell runs nothing of a block that was cut short."""
+        if old_node or len(line) <= LONGEST_LOGGED_LINE:
+            return self.wrap_command(line), self.password_stdin_prefix
+        block = f"{{ exec {line}\n}}".encode(errors="surrogateescape")
+        reader = f'line=$(dd bs={len(block)} count=1 iflag=fullblock 2>/dev/null) && eval "${{line:-exit 1}}"'
+        return self.wrap_command(reader), self.password_stdin_prefix + block
+
     @property
     def password_stdin_prefix(self) -> bytes:
         """What goes to its standard input before anything else."""
@@ -66,9 +78,11 @@ async def negotiate_sudo(
     code, said = await _run_short_command(connection, question if target.sudo else IS_ROOT + question, b"", seconds)
     if code == 0:
         return None if said == "root" else SudoWrapper()
+    if code == NO_ANSWER:
+        return CommandNotSent(TransportFailure.NO_SESSION, f"{target.name}: the first command after the login: {said}")
     if re.search(SUDO_ASKS, said):
         root = await _try_sudo_with_password(target, connection, known, seconds)
-        if isinstance(root, SudoWrapper):
+        if not isinstance(root, str):
             return root
         said = root
     if target.sudo is None:
@@ -100,7 +114,7 @@ def _requiretty_advice(target: Target) -> str:
 
 async def _try_sudo_with_password(
     target: Target, connection: asyncssh.SSHClientConnection, known: SudoPassword, seconds: float
-) -> SudoWrapper | str:
+) -> SudoWrapper | CommandNotSent | str:
     """Ask for the password, once for all nodes; again if this node refuses it. Returns why there is none."""
     said = "it needs a password"
     async with known.lock:
@@ -119,6 +133,8 @@ async def _try_sudo_with_password(
             if code == 0:
                 known.value = password
                 return SudoWrapper(password)
+            if code == NO_ANSWER:
+                return CommandNotSent(TransportFailure.NO_SESSION, f"{target.name}: sudo: {said}")
             known.value = None
             if not re.search(SUDO_ASKS_AGAIN, said):
                 break
@@ -128,14 +144,16 @@ async def _try_sudo_with_password(
 async def _run_short_command(
     connection: asyncssh.SSHClientConnection, line: str, stdin: bytes, seconds: float
 ) -> tuple[int, str]:
-    """Exit code and last words of a short command. If there is no answer, the next command here finds out why."""
+    """Exit code and last words of a short command."""
     try:
         with anyio.fail_after(seconds):
             done = await connection.run(f"sh -c {shlex.quote(line)}", input=stdin, encoding=None)
     except FAILURES as error:
-        return -1, str(error) or "no answer in time"
+        return NO_ANSWER, str(error) or "no answer in time"
     said = decode_and_sanitize(b" ".join(one for one in (done.stdout, done.stderr) if isinstance(one, bytes)))
-    return done.exit_status if done.exit_status is not None else -1, " ".join(" ".join(said.split("\n")[-3:]).split())
+    return done.exit_status if done.exit_status is not None else NO_ANSWER, " ".join(
+        " ".join(said.split("\n")[-3:]).split()
+    )
 
 
 async def prompt_for_password(question: str) -> bytes | None:

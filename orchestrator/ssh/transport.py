@@ -11,7 +11,7 @@ from attrs import evolve
 
 from orchestrator.remote_command import Command
 from orchestrator.ssh import import_asyncssh
-from orchestrator.ssh.connection_settings import Identity, SudoPassword, Target, Timing
+from orchestrator.ssh.connection_settings import MEBIBYTE, Identity, SudoPassword, Target, Timing
 from orchestrator.transport import CommandNotSent, Outcome, OutcomeUnknown, TransportFailure
 
 if TYPE_CHECKING:
@@ -138,6 +138,8 @@ class SshTransport:
         """Run to its end. Never raises for anything a network or a node can do; KeyError for a host never declared."""
         node = self._nodes[command.host]
         command = _adapt_to_legacy_node(command, node.target)
+        if len(command.stdin or b"") > MEBIBYTE:
+            return await self._run_on_own_connection(node, command)
         tries = 2  # the second time only when nothing was sent the first time
         while tries:
             link = await self._get_or_open_connection(node)
@@ -149,7 +151,18 @@ class SshTransport:
             if outcome is not None:
                 return outcome
             tries -= 1
-        return self._no_session_failure(node)
+        return self._no_session_failure(command.host)
+
+    async def _run_on_own_connection(self, node: _NodeConnections, command: Command) -> Outcome:
+        """On a slow link, the renewal of the lease would wait behind an upload until the lease has run out."""
+        link = await self._connect_with_retries(node)
+        if isinstance(link, CommandNotSent):
+            return link
+        node.left.append(link)
+        try:
+            return await link.run_command(command) or self._no_session_failure(command.host)
+        finally:
+            await link.aclose()
 
     @asynccontextmanager
     async def stream_lines(self, command: Command) -> AsyncIterator[SshLineStream]:
@@ -173,7 +186,7 @@ class SshTransport:
                 finally:
                     await link.stop_stream(session)
             tries -= not again
-        yield SshLineStream(None, self._no_session_failure(node))
+        yield SshLineStream(None, self._no_session_failure(command.host))
 
     @asynccontextmanager
     async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[SshByteStream]:
@@ -198,7 +211,7 @@ class SshTransport:
                 finally:
                     await link.stop_stream(session)
             tries -= not again
-        yield SshByteStream(None, self._no_session_failure(node))
+        yield SshByteStream(None, self._no_session_failure(command.host))
 
     async def connect(self, host: str) -> CommandNotSent | None:
         """Make the connection now, for a command that will come: None when it is there. For start-up, which can so
@@ -224,9 +237,9 @@ class SshTransport:
                     closing.start_soon(link.aclose)
 
     @staticmethod
-    def _no_session_failure(node: _NodeConnections) -> CommandNotSent:
+    def _no_session_failure(name: str) -> CommandNotSent:
         return CommandNotSent(
-            TransportFailure.NO_SESSION, f"{node.target.name}: connected twice, but sshd opened no session in time"
+            TransportFailure.NO_SESSION, f"{name}: connected twice, but sshd opened no session in time"
         )
 
     async def _get_or_open_connection(self, node: _NodeConnections) -> SshConnection | CommandNotSent:

@@ -1,2 +1,2 @@
-"""`orchestrate supervise`: follows the events of every node, keeps one picture of the cluster, and repairs what
+"""`orchestrate supervise`: follows the events of every node, keeps one snapshot of the cluster, and repairs what
 cannot lose data."""

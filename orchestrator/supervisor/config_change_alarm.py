@@ -5,7 +5,6 @@ It is not read again unasked, because the supervisor would act on a file that so
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
 
 import anyio
@@ -14,31 +13,28 @@ from attrs import define
 from orchestrator.config import Config, load
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.errors import ConfigError
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.listeners.protocols import WithoutCounts
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice
 from states.model.supervisor_status import reload_advice
 from states.watch.cluster_snapshot import ClusterSnapshot
 
+CONFIG_CHANGED = ProblemKind("config-changed", Severity.WARNING)
 COMPARE_SECONDS = 5.0
 """Between two looks at the files."""
 
 
 @define(eq=False)
-class ConfigChangeAlarm:
+class ConfigChangeAlarm(WithoutCounts):
     """A listener with the alarm `config-changed`. `config`: the one in force, as it was read."""
 
     config: Config
-    alarms: tuple[Alarm, ...] = ()
+    alarms: tuple[Problem, ...] = ()
     _may_be_replaced: bool = False
 
-    @property
-    def counts(self) -> Mapping[str, int]:
-        """See ListenerWithAlarms."""
-        return {}
-
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener. On a node, `up` replaces the file and then restarts this supervisor."""
-        self._may_be_replaced = self.config.path == NODE_CONFIG and any(holder for _, holder in picture.leases)
+        self._may_be_replaced = self.config.path == NODE_CONFIG and any(holder for _, holder in snapshot.leases)
 
     async def run(self) -> None:
         """See Listener."""
@@ -50,7 +46,7 @@ class ConfigChangeAlarm:
             if now != compared and not self._may_be_replaced:
                 compared, self.alarms = now, self._alarms_if_file_changed()
 
-    def _alarms_if_file_changed(self) -> tuple[Alarm, ...]:
+    def _alarms_if_file_changed(self) -> tuple[Problem, ...]:
         path = self.config.path
         try:
             if load(path) == self.config:
@@ -61,7 +57,7 @@ class ConfigChangeAlarm:
             seen, advice = " ".join(str(error).split()), reload_advice(reason="correct the file")
         if path == NODE_CONFIG:
             advice = Advice("to give both nodes the same cluster.toml, where you have the right one", UP)
-        return (Alarm("config-changed", self.config.cluster.name, Severity.WARNING, what, seen, advice),)
+        return (Problem(CONFIG_CHANGED, self.config.cluster.name, what, seen, advice),)
 
 
 def file_change_stamp(path: Path) -> tuple[int, ...]:

@@ -19,8 +19,20 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
+from orchestrator.abilities.history.recorder import HistoryRecorder
+from orchestrator.abilities.history.standby import StandbyHistory
+from orchestrator.abilities.rehearsal.node_calls import TrialRunner
+from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
+from orchestrator.abilities.rehearsal.rehearser import Rehearser
+from orchestrator.abilities.symptoms.alarms import SymptomAlarms
+from orchestrator.abilities.users.alarms import AccountAlarms
+from orchestrator.abilities.users.node_calls import AccountNodes
+from orchestrator.abilities.verify.alarms import VerifyAlarms
+from orchestrator.abilities.verify.results import VerifyResultReader
+from orchestrator.abilities.verify.scheduler import VerifyScheduler
 from orchestrator.config import Config
 from orchestrator.config.folder import load_each
+from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
 from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
@@ -29,22 +41,17 @@ from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
-from orchestrator.run.verify_results import VerifyResultReader
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
 from orchestrator.supervisor.lead import LeadWaiter, Turn
 from orchestrator.supervisor.listeners.alerts import load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
-from orchestrator.supervisor.listeners.history_recorder import HistoryRecorder
 from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
-from orchestrator.supervisor.listeners.protocols import PictureListener
+from orchestrator.supervisor.listeners.protocols import SnapshotListener
 from orchestrator.supervisor.listeners.resync_limit_alarms import ResyncLimitAlarms
 from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
-from orchestrator.supervisor.listeners.standby_history import StandbyHistory
-from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
-from orchestrator.supervisor.listeners.verify_scheduler import VerifyScheduler
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.observe.standby import Standby
@@ -56,11 +63,13 @@ from orchestrator.supervisor.supervisor import (
 )
 from orchestrator.supervisor.unwatched_clusters import UnwatchedReporter, config_if_alerts_usable, unwatched_with_alarm
 from orchestrator.transport import Transport
-from states.model.alarm import Severity
 from states.model.goal import RunLedger
+from states.model.problem import Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction
 from states.model.supervisor_status import reload_advice
+from states.model.usual_errors import way_on
+from states.watch.cluster_snapshot import ClusterSnapshot
 
 OLD_CONFIG_KEPT_ADVICE = "correct the file, then send SIGHUP. Until then the old configuration stays in use"
 """What to do about a mistake in a file that was valid before."""
@@ -94,7 +103,7 @@ class SupervisorDaemon:
     host: str = field(factory=socket.gethostname)
     _configs: dict[Path, Config] = field(factory=dict)
     _scopes: dict[Path, anyio.CancelScope] = field(factory=dict)
-    _board: PictureBoard = field(factory=PictureBoard)
+    _board: SnapshotBoard = field(factory=SnapshotBoard)
     _turns: FairShareScheduler = field(factory=FairShareScheduler)
     _ended: dict[Path, OrchestrateError] = field(factory=dict)
     _listens: tuple[str, PageSection, Path] | None = None
@@ -140,7 +149,7 @@ class SupervisorDaemon:
         """Give each refused file its cluster's name, if that can be read and is not taken. Else it keeps the file's
         name."""
         taken = {config.cluster.name for config in self._configs.values()}
-        for path, one in self._unwatched.blind.items():
+        for path, one in self._unwatched.by_file.items():
             if path not in self._configs:
                 name = (
                     one.config.cluster.name
@@ -148,7 +157,7 @@ class SupervisorDaemon:
                     else path.name
                 )
                 name = str(path) if name in taken else name
-                self._unwatched.blind[path] = unwatched_with_alarm(
+                self._unwatched.by_file[path] = unwatched_with_alarm(
                     name, one.alarm.evidence, one.alarm.advice, one.config, one.alarm.severity
                 )
                 taken.add(name)
@@ -156,12 +165,12 @@ class SupervisorDaemon:
     async def _report_unwatched_forever(self, group: TaskGroup) -> None:
         """Tell of files that nobody watches, also new ones in a folder, and take that back when they are watched or
         gone."""
-        blind = self._unwatched.blind
+        by_file = self._unwatched.by_file
         while True:
             there = {one for path in self.paths for one in (path.glob("*.toml") if path.is_dir() else (path,))}
-            for path in there - self._configs.keys() - blind.keys():
+            for path in there - self._configs.keys() - by_file.keys():
                 if path.exists() and not is_shared_file(path):
-                    blind[path] = unwatched_with_alarm(
+                    by_file[path] = unwatched_with_alarm(
                         path.name,
                         f"{path} was added after the supervisor had read its files",
                         reload_advice(),
@@ -176,14 +185,14 @@ class SupervisorDaemon:
                         group,
                     )
             for path in [
-                path for path in blind if self._is_stably_supervised(path) or path not in there | self._configs.keys()
+                path for path in by_file if self._is_stably_supervised(path) or path not in there | self._configs.keys()
             ]:
-                del blind[path]
+                del by_file[path]
             self._unwatched.publish_alarms(self._configs.values(), group)
             await anyio.sleep(COMPARE_SECONDS)
 
     def _is_stably_supervised(self, path: Path) -> bool:
-        """True if the cluster has a picture, and its supervision has lasted longer than a fault that comes at every
+        """True if the cluster has a snapshot, and its supervision has lasted longer than a fault that comes at every
         start lets it."""
         name = self._configs[path].cluster.name if path in self._configs else ""
         seen = self._board.shown.get(name) is not None or name in self._board.standing_by
@@ -214,7 +223,7 @@ class SupervisorDaemon:
         self.log.warning("config_refused", file=str(path), seen=str(error), remedy=remedy)
         if path not in self._configs:
             advice = reload_advice(reason="correct the file")
-            self._unwatched.blind[path] = unwatched_with_alarm(
+            self._unwatched.by_file[path] = unwatched_with_alarm(
                 path.name, " ".join(str(error).split()), advice, config_if_alerts_usable(path)
             )
 
@@ -244,7 +253,7 @@ class SupervisorDaemon:
             self.log.info("config_read", file=str(path), changed=new != old)
             self._configs[path] = new
             if old is None:
-                self._unwatched.blind.pop(path, None)
+                self._unwatched.by_file.pop(path, None)
             if old is None and path not in self._scopes:  # one that was left and is still ending goes on with it
                 self._start_cluster_task(path, group)
             elif new != old:
@@ -297,14 +306,15 @@ class SupervisorDaemon:
 
     def _report_cluster_unwatched(self, config: Config, why: str, group: TaskGroup) -> None:
         """Say everywhere that the cluster is not watched."""
+        task = way_on(why, "type `orchestrate check` on the machine of the supervisor, as its user")
         advice = Advice(
             first=ManualTask(
-                ManualTaskKind.REPAIR_NODE, f"remove that cause; the supervisor tries again every {RETRY_SECONDS:.0f} s"
+                ManualTaskKind.REPAIR_NODE, f"{task}; the supervisor tries again every {RETRY_SECONDS:.0f} s"
             )
         )
-        self._board.publish_picture(config.cluster.name, None)
+        self._board.publish_snapshot(config.cluster.name, None)
         self._broke_at[config.path] = anyio.current_time()
-        self._unwatched.blind[config.path] = unwatched_with_alarm(
+        self._unwatched.by_file[config.path] = unwatched_with_alarm(
             config.cluster.name, " ".join(why.split()), advice, config
         )
         self._unwatched.publish_alarms(self._configs.values(), group)
@@ -312,8 +322,11 @@ class SupervisorDaemon:
     async def _supervise_or_stand_by(self, written: Config, group: TaskGroup) -> None:
         """Watch a cluster, and stand by whenever another supervisor does."""
         transport, turn = self.transport(written), Turn()
+        rehearsing = anyio.CancelScope()
         try:
             config = await self._complete_config_from_nodes(written, transport, group)
+            if config.supervise.rehearses and config.path == NODE_CONFIG and self.host in config.storage_nodes:
+                group.start_soon(self._rehearse, config, transport, rehearsing)
             while True:
                 try:
                     return await self._build_and_run_supervisor(config, written, transport, turn)
@@ -323,8 +336,18 @@ class SupervisorDaemon:
                     else:
                         turn = Turn(silent=await self._stand_by(config, transport, error, group))
         finally:
+            rehearsing.cancel()
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE_TIMEOUT_SECONDS):
                 await transport.aclose()
+
+    async def _rehearse(self, config: Config, transport: Transport, until: anyio.CancelScope) -> None:
+        def latest() -> ClusterSnapshot | None:
+            shown = self._board.shown.get(config.cluster.name)
+            return shown.snapshot if shown is not None else None
+
+        with until:
+            log = self.log.bind(cluster=config.cluster.name)
+            await Rehearser(TrialRunner(config, transport), self.host, latest, log).run()
 
     async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> Turn:
         """With supervisors on the nodes there is always another one, so none of them ends for that."""
@@ -333,7 +356,7 @@ class SupervisorDaemon:
         history = StandbyHistory(config, transport, self.clock, self.log.bind(cluster=config.cluster.name), self.host)
         self._board.histories[config.cluster.name] = history.recent
         turn = await LeadWaiter(
-            remote, self.host, self.clock, MetricsListener(self._board, config).on_picture, history
+            remote, self.host, self.clock, MetricsListener(self._board, config).on_snapshot, history
         ).wait_for_turn()
         self.log.info("taking_over", cluster=config.cluster.name, silent=sorted(turn.silent), replaces=turn.replaces)
         return turn
@@ -349,7 +372,7 @@ class SupervisorDaemon:
             await anyio.lowlevel.checkpoint()
         self.log.info("standing_by", cluster=name, seen=other)
         self._board.standing_by[name] = f"{other} This supervisor stands by."
-        self._board.publish_picture(name, None)
+        self._board.publish_snapshot(name, None)
         self._standbys[config.path] = Standby(transport, config.node_names)
         try:
             silent = await self._standbys[config.path].wait_until_lock_free()
@@ -363,6 +386,11 @@ class SupervisorDaemon:
         self, config: Config, written: Config, transport: Transport, turn: Turn
     ) -> None:
         name, section = config.cluster.name, config.supervise
+        try:
+            if config.path == NODE_CONFIG:
+                await cover_read_only_folders()
+        except OSError as error:  # the journal says whether that matters
+            self.log.warning("records_not_in_memory", cluster=name, seen=str(error))
         with Journal(self.journal(config), self.clock) as journal:
             for intent in close_unfinished_steps(journal):
                 self.log.info(
@@ -411,6 +439,8 @@ class SupervisorDaemon:
                 ConfigChangeAlarm(written),
                 ResyncLimitAlarms(remote),
                 NextKernelAlarms(remote, alarms.values()),
+                SymptomAlarms(remote, self.clock, alarms.values()),
+                AccountAlarms(AccountNodes(config, transport), alarms.values()),
                 recorder,
             )
             supervisor = Supervisor(
@@ -432,7 +462,7 @@ class SupervisorDaemon:
         self, config: Config, journal: Journal, transport: Transport, turn: Turn
     ) -> HistoryRecorder:
         log = self.log.bind(cluster=config.cluster.name)
-        recorder = HistoryRecorder(config, journal, transport, self.clock, log, witnessed=turn.witnessed)
+        recorder = HistoryRecorder(config, journal, transport, self.clock, log, seen_as_standby=turn.seen_as_standby)
         self._board.histories[config.cluster.name] = recorder.recent
         return recorder
 
@@ -522,12 +552,12 @@ def listener_failure_logger(log: Any, cluster: str) -> Callable[[str, Exception]
 
 def create_all_listeners(
     config: Config,
-    board: PictureBoard,
+    board: SnapshotBoard,
     clock: Callable[[], float],
     log: Any,
     journal: Path,
     as_leader: WrapAlerts | None = None,
-) -> tuple[PictureListener, ...]:
+) -> tuple[SnapshotListener, ...]:
     """The listeners that a cluster's configuration asks for. Their files are beside its journal, and named after it."""
     found = create_listeners(config, board, clock, log, journal.with_suffix(".alarms.json"), as_leader)
     if config.supervise.names.backend:

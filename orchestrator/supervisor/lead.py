@@ -8,17 +8,23 @@ from collections.abc import Callable
 import anyio
 from attrs import define, evolve, field, frozen
 
+from orchestrator.abilities.history.standby import StandbyHistory
 from orchestrator.config.digest import config_digest
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.supervisor.listeners.standby_history import StandbyHistory
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import snapshot_with_alarms
+from states.abilities.history.records import HistoryRecord
+from states.abilities.installation.leadership import (
+    LEAVING_UNSEEN,
+    is_lead_free,
+    leader_to_replace,
+    leaders_seen,
+    rank_of_host,
+)
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.history_records import HistoryRecord
-from states.watch.leadership import is_lead_free, leader_to_replace, leaders_seen
 
 STEADY_SECONDS = 3.0
 """For which a supervisor has to be the better one before it takes the lead. A move passes through other roles."""
@@ -27,44 +33,44 @@ STEADY_SECONDS = 3.0
 @frozen
 class Turn:
     """How a supervisor begins to lead. `replaces`: the holder whose locks it takes. `silent`: nodes that do not answer,
-    and why. `witnessed`: records of what has happened since the last leader was lost. `newest`: the generations
+    and why. `seen_as_standby`: records of what has happened since the last leader was lost. `newest`: the generations
     that it has seen while it stood by, which its journal lacks."""
 
     replaces: str = NO_HOLDER
     silent: dict[str, str] = field(factory=dict)
-    witnessed: tuple[HistoryRecord, ...] = ()
+    seen_as_standby: tuple[HistoryRecord, ...] = ()
     newest: tuple[tuple[str, str, Identifiers], ...] = ()
 
 
 @define(eq=False)
 class LeadWaiter:
-    """`host`: this machine's name. `show`: gets each picture, with the alarms that the leader would raise."""
+    """`host`: this machine's name. `show`: gets each snapshot, with the alarms that the leader would raise."""
 
     remote: NodeScriptRunner
     host: str
     clock: Callable[[], float]
     show: Callable[[ClusterSnapshot], None]
     history: StandbyHistory
-    picture: ClusterSnapshot | None = None
+    snapshot: ClusterSnapshot | None = None
     _news: anyio.Event = field(factory=anyio.Event)
 
     async def wait_for_turn(self) -> Turn:
         """Return when no supervisor leads, or when this one has a better place than the one that does."""
         observer = Observer(self.remote, self.remote.config.build_goal(Direction.UP), self.clock, stands_by=True)
 
-        def take(picture: ClusterSnapshot) -> None:
-            self.picture = picture
+        def take(snapshot: ClusterSnapshot) -> None:
+            self.snapshot = snapshot
             self._news.set()
-            self.history.on_picture(picture)
-            leaders = " and ".join(sorted(one.where for one in leaders_seen(picture.facts))) or "no supervisor"
-            self.show(evolve(snapshot_with_alarms(picture, observer.ledger), doing=f"standing by: {leaders} leads"))
+            self.history.on_snapshot(snapshot)
+            leaders = " and ".join(sorted(one.where for one in leaders_seen(snapshot.facts))) or "no supervisor"
+            self.show(evolve(snapshot_with_alarms(snapshot, observer.ledger), doing=f"standing by: {leaders} leads"))
 
         async with anyio.create_task_group() as group:
             group.start_soon(observer.run, take)
             group.start_soon(self.history.run)
             turn = await self._wait_until_turn_lasts()
             group.cancel_scope.cancel()
-        return evolve(turn, witnessed=self.history.records_since_leader_was_lost(), newest=observer.ledger.newest)
+        return evolve(turn, seen_as_standby=self.history.records_since_leader_was_lost(), newest=observer.ledger.newest)
 
     async def _wait_until_turn_lasts(self) -> Turn:
         digest, before, due = config_digest(self.remote.config), None, math.inf
@@ -72,16 +78,17 @@ class LeadWaiter:
             with anyio.move_on_at(due):
                 await self._news.wait()
             self._news = anyio.Event()
-            if self.picture is None:
+            if self.snapshot is None:
                 continue
-            facts = self.picture.facts
-            busy = any(holder for _, holder in self.picture.leases)
+            facts = self.snapshot.facts
+            busy = any(holder for _, holder in self.snapshot.leases)
             other = None if busy else leader_to_replace(facts, self.host, digest)
             replaces = NO_HOLDER if is_lead_free(facts) else other.holder if other is not None else None
             if replaces != before:
+                at_once = other is None or rank_of_host(facts, self.host) == LEAVING_UNSEEN
                 before, due = (
                     replaces,
-                    anyio.current_time() + (math.inf if replaces is None else 0.0 if other is None else STEADY_SECONDS),
+                    anyio.current_time() + (math.inf if replaces is None else 0.0 if at_once else STEADY_SECONDS),
                 )
             if replaces is not None and anyio.current_time() >= due:
                 return Turn(replaces, {node.name: node.why for node in facts.nodes if not node.reachable})

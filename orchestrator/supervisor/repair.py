@@ -8,20 +8,21 @@ from enum import Enum
 import anyio
 from attrs import define, frozen
 
-from orchestrator.errors import LeaseHeldError, OrchestrateError
+from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError
 from orchestrator.node.lease import is_holder_dead
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LookMadeAhead
 from orchestrator.run.progress_listener import SilentProgressListener
+from states.abilities.history.recorded_step import read_step_key
+from states.abilities.installation.planned_reboot import nodes_in_reboot
+from states.abilities.repair.limits import repair_step_keys_and_targets
+from states.abilities.repair.plan import PlannedRepair
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import RunLedger, Step
+from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
-from states.model.step_kinds import Action
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.repair_limits import repair_step_keys_and_targets
-from states.watch.supervisor_decision import PlannedRepair
 
 RELEASE_TIMEOUT_SECONDS = 0.7
 """Seconds that giving the lease back may take, so that the supervisor can end within one second."""
@@ -47,12 +48,9 @@ class RepairResult:
     sent: tuple[tuple[str, str], ...] = ()
 
 
-FENCING_STEPS = (Action.FENCE_PEER, Action.ASK_WITNESS)
-
-
 def step_had_no_effect(key: str, code: int) -> bool:
     """The step was not begun, or a fence agent has switched nobody off: it is asked again until it can."""
-    return code == STATE_CHANGED_EXIT_CODE or (code != 0 and key.startswith(tuple(do.value for do in FENCING_STEPS)))
+    return code == STATE_CHANGED_EXIT_CODE or (code != 0 and read_step_key(key).kind.excludes_peer)
 
 
 def was_sole_primary_just_lost(before: ClusterSnapshot, now: ClusterSnapshot) -> bool:
@@ -80,7 +78,7 @@ class RepairStepReporter(SilentProgressListener):
         """See ProgressListener."""
         if step_had_no_effect(key, code):
             self.steps[:] = [
-                step for step in self.steps if step.key != key or not (step.follows or step.do in FENCING_STEPS)
+                step for step in self.steps if step.key != key or not (step.follows or step.kind.excludes_peer)
             ]
             return
         step = next((step for step in reversed(self.steps) if step.key == key), None)
@@ -131,6 +129,12 @@ async def run_repair(
     except LeaseHeldError as error:
         end, said = RepairEnding.YIELDED, str(error)
     except OrchestrateError as error:
-        has_left = repair.hands_over and not all(node.reachable for node in engine.facts.nodes)
+        has_left = _has_only_missed_leaving_node(repair, engine.facts, error)
         end, said = RepairEnding.DONE if has_left else RepairEnding.FAILED, str(error)
     return RepairResult(end, said, repair_step_keys_and_targets(tuple(watch.steps)))
+
+
+def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
+    silent = {node.name for node in facts.nodes if not node.reachable}
+    missed = isinstance(error, RefusedError) and error.refused.kind is RefusalKind.UNREACHABLE
+    return bool(silent) and (repair.hands_over or (missed and silent <= nodes_in_reboot(facts)))

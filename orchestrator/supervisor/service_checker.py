@@ -14,6 +14,7 @@ from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.address_silence import AddressSilenceDetector
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS
+from states.abilities.history.records import Pause
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,
@@ -23,7 +24,6 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.history_records import Pause
 
 EVERY_SECONDS = 3.0
 AFTER_A_FAILURE_SECONDS = 1.0
@@ -37,11 +37,11 @@ SAME_FAULT_SECONDS = 60.0
 
 @define(eq=False)
 class ServiceChecker:
-    """`picture`: the newest one, or None. `busy`: a command or a repair is at work. `clock`: seconds, as the
+    """`snapshot`: the newest one, or None. `busy`: a command or a repair is at work. `clock`: seconds, as the
     supervisor's history counts them. `changed` is called after each round that has found a fault, or has ended one."""
 
     remote: NodeScriptRunner
-    picture: Callable[[], ClusterSnapshot | None]
+    snapshot: Callable[[], ClusterSnapshot | None]
     busy: Callable[[], bool]
     clock: Callable[[], float]
     changed: Callable[[], None]
@@ -50,6 +50,11 @@ class ServiceChecker:
     """The last times at which an address was silent and came back."""
     _first_failed: dict[str, float] = field(factory=dict)
     _began_at: float = -math.inf
+    _repairs: int = 0
+
+    def note_repair(self) -> None:
+        """A repair has ended. What a round under way has heard may be from before it."""
+        self._repairs += 1
 
     @property
     def lasting_failures(self) -> tuple[ServiceFault, ...]:
@@ -83,14 +88,14 @@ class ServiceChecker:
                     group.start_soon(self._check_service_forever, name)
 
     def _current_route(self, service: str) -> CheckRoute | None:
-        picture = self.picture()
+        snapshot = self.snapshot()
         wanted = (
-            picture.goal.resources.find(self.remote.config.service[service].resource) if picture is not None else None
+            snapshot.goal.resources.find(self.remote.config.service[service].resource) if snapshot is not None else None
         )
         return (
             None
-            if picture is None or wanted is None
-            else choose_checker_and_server_nodes(picture.goal, picture.facts, service, wanted)
+            if snapshot is None or wanted is None
+            else choose_checker_and_server_nodes(snapshot.goal, snapshot.facts, service, wanted)
         )
 
     async def _check_service_forever(self, service: str) -> None:
@@ -111,8 +116,8 @@ class ServiceChecker:
     async def _run_check_round(
         self, service: str, record: CheckHistory, silence: AddressSilenceDetector
     ) -> CheckHistory:
-        picture, route, at = self.picture(), self._current_route(service), self.clock()
-        if picture is None or route is None:
+        snapshot, route, at = self.snapshot(), self._current_route(service), self.clock()
+        if snapshot is None or route is None:
             silence.forget()
             return record.with_failures_reset()
         decisive = (
@@ -120,10 +125,12 @@ class ServiceChecker:
             and record.last is not None
             and record.last.cure is not RepairAction.MOVE
         )
+        repairs = self._repairs
         found = (
-            None if self.busy() else await run_health_check_round(self.remote, picture.facts, route, patient=decisive)
+            None if self.busy() else await run_health_check_round(self.remote, snapshot.facts, route, patient=decisive)
         )
-        if found is None or self.busy():  # a fault that has lasted stays until a round shows that it is gone
+        outdated = self.busy() or (repairs != self._repairs and snapshot.facts.node(route.server).reachable)
+        if found is None or outdated:  # a fault that has lasted stays until a round shows that it is gone
             silence.forget()
             return record if record.lasting_fault is not None else record.with_failures_reset()
         if pause := silence.add(found, began=at, ended=self.clock(), failing_since=self._when_fault_began(record, at)):
@@ -133,5 +140,5 @@ class ServiceChecker:
             found,
             self.remote.config.service[service].check.grace,
             at,
-            dark=not picture.facts.node(route.server).reachable,
+            dark=not snapshot.facts.node(route.server).reachable,
         )

@@ -19,21 +19,20 @@ from orchestrator.config import Config
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.supervise import AlertsSection
 from orchestrator.errors import ConfigError
-from orchestrator.supervisor.listeners.metrics import PictureBoard
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.listeners.metrics import SnapshotBoard
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice
 
+NOT_WATCHED = ProblemKind("not-watched", Severity.CRITICAL)
 FINAL_DELIVERY_SECONDS = 10.0
 """For which a supervisor that has to end tries to deliver its alerts."""
 
 
 @frozen
 class UnwatchedCluster:
-    """A cluster that is not watched. `name`: of its row and metric. `config`: as far as it can be read, None if it
-    cannot."""
+    """A cluster that is not watched. `config`: as far as it can be read, None if it cannot."""
 
-    name: str
-    alarm: Alarm
+    alarm: Problem
     config: Config | None
 
 
@@ -41,10 +40,15 @@ def unwatched_with_alarm(
     name: str, why: str, advice: Advice, config: Config | None, severity: Severity = Severity.CRITICAL
 ) -> UnwatchedCluster:
     """The record of a cluster that is not watched, with its alarm."""
-    alarm = Alarm(
-        "not-watched", name, severity, f"{name} is not watched, so nothing is repaired or taken over there", why, advice
+    alarm = Problem(
+        NOT_WATCHED,
+        name,
+        f"{name} is not watched, so nothing is repaired or taken over there",
+        why,
+        advice,
+        severity=severity,
     )
-    return UnwatchedCluster(name, alarm, config)
+    return UnwatchedCluster(alarm, config)
 
 
 def config_if_alerts_usable(path: Path) -> Config | None:
@@ -60,11 +64,6 @@ def config_if_alerts_usable(path: Path) -> Config | None:
     return None if unusable or not found.config.cluster.name else found.config
 
 
-def has_alert_channel(config: Config) -> bool:
-    """True if the configuration has a channel for alerts."""
-    return config.supervise.alerts.has_channel
-
-
 @define(eq=False)
 class _RunningAlertSender:
     section: AlertsSection
@@ -76,33 +75,31 @@ class _RunningAlertSender:
 class UnwatchedReporter:
     """The clusters of this process that are not watched, by their files. `journal`: where a cluster's journal is."""
 
-    board: PictureBoard
+    board: SnapshotBoard
     journal: Callable[[Config], Path]
     clock: Callable[[], float]
     log: Any
-    blind: dict[Path, UnwatchedCluster] = field(factory=dict)
-    _shown: dict[str, Alarm] = field(factory=dict)
+    by_file: dict[Path, UnwatchedCluster] = field(factory=dict)
     _senders: dict[Path, _RunningAlertSender] = field(factory=dict)
     _known: set[Path] = field(factory=set)
 
     def publish_alarms(self, configs: Iterable[Config], group: TaskGroup) -> None:
-        """Bring the page, the metrics, the log and the alerts in line with `blind`. `configs`: those that are in
+        """Bring the page, the metrics, the log and the alerts in line with `by_file`. `configs`: those that are in
         force."""
-        now = {one.name: one.alarm for one in self.blind.values()}
-        if now != self._shown:
+        now = {one.alarm.about: one.alarm for one in self.by_file.values()}
+        if now != self.board.unwatched:
             for name, alarm in now.items():
-                if self._shown.get(name) != alarm:
+                if self.board.unwatched.get(name) != alarm:
                     self.log.error("not_watched", cluster=name, seen=alarm.evidence, remedy=alarm.remedy)
-            self._shown = now
             self.board.set_unwatched_alarms(now)
-        self._route_alarms_to_senders([config for config in configs if has_alert_channel(config)], group)
+        self._route_alarms_to_senders([config for config in configs if config.supervise.alerts.has_channel], group)
 
     def _route_alarms_to_senders(self, configs: list[Config], group: TaskGroup) -> None:
         shared = Counter(config.supervise.alerts for config in configs)
         usual = max(configs, key=lambda config: shared[config.supervise.alerts], default=None)
-        alarms: dict[Path, list[Alarm]] = {}
-        for one in self.blind.values():
-            config = one.config if one.config is not None and has_alert_channel(one.config) else usual
+        alarms: dict[Path, list[Problem]] = {}
+        for one in self.by_file.values():
+            config = one.config if one.config is not None and one.config.supervise.alerts.has_channel else usual
             if config is not None:
                 alarms.setdefault(self._ensure_sender_running(config, group), []).append(one.alarm)
         for config in configs:

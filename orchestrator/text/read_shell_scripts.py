@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
+
+from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 
 PACKAGE = Path(__file__).parents[1]
 
 
 def read_scripts(*paths: str) -> str:
-    """These files as one script. `paths`: below `orchestrator/`."""
-    return "\n".join((PACKAGE / path).read_text("utf-8") for path in paths)
+    """These files as one script, behind the paths of the records that they name. `paths`: below `orchestrator/`."""
+    script = "\n".join((PACKAGE / path).read_text("utf-8") for path in paths)
+    named = set(re.findall(r"\$\{?([A-Z_]+)", script))
+    known = {"RUN": RUN, "STATE": STATE, **RECORD_PATHS}
+    return "".join(f"{name}={path}\n" for name, path in known.items() if name in named) + script

@@ -12,24 +12,24 @@ from typing import Any
 
 from orchestrator.config import Config
 from orchestrator.node.lease import is_supervisor_holder
-from orchestrator.supervisor.listeners.metrics import PictureBoard, PublishedPicture
+from orchestrator.node.records import drill_to_json
+from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.text.wrap_text import split_prose_and_commands
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.topology_json import nodes_to_json, resources_to_json
-from states.advice.data_safety import CopiesState, cluster_data_safety
-from states.advice.serving_summary import ServingState, summarize_serving
-from states.advice.worst_node_pair import diagnose_worst_node_pair
-from states.model.alarm import Alarm, Severity
-from states.watch.alarms import STATUS
+from states.abilities.history.incident_words import KIND_WORDS
+from states.abilities.history.incidents import History, IncidentKind
+from states.abilities.history.records import Served
+from states.health.data_safety import CopiesState
+from states.health.outage_alarms import STATUS_ADVICE
+from states.health.problem_kinds import NOT_SERVED
+from states.health.serving_summary import ServingState
+from states.health.take_over_readiness import TakeOverReadiness
+from states.health.worst_node_pair import diagnose_worst_node_pair
+from states.model.problem import Problem, Severity, worst_first
 from states.watch.cluster_condition import whether_served
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.history_records import Served
-from states.watch.incident_words import KIND_WORDS
-from states.watch.incidents import History, IncidentKind
-from states.watch.outage_alarms import NOT_SERVED, is_outage_alarm
 from states.watch.state_colours import health_colour_of_state
-from states.watch.supervisor_decision import RepairPolicies
-from states.watch.take_over_readiness import TakeOverReadiness, take_over_readiness
 
 Document = dict[str, Any]
 
@@ -44,10 +44,10 @@ URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Sever
 """How soon somebody has to come, as docs/alarms.md says it."""
 
 
-def who_is_changing_cluster(picture: ClusterSnapshot) -> str:
+def who_is_changing_cluster(snapshot: ClusterSnapshot) -> str:
     """Who changes the cluster now: "repair" (a supervisor), "command" (typed by somebody), or "" (nobody)."""
-    holders = [holder for _, holder in picture.leases if holder]
-    if picture.doing.startswith("repairing") or any(map(is_supervisor_holder, holders)):
+    holders = [holder for _, holder in snapshot.leases if holder]
+    if snapshot.repairing or any(map(is_supervisor_holder, holders)):
         return "repair"
     return "command" if holders else ""
 
@@ -58,24 +58,24 @@ def command_needs_lease(command: str) -> bool:
     return program == "orchestrate" and rest.partition(" ")[0] in LEASE_COMMANDS and "--plan" not in rest
 
 
-def urgency_level(picture: ClusterSnapshot) -> str:
+def urgency_level(snapshot: ClusterSnapshot) -> str:
     """Whether somebody has to come: "now", "soon", "busy" (it moves by itself), "rest" (it was stopped on purpose), or
     "well"."""
-    worst = min(picture.alarms, key=_alarm_sort_key, default=None)
+    worst = max(snapshot.alarms, key=lambda one: one.severity.rank, default=None)
     if worst is not None:
         return URGENCY_BY_SEVERITY[worst.severity]
-    data = cluster_data_safety(picture.goal, picture.facts).copies
-    if who_is_changing_cluster(picture) == "repair" or data is CopiesState.COPYING:
+    data = snapshot.health.data.copies
+    if who_is_changing_cluster(snapshot) == "repair" or data is CopiesState.COPYING:
         return "busy"
-    if data is not CopiesState.EQUAL and not picture.maintenance:
+    if data is not CopiesState.EQUAL and not snapshot.maintenance:
         return "now" if data is CopiesState.DIFFER else "soon"
-    wanted = any(one.primaries for one in picture.goal.resources)
-    if not wanted or summarize_serving(picture.goal, picture.facts).answer is ServingState.YES:
+    wanted = any(one.primaries for one in snapshot.goal.resources)
+    if not wanted or snapshot.health.serving.answer is ServingState.YES:
         return "well"
-    return "rest" if picture.maintenance else "busy"  # an alarm comes as soon as it is certain
+    return "rest" if snapshot.maintenance else "busy"  # an alarm comes as soon as it is certain
 
 
-def unwatched_cluster_status(board: PictureBoard, name: str) -> tuple[str, str, str]:
+def unwatched_cluster_status(board: SnapshotBoard, name: str) -> tuple[str, str, str]:
     """Of a cluster without a picture: how soon somebody has to come, why it is not watched, and what to do."""
     alarm = board.unwatched.get(name)
     if alarm is not None:
@@ -84,20 +84,20 @@ def unwatched_cluster_status(board: PictureBoard, name: str) -> tuple[str, str, 
 
 
 def cluster_list_row(
-    name: str, shown: PublishedPicture | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
+    name: str, shown: PublishedSnapshot | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
 ) -> Document:
     """One line of the list of clusters. `absent`: see `unwatched_cluster_status`."""
     if shown is None:
         return {"name": name, "need": absent[0], "served": "unknown", "copies": "unknown", "words": absent[1]}
-    picture = shown.picture
-    files, data = summarize_serving(picture.goal, picture.facts), cluster_data_safety(picture.goal, picture.facts)
-    worst = min(picture.alarms, key=_alarm_sort_key, default=None)
-    percent = min((int(one.percent) for _, one in picture.progress), default=None)
+    snapshot = shown.snapshot
+    files, data = snapshot.health.serving, snapshot.health.data
+    worst = max(snapshot.alarms, key=lambda one: one.severity.rank, default=None)
+    percent = min((int(one.percent) for _, one in snapshot.progress), default=None)
     words = files.summary if worst is None or worst.severity is Severity.NOTICE else worst.what
-    words = next((one.what for one in picture.alarms if is_outage_alarm(one)), words)
+    words = next((one.what for one in snapshot.alarms if one.is_outage), words)
     return {
         "name": name,
-        "need": urgency_level(picture),
+        "need": urgency_level(snapshot),
         "served": files.answer.value,
         "copies": data.copies.value,
         "words": words,
@@ -106,26 +106,26 @@ def cluster_list_row(
     }
 
 
-def trouble_kind(picture: ClusterSnapshot) -> IncidentKind | None:
+def trouble_kind(snapshot: ClusterSnapshot) -> IncidentKind | None:
     """What is wrong now, in the words of the history; None if clients are served and the next fault is survived."""
-    served, copies = whether_served(picture)[0], cluster_data_safety(picture.goal, picture.facts).copies
-    alarmed = any(one.name == NOT_SERVED for one in picture.alarms)
+    served, copies = whether_served(snapshot)[0], snapshot.health.data.copies
+    alarmed = any(one.kind is NOT_SERVED for one in snapshot.alarms)
     if served not in (Served.YES, Served.UNKNOWN):
-        wanted = picture.maintenance or who_is_changing_cluster(picture) == "command"
+        wanted = snapshot.maintenance or who_is_changing_cluster(snapshot) == "command"
         return IncidentKind.PLANNED if wanted and not alarmed and served is not Served.LOST else IncidentKind.OUTAGE
     if copies is CopiesState.DIFFER:
         return IncidentKind.COPIES_DIFFER
     if served is Served.UNKNOWN:
         return IncidentKind.UNKNOWN
-    whole = copies is CopiesState.EQUAL and all(node.reachable for node in picture.facts.nodes)
+    whole = copies is CopiesState.EQUAL and all(node.reachable for node in snapshot.facts.nodes)
     return None if whole else IncidentKind.NO_SPARE
 
 
-def _trouble_json(shown: PublishedPicture) -> Document:
+def _trouble_json(shown: PublishedSnapshot) -> Document:
     """`trouble_since`: from the history, so it is older than this supervisor. `last_outage`: when the last one that is
     over began."""
-    kind = trouble_kind(shown.picture)
-    history = shown.recent.history(shown.picture.at) if shown.recent is not None else None
+    kind = trouble_kind(shown.snapshot)
+    history = shown.recent.history(shown.snapshot.at) if shown.recent is not None else None
     incidents, outages = (history.incidents, history.outages) if history is not None else ((), [])
     now = next((one for one in incidents if one.ongoing and one.periods), None)
     since = None if now is None else next((one.start for one in now.outages if one.ongoing), now.start)
@@ -137,14 +137,14 @@ def _trouble_json(shown: PublishedPicture) -> Document:
     }
 
 
-def history_section(shown: PublishedPicture, history: History) -> Document:
+def history_section(shown: PublishedSnapshot, history: History) -> Document:
     """The last 30 days, and the command that makes a report of them."""
     command = command_with_config_path("orchestrate history --html report.html", shown.config)
     return {**history_to_json(history, MAX_TOLD_INCIDENTS), "command": command}
 
 
 def cluster_page_sections(
-    name: str, shown: PublishedPicture | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
+    name: str, shown: PublishedSnapshot | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
 ) -> Document:
     """All of one cluster but its split brains and its history, by parts that change on their own."""
     if shown is None:
@@ -155,51 +155,46 @@ def cluster_page_sections(
                 **({} if absent == UNWATCHED_STATUS else {"why": absent[1], "remedy": absent[2]}),
             }
         }
-    picture, section = shown.picture, shown.config.supervise
-    watched = shown.recent is not None or any(node.watcher for node in picture.facts.nodes)
-    policies = RepairPolicies(section.policy, section.resources, section.layers) if watched else None
-    readiness = take_over_readiness(picture.goal, picture.facts, policies)
+    snapshot, readiness = shown.snapshot, shown.readiness()
     return {
         "head": _cluster_header_json(shown, readiness),
-        "alarms": [_alarm_to_json(shown, alarm) for alarm in sorted(picture.alarms, key=_alarm_sort_key)],
+        "alarms": [_alarm_to_json(shown, alarm) for alarm in worst_first(snapshot.alarms)],
         "nodes": nodes_to_json(shown, readiness.ready if readiness is not None else ()),
         "resources": resources_to_json(shown),
-        "moves": list(_recent_state_changes(picture)),
+        "moves": list(_recent_state_changes(snapshot)),
     }
 
 
-def _alarm_sort_key(alarm: Alarm) -> int:
-    return tuple(URGENCY_BY_SEVERITY).index(alarm.severity)
-
-
-def _cluster_header_json(shown: PublishedPicture, readiness: TakeOverReadiness | None) -> Document:
+def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness | None) -> Document:
     """Are files served, is the data safe, and does anybody see to it?"""
-    picture = shown.picture
-    files, data = summarize_serving(picture.goal, picture.facts), cluster_data_safety(picture.goal, picture.facts)
+    snapshot = shown.snapshot
+    files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
     return {
-        "name": picture.cluster,
-        "need": urgency_level(picture),
+        "name": snapshot.cluster,
+        "need": urgency_level(snapshot),
         "served": files.answer.value,
         "served_words": files.summary,
         "served_since": min(since, default=None),
         "began": shown.times.began,
         "copies": data.copies.value,
         "copies_words": data.summary,
-        "doing": picture.doing,
-        "at_work": who_is_changing_cluster(picture),
+        "doing": snapshot.doing,
+        "at_work": who_is_changing_cluster(snapshot),
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},
+        "drill": drill_to_json(snapshot.health.tests.drill),
+        "verified_at": snapshot.health.tests.verified_at,
         **_trouble_json(shown),
     }
 
 
-def _alarm_to_json(shown: PublishedPicture, alarm: Alarm) -> Document:
+def _alarm_to_json(shown: PublishedSnapshot, alarm: Problem) -> Document:
     """`held`: who is at work, if its command cannot be typed now or will not be needed."""
-    text = _remedy_for_alarm(shown.picture, alarm)
+    text = _remedy_for_alarm(shown.snapshot, alarm)
     remedy = remedy_text_and_commands(text, lambda command: command_with_config_path(command, shown.config))
     commands, work = (
         [piece for piece, is_typed in split_prose_and_commands(text) if is_typed],
-        who_is_changing_cluster(shown.picture),
+        who_is_changing_cluster(shown.snapshot),
     )
     mended = work == "repair" and alarm.severity is not Severity.CRITICAL
     held = work if mended or (commands and all(map(command_needs_lease, commands))) else ""
@@ -222,12 +217,12 @@ def remedy_text_and_commands(remedy: str, whole: Callable[[str], str]) -> list[D
     ]
 
 
-def _remedy_for_alarm(picture: ClusterSnapshot, alarm: Alarm) -> str:
+def _remedy_for_alarm(snapshot: ClusterSnapshot, alarm: Problem) -> str:
     """What to type. Where that is `status`, which this page is, it is what helps next."""
-    if alarm.remedy != STATUS:
+    if alarm.advice != STATUS_ADVICE:
         return alarm.remedy
-    wanted = next((one for one in picture.goal.resources if one.name == alarm.about), None)
-    found = diagnose_worst_node_pair(picture.facts, wanted).advice_text if wanted is not None else ""
+    wanted = next((one for one in snapshot.goal.resources if one.name == alarm.about), None)
+    found = diagnose_worst_node_pair(snapshot.facts, wanted).advice_text if wanted is not None else ""
     return found or ("" if alarm.severity is Severity.NOTICE else "orchestrate plan")
 
 
@@ -237,8 +232,8 @@ def command_with_config_path(command: str, config: Config) -> str:
     return command if program != "orchestrate" else f"orchestrate -c {shlex.quote(str(config.path.absolute()))} {rest}"
 
 
-def _recent_state_changes(picture: ClusterSnapshot) -> Iterator[Document]:
+def _recent_state_changes(snapshot: ClusterSnapshot) -> Iterator[Document]:
     """The last moves, the newest first."""
-    seen = [move for move in picture.moves if move.before is not None]
+    seen = [move for move in snapshot.moves if move.before is not None]
     for move in seen[: -MAX_STATE_CHANGES - 1 : -1]:
         yield {**move.to_json_dict(), "tone": health_colour_of_state(move.after).value}

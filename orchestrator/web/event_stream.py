@@ -11,7 +11,7 @@ from typing import Any
 
 import anyio
 
-from orchestrator.supervisor.listeners.metrics import PictureBoard, PublishedPicture
+from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.web.cluster_json import (
     UNWATCHED_STATUS,
     cluster_list_row,
@@ -20,8 +20,8 @@ from orchestrator.web.cluster_json import (
     unwatched_cluster_status,
 )
 from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
+from states.abilities.history.incidents import History
 from states.model.facts import ClusterFacts
-from states.watch.incidents import History
 
 MIN_EVENT_GAP_SECONDS = 0.1
 """Shortest time between two events, in seconds, so that a storm is not sent one by one."""
@@ -34,9 +34,9 @@ ROWS_PER_CHECKPOINT = 20
 class ClusterRowCache:
     """The row of each cluster as JSON, for all open pages. One is made again only if what it says may have changed."""
 
-    def __init__(self, board: PictureBoard) -> None:
+    def __init__(self, board: SnapshotBoard) -> None:
         self.board = board
-        self._made: dict[str, tuple[PublishedPicture | None, str]] = {}
+        self._made: dict[str, tuple[PublishedSnapshot | None, str]] = {}
 
     async def current_rows(self) -> dict[str, str]:
         """Every row."""
@@ -54,11 +54,11 @@ class ClusterRowCache:
         return {name: text for name, (_, text) in self._made.items()}
 
 
-def _row_may_have_changed(old: PublishedPicture | None, new: PublishedPicture | None) -> bool:
-    """Facts are compared by identity: most pictures only have newer counters."""
+def _row_may_have_changed(old: PublishedSnapshot | None, new: PublishedSnapshot | None) -> bool:
+    """Facts are compared by identity: most snapshots only have newer counters."""
     if old is None or new is None:
         return old is not new
-    one, other = old.picture, new.picture
+    one, other = old.snapshot, new.snapshot
     return (
         one.facts is not other.facts
         or (one.alarms, one.doing, one.maintenance) != (other.alarms, other.doing, other.maintenance)
@@ -89,18 +89,18 @@ class ClusterChangeTracker:
     def changed_parts_json(
         self,
         name: str,
-        shown: PublishedPicture | None,
+        shown: PublishedSnapshot | None,
         now: WallAndMonotonicTime,
         absent: tuple[str, str, str] = UNWATCHED_STATUS,
     ) -> str:
         """The parts that have changed, as one JSON object; "" if there are none."""
         found = {key: compact_json(value) for key, value in cluster_page_sections(name, shown, absent).items()}
         if shown is not None:
-            if shown.picture.facts is not self._facts:
-                self._facts, self._splits = shown.picture.facts, compact_json(split_brains_to_json(shown, now))
+            if shown.snapshot.facts is not self._facts:
+                self._facts, self._splits = shown.snapshot.facts, compact_json(split_brains_to_json(shown, now))
             found["splits"] = self._splits
             if shown.recent is not None:
-                history = shown.recent.history(shown.picture.at)
+                history = shown.recent.history(shown.snapshot.at)
                 if history is not self._history:
                     self._history, self._history_json = history, compact_json(history_section(shown, history))
                 found["history"] = self._history_json

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from states.watch.history_periods import Service
-from states.watch.incident_words import (
+from states.abilities.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_verify,
@@ -16,7 +15,8 @@ from states.watch.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.watch.incidents import History, Incident
+from states.abilities.history.incidents import History, Incident
+from states.abilities.history.periods import Service
 
 Document = dict[str, Any]
 

@@ -12,9 +12,9 @@ from xml.etree.ElementTree import Element, tostring
 
 from orchestrator import __version__
 from orchestrator.web.history_json import Document, history_to_json
-from states.watch.history_periods import Service
-from states.watch.incident_words import KIND_WORDS, format_availability, format_span
-from states.watch.incidents import History
+from states.abilities.history.incident_words import KIND_WORDS, format_availability, format_span
+from states.abilities.history.incidents import History
+from states.abilities.history.periods import Service
 
 FILES = Path(__file__).parent / "files"
 STYLE_SHEETS = ("colours.css", "history.css", "report.css")

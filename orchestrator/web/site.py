@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 import anyio
 
 from orchestrator.supervisor.listeners.http_server import EventStreamResponse, HttpRequest, HttpResponse
-from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 from orchestrator.web.auth import PageAccessGuard
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class StatusWebSite:
 
     def __init__(
         self,
-        board: PictureBoard,
+        board: SnapshotBoard,
         clock: Callable[[], float],
         doorman: PageAccessGuard,
         own: Callable[[], float] = anyio.current_time,

@@ -8,14 +8,14 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.recovery.assess import assess_resources
-from orchestrator.supervisor.listeners.metrics import PublishedPicture
+from orchestrator.abilities.recovery.assess import assess_resources
+from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web.cluster_json import command_with_config_path, remedy_text_and_commands
 from orchestrator.web.topology_json import nodes_to_json
-from states.model.alarm import RUN_AGAIN_TEXT
+from states.abilities.recovery.assessment import SideSummary, SplitBrainAssessment, VictimOption
 from states.model.facts import ClusterFacts
+from states.model.remedy import RUN_AGAIN_TEXT
 from states.model.state_enums import Role
-from states.planning.split_brain_assessment import SideSummary, SplitBrainAssessment, VictimOption
 from states.rules.config_safety_rules import is_only_watched
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -34,22 +34,22 @@ class WallAndMonotonicTime:
         return self.wall - self.own + own
 
 
-def split_brains_to_json(shown: PublishedPicture, now: WallAndMonotonicTime) -> list[Document]:
+def split_brains_to_json(shown: PublishedSnapshot, now: WallAndMonotonicTime) -> list[Document]:
     """Every resource that is split. It takes a while, because what each choice would do is planned."""
-    picture = shown.picture
+    snapshot = shown.snapshot
     found = []
     serving = {node["name"] for node in nodes_to_json(shown) if node["serving"]}
-    names = tuple(one.name for one in picture.goal.resources if not is_only_watched(picture.facts, one))
-    for about in assess_resources(picture.goal, picture.facts, names, shown.config.nodes_with_fence_agent):
+    names = tuple(one.name for one in snapshot.goal.resources if not is_only_watched(snapshot.facts, one))
+    for about in assess_resources(snapshot.goal, snapshot.facts, names, shown.config.nodes_with_fence_agent):
         if about.split and about.known:
             here = [
                 side.node
                 for side in about.sides
-                if side.node in serving and (side.serves or picture.goal.stack is None)
+                if side.node in serving and (side.serves or snapshot.goal.stack is None)
             ]
             found.append(
                 _split_brain_to_json(
-                    about, picture, now.to_wall_time, lambda text: command_with_config_path(text, shown.config)
+                    about, snapshot, now.to_wall_time, lambda text: command_with_config_path(text, shown.config)
                 )
                 | {"serving": here}
             )
@@ -57,15 +57,15 @@ def split_brains_to_json(shown: PublishedPicture, now: WallAndMonotonicTime) -> 
 
 
 def _split_brain_to_json(
-    about: SplitBrainAssessment, picture: ClusterSnapshot, at: Callable[[float], float], whole: Callable[[str], str]
+    about: SplitBrainAssessment, snapshot: ClusterSnapshot, at: Callable[[float], float], whole: Callable[[str], str]
 ) -> Document:
     nodes = tuple(side.node for side in about.sides)
     # a Primary may have written since it was seen
     idle = [side.node for side in about.sides if side.role != Role.PRIMARY.value]
     return {
         "resource": about.resource,
-        "since": _last_disconnect_time(picture.facts, about.resource, nodes, at)
-        or picture.last_state_change_time(about.resource),
+        "since": _last_disconnect_time(snapshot.facts, about.resource, nodes, at)
+        or snapshot.last_state_change_time(about.resource),
         "ancestor": about.ancestor,
         "sides": [_side_to_json(side) for side in about.sides],
         "harmless": about.harmless if about.harmless in idle else None,

@@ -9,99 +9,89 @@ from typing import Any
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.supervisor.listeners.metrics import PublishedPicture
-from states.advice.data_safety import CopiesState, DataSafety, resource_data_safety
-from states.advice.service_status import ServiceStatus, service_statuses
-from states.advice.worst_node_pair import diagnose_worst_node_pair
+from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from states.diagnosis import Cause
+from states.health.alarms import is_lowest_faulty_layer
+from states.health.data_safety import CopiesState, DataSafety, resource_data_safety
+from states.health.service_status import ServiceStatus
+from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import target_state_for_goal
 from states.machines.resource_pair import crash_overcount_note
 from states.model.facts import NodeFacts
 from states.model.goal import WantedResource
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState
-from states.watch.alarms import is_lowest_faulty_layer
+from states.model.state_enums import ConnectionState, DiskState, Layer
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.dns_node_choice import is_node_serving, nodes_meant_to_serve
-from states.watch.state_colours import health_colour_of_state
+from states.watch.state_colours import connection_state_label, health_colour_of_state
 
 Document = dict[str, Any]
 NO_LINK = {ConnectionState.MISSING: "not connected", ConnectionState.UNKNOWN: "not seen"}
 """What people read where DRBD has no word of its own."""
 
 
-def _state_machine_to_json(picture: ClusterSnapshot, name: str, state: Enum) -> Document:
+def _state_machine_to_json(snapshot: ClusterSnapshot, name: str, state: Enum) -> Document:
     """A machine that can be clicked on. `since` is None if it was in this state when the watch
     began."""
-    state = picture.state_of_machine(name) or state
+    state = snapshot.state_of_machine(name) or state
     return {
         "machine": name,
         "kind": type(state).__name__.lower(),
         "state": state.value,
         "tone": health_colour_of_state(state).value,
-        "since": picture.last_state_change_time(name),
+        "since": snapshot.last_state_change_time(name),
     }
 
 
 # -- nodes -------------------------------------------------------------------------------------------------------------
 
 
-def nodes_to_json(shown: PublishedPicture, ready: tuple[str, ...] = ()) -> list[Document]:
+def nodes_to_json(shown: PublishedSnapshot, ready: tuple[str, ...] = ()) -> list[Document]:
     """Every node, those with storage first. `ready`: those that could take over."""
-    config, facts = shown.config, shown.picture.facts
+    config, facts = shown.config, shown.snapshot.facts
     names = (*config.storage_nodes, *config.quorum_only_nodes)
     return [_node_to_json(shown, facts.node(name)) | {"ready": name in ready} for name in names]
 
 
-def _node_to_json(shown: PublishedPicture, node: NodeFacts) -> Document:
-    picture, config = shown.picture, shown.config
-    load = next((load for load in picture.loads if load.node == node.name), None)
-    mark = dict(picture.marks).get(node.name, "") or node.maintenance
-    here = (
-        [one for one in service_statuses(picture.goal, picture.facts) if one.node == node.name]
-        if config.service
-        else []
-    )
-    meant = node.name in nodes_meant_to_serve(picture.goal)
-    good = (
-        all(one.runs for one in here)
-        if config.service
-        else meant and is_node_serving(picture.goal, picture.facts, node.name)
-    )
+def _node_to_json(shown: PublishedSnapshot, node: NodeFacts) -> Document:
+    snapshot, config = shown.snapshot, shown.config
+    load = next((load for load in snapshot.loads if load.node == node.name), None)
+    mark = dict(snapshot.marks).get(node.name, "") or node.maintenance
+    serving = snapshot.health.serving
+    here = [one for one in serving.services if node.name in (one.node, one.also) and one.name in config.service]
     return {
-        **_state_machine_to_json(picture, node.name, node.state),
+        **_state_machine_to_json(snapshot, node.name, node.state),
         "name": node.name,
         "storage": node.name in config.storage_nodes,
         "why": node.why,
-        "off": node.name in picture.facts.nodes_known_off,
-        "witnessed": config.witness is not None,
+        "off": node.name in snapshot.facts.nodes_known_off,
+        "loser_keeps_power": snapshot.goal.arbiter.shuts_out,
         "seen": node.reachable,
-        "followed": node.name in picture.followed,
-        "maintenance": mark or ("in maintenance" if node.name in picture.maintenance else ""),
+        "followed": node.name in snapshot.followed,
+        "maintenance": mark or ("in maintenance" if node.name in snapshot.maintenance else ""),
         "load": round(load.averages[0], 1) if load else None,
         "cores": load.cores if load else None,
         "sessions": load.sessions if load else None,
         "serves": [_service_to_json(config, one) for one in here]
-        or (shares_and_exports_of_node(config, node.name) if meant else []),
-        "serving": good,
+        or (shares_and_exports_of_node(config, node.name) if node.name in serving.obstacles else []),
+        "serving": node.name in serving.nodes and all(one.runs for one in here),
         "serving_since": shown.times.serving.get(node.name),
-        "layers": [_layer_to_json(picture, node, name) for name in picture.expected_layer_names(node.name)]
+        "layers": [_layer_to_json(snapshot, node, name) for name in snapshot.expected_layer_names(node.name)]
         if node.reachable
         else [],
     }
 
 
-def _layer_to_json(picture: ClusterSnapshot, node: NodeFacts, name: str) -> Document:
+def _layer_to_json(snapshot: ClusterSnapshot, node: NodeFacts, name: str) -> Document:
     """`lowest`: if it is not up, the reason is not below it."""
-    fact, stack = node.layer(name), stack_with_services_placed(picture.goal, picture.facts)
+    fact, stack = node.layer(name), stack_with_services_placed(snapshot.goal, snapshot.facts)
     placed = next((one for one in stack.layers if one.name == name), None)
     # a standby cannot read the file system that the other node has mounted
     shared = placed is not None and placed.spec.once
-    fact = effective_layer_fact(stack, picture.facts, placed, node.name) if placed is not None and shared else fact
+    fact = effective_layer_fact(stack, snapshot.facts, placed, node.name) if placed is not None and shared else fact
     wrong = fact.state is not Layer.UP
-    lowest = wrong and (placed is None or is_lowest_faulty_layer(picture.goal, stack, picture.facts, placed, node))
-    return _state_machine_to_json(picture, f"{name} on {node.name}", fact.state) | {
+    lowest = wrong and (placed is None or is_lowest_faulty_layer(snapshot.goal, stack, snapshot.facts, placed, node))
+    return _state_machine_to_json(snapshot, f"{name} on {node.name}", fact.state) | {
         "name": name,
         "detail": fact.detail if wrong else "",
         "lowest": lowest,
@@ -122,11 +112,10 @@ def shares_and_exports_of_node(config: Config, node: str) -> list[Document]:
     """What clients get from a node: shares, exports, or mounts where nothing hands them on."""
     found = []
     if config.share and node in (config.samba.serve_on or config.storage_nodes):
-        found += [
-            {"how": "SMB", "name": name, "place": f"{config.filesystem[one.filesystem].mount}/{one.path}".rstrip("/")}
-            for name, one in config.share.items()
-        ]
-    if config.nfs.node == node:
+        found += [{"how": "SMB", "name": name, "place": config.folder_of(one)} for name, one in config.share.items()]
+    if config.export and config.nfs.node in ("", node):
+        found += [{"how": "NFS", "name": name, "place": config.folder_of(one)} for name, one in config.export.items()]
+    elif config.nfs.node == node:
         found += [{"how": "NFS", "name": one.mount, "place": one.mount} for one in config.filesystem.values()]
     return found or [{"how": "mount", "name": name, "place": one.mount} for name, one in config.filesystem.items()]
 
@@ -134,14 +123,14 @@ def shares_and_exports_of_node(config: Config, node: str) -> list[Document]:
 # -- resources ---------------------------------------------------------------------------------------------------------
 
 
-def resources_to_json(shown: PublishedPicture) -> list[Document]:
+def resources_to_json(shown: PublishedSnapshot) -> list[Document]:
     """Every resource, with a disk for each node that has a copy."""
-    return [_resource_to_json(shown.picture, wanted) for wanted in shown.picture.goal.resources]
+    return [_resource_to_json(shown.snapshot, wanted) for wanted in shown.snapshot.goal.resources]
 
 
-def _resource_to_json(picture: ClusterSnapshot, wanted: WantedResource) -> Document:
-    found = diagnose_worst_node_pair(picture.facts, wanted)
-    data, progress = resource_data_safety(picture.facts, wanted), dict(picture.progress).get(wanted.name)
+def _resource_to_json(snapshot: ClusterSnapshot, wanted: WantedResource) -> Document:
+    found = diagnose_worst_node_pair(snapshot.facts, wanted)
+    data, progress = resource_data_safety(snapshot.facts, wanted), dict(snapshot.progress).get(wanted.name)
     copy = (
         None
         if progress is None
@@ -152,17 +141,17 @@ def _resource_to_json(picture: ClusterSnapshot, wanted: WantedResource) -> Docum
             "eta": None if progress.eta is None else round(progress.eta),
         }
     )
-    goal = target_state_for_goal(picture.goal, wanted)
+    goal = target_state_for_goal(snapshot.goal, wanted)
     names = wanted.nodes
     return {
-        **_state_machine_to_json(picture, wanted.name, goal),
+        **_state_machine_to_json(snapshot, wanted.name, goal),
         "name": wanted.name,
         "goal": goal.value,
         "copies": data.copies.value,
         "trouble": "" if found.kind is Cause.HEALTHY else found.summary,
         "copy": copy,
-        "disks": [_disk_to_json(picture.facts.node(name).side(wanted.name), data) for name in names],
-        "links": [_link_to_json(picture, wanted, names, pair) for pair in combinations(range(len(names)), 2)],
+        "disks": [_disk_to_json(snapshot.facts.node(name).side(wanted.name), data) for name in names],
+        "links": [_link_to_json(snapshot, wanted, names, pair) for pair in combinations(range(len(names)), 2)],
     }
 
 
@@ -205,15 +194,15 @@ def _disk_to_json(side: ResourceOnNode, data: DataSafety) -> Document:
 
 
 def _link_to_json(
-    picture: ClusterSnapshot, wanted: WantedResource, names: tuple[str, ...], ends: tuple[int, int]
+    snapshot: ClusterSnapshot, wanted: WantedResource, names: tuple[str, ...], ends: tuple[int, int]
 ) -> Document:
     """The link between two nodes, by its ends' places in `names`. `sign`: "equal", "copying" (`to`: the end that gets
     the copy), "differ", "one" or "none" (connected, and so many have the data), "trying", "apart" or "unknown"."""
     one, other = (
-        picture.facts.node(names[end]).side(wanted.name).towards([names[peer]]) for end, peer in (ends, ends[::-1])
+        snapshot.facts.node(names[end]).side(wanted.name).towards([names[peer]]) for end, peer in (ends, ends[::-1])
     )
     pair = resource_data_safety(
-        picture.facts, wanted if len(names) == 2 else evolve(wanted, nodes=(names[ends[0]], names[ends[1]]))
+        snapshot.facts, wanted if len(names) == 2 else evolve(wanted, nodes=(names[ends[0]], names[ends[1]]))
     )
     seen = one if one.configured is not None else other
     to = None
@@ -231,6 +220,9 @@ def _link_to_json(
         }.get(pair.copies, "none")
     else:
         sign = "trying" if one.trying and other.trying else "apart"
-    copying = seen.connected and seen.replication not in (ReplicationState.ESTABLISHED, ReplicationState.UNKNOWN)
-    state = seen.replication.value if copying else NO_LINK.get(seen.connection, seen.connection.value)
-    return {"ends": list(ends), "sign": sign, "to": to, "state": state}
+    return {
+        "ends": list(ends),
+        "sign": sign,
+        "to": to,
+        "state": NO_LINK.get(seen.connection, connection_state_label(seen)),
+    }

@@ -12,7 +12,7 @@ not be read makes the cause UNKNOWN (or leaves it to the kernel's own word), nev
 
 from __future__ import annotations
 
-import re
+import shlex
 
 from attrs import frozen
 
@@ -21,7 +21,7 @@ from states.diagnosis.causes import Cause, PairUnderDiagnosis, first_matching_ca
 from states.diagnosis.evidence import evidence_lines
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
-from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.other_cluster_managers import find_resource_manager
 
@@ -63,15 +63,11 @@ def _cause_summary_and_advice(case: PairUnderDiagnosis) -> tuple[Cause, str, Adv
     if cause is not Cause.HEALTHY and is_only_watched(case.facts, case.pair.wanted):
         return cause, summary, Advice(first=ManualTask(ManualTaskKind.DECIDE, REPAIR_BY_HAND_TEXT))
     found = find_resource_manager(case.facts, case.pair.wanted.name)
-    if found is None or "orchestrate up" not in str(advice):
+    if found is None or advice.command[: len(UP)] != UP:
         return cause, summary, advice
-    words = re.sub(r"orchestrate up( --[\w-]+)*", found.format_command(found.manager_commands.up), str(advice))
-    # the other program is its owner's to tell
-    return (
-        cause,
-        summary,
-        Advice(first=ManualTask(ManualTaskKind.DECIDE, words)),
-    )
+    # only its owner tells the other program what to do
+    words = str(advice).removesuffix(shlex.join(advice.command)) + found.format_command(found.manager_commands.up)
+    return cause, summary, Advice(first=ManualTask(ManualTaskKind.DECIDE, words))
 
 
 __all__ = ["Cause", "Diagnosis", "diagnose", "diagnose_without_evidence"]

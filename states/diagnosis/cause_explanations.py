@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from attrs import evolve
 
+from states.arbiters.quorum.voting import IO_ERROR, is_primary_without_quorum
 from states.diagnosis.causes import (
     Cause,
     PairUnderDiagnosis,
@@ -31,7 +32,6 @@ from states.diagnosis.formatting import (
 )
 from states.diagnosis.stall_symptoms import is_resync_paused
 from states.handshake import HandshakeVerdict
-from states.machines.quorum import IO_ERROR, is_primary_without_quorum
 from states.machines.resource_pair import (
     crash_overcount_note,
     current_uuids_differ,
@@ -40,10 +40,20 @@ from states.machines.resource_pair import (
 )
 from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
-from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, as_advice, orchestrate_command
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_repair,
+    orchestrate_command,
+)
 from states.model.resource_on_node import ResourceOnNode
+from states.model.resync_estimate import estimate_resync
 from states.model.size_format import format_size
-from states.model.state_enums import DiskContents, DiskState, MetadataState, ReplicationState, Role
+from states.model.state_enums import DiskContents, DiskState, Layer, MetadataState, ReplicationState, Role
 from states.rules.backing_disk_repair import advise_recording_disk_use, is_disk_use_unrecorded, untrusted_disk_advice
 from states.rules.node_reachability import advice_for_frozen_io, describe_device_mismatch, refuse_wrong_machine
 
@@ -54,13 +64,6 @@ BRING_UP, PLAN = Advice(command=UP), Advice(command=orchestrate_command("plan"))
 
 def _task_then_up_advice(kind: ManualTaskKind, words: str, node: str = "") -> Advice:
     return Advice(command=UP, first=ManualTask(kind, words, node))
-
-
-def _read_manual_page_advice(page: str, decision: str) -> Advice:
-    """A decision that only a person can make, and the page about it."""
-    return Advice(
-        "to read how", orchestrate_command("explain", page), first=ManualTask(ManualTaskKind.DECIDE, decision)
-    )
 
 
 def _recover_splitbrain_advice(case: PairUnderDiagnosis) -> Advice:
@@ -137,7 +140,7 @@ def _explain_wrong_way_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     reconnect = f"drbdadm disconnect {name}; drbdadm connect --discard-my-data {name}"
     type_next = Advice("", ("sh", "-c", reconnect), old.node, first=None if has_none else save)
     if case.common_drbd_generation is not DrbdGeneration.V9 or not old.attached:
-        type_next = _read_manual_page_advice("unrelated", f"give {old.node} a new, blank disk")
+        type_next = advise_decision(f"give {old.node} a new, blank disk", "unrelated")
     return (
         f"{good.node} is UpToDate and has the good data; {old.node} is Outdated and has to be copied from it. Their "
         "generation identifiers say the opposite, so DRBD refuses to connect",
@@ -150,7 +153,7 @@ def _explain_primary_with_older_data(case: PairUnderDiagnosis) -> SummaryAndAdvi
     if old is None:
         return (
             "one side is newer, and the older one is Primary, so DRBD does not overwrite it",
-            _read_manual_page_advice("diverged", "find the older side with `orchestrate status --why`"),
+            advise_decision("find the older side with `orchestrate status --why`", "diverged"),
         )
     new = next(side for side in case.sides if side is not old)
     said = f"{new.node} is newer, and {old.node} is behind but Primary, so DRBD does not overwrite it"
@@ -159,7 +162,7 @@ def _explain_primary_with_older_data(case: PairUnderDiagnosis) -> SummaryAndAdvi
     if old.out_of_sync:
         return (
             f"{said}. {old.node} has changed {format_size(old.out_of_sync)} since, which the next resync overwrites",
-            _read_manual_page_advice("diverged", f"save what {old.node} wrote before you make it Secondary"),
+            advise_decision(f"save what {old.node} wrote before you make it Secondary", "diverged"),
         )
     return f"{said}. If {old.node} writes, this becomes a split brain", _demote_advice(case, old)
 
@@ -167,9 +170,9 @@ def _explain_primary_with_older_data(case: PairUnderDiagnosis) -> SummaryAndAdvi
 def _explain_unrelated_data(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     one, other = case.sides
     return (
-        f"the disks of {one.node} and {other.node} never belonged together. Usually `disk` in cluster.toml is wrong, "
-        "or one disk got new metadata"
-    ), _read_manual_page_advice("unrelated", "find out which disk has the data")
+        f"the disks of {one.node} and {other.node} never belonged together. Usually "
+        f"{' or '.join(dict.fromkeys((one.disk_setting, other.disk_setting)))} is wrong, or one disk got new metadata"
+    ), advise_decision("find out which disk has the data", "unrelated")
 
 
 def _explain_connected_but_different(case: PairUnderDiagnosis) -> SummaryAndAdvice:
@@ -196,7 +199,7 @@ def _explain_connected_but_different(case: PairUnderDiagnosis) -> SummaryAndAdvi
         )
     marked = [side for side in case.sides if side.out_of_sync]
     amount = format_size(max((side.out_of_sync or 0 for side in marked), default=0))
-    mend = _read_manual_page_advice("suspect", "decide which side has the wrong data")
+    mend = advise_decision("decide which side has the wrong data", "suspect")
     repairs = case.common_drbd_generation in (DrbdGeneration.V84, DrbdGeneration.V9) and not case.pair.wanted.is_link
     if repairs and case.pair.primary_sides:
         wrong = next((side for side in case.sides if side.role is not Role.PRIMARY), case.sides[1]).node
@@ -267,9 +270,11 @@ def _explain_frozen_io(case: PairUnderDiagnosis) -> SummaryAndAdvice:
             "the same data",
             _drbdadm_command_advice(case, gave_up[0].node, "connect"),
         )
+    elif down := tuple(side for side in case.sides if side.configured is False):
+        why = f"DRBD is down on {_join_node_names(down)}"
     else:
         why = "the two nodes do not reach each other"
-    return f"IO on {frozen} is suspended: {why}", as_advice(advice_for_frozen_io(case.facts, case.pair.wanted))
+    return f"IO on {frozen} is suspended: {why}", advice_for_frozen_io(case.facts, case.pair.wanted)
 
 
 def _explain_lost_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
@@ -293,16 +298,14 @@ def _explain_lost_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 def _explain_missing_module(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     nodes = nodes_without_drbd_module(case)
+    how = (
+        nodes[0].to_install
+        or "install DRBD's module for the kernel that `uname -r` names, or boot a kernel that has it"
+    )
     return (
         f"the kernel that runs on {join_with_and(node.name for node in nodes)} has no DRBD module",
-        install_module_advice(nodes[0]),
+        advise_repair(nodes[0].name, f"on {nodes[0].name}: {how}", UP),
     )
-
-
-def install_module_advice(node: NodeFacts) -> Advice:
-    """How a node gets DRBD's module back."""
-    how = node.to_install or "install DRBD's module for the kernel that `uname -r` names, or boot a kernel that has it"
-    return _task_then_up_advice(ManualTaskKind.REPAIR_NODE, f"on {node.name}: {how}", node.name)
 
 
 def _explain_wrong_hostname(case: PairUnderDiagnosis) -> SummaryAndAdvice:
@@ -316,13 +319,15 @@ def _explain_wrong_hostname(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 def _explain_missing_backing_device(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     side = next(side for side in case.sides if lacks_backing_device(side))
-    return (
-        f"the disk of {side.node} cannot be used: {side.volume.signature}",
-        _task_then_up_advice(
-            ManualTaskKind.REPLACE_DISK,
-            f"on {side.node}, bring that disk back, or write its present name into the configuration",
-            side.node,
-        ),
+    return f"the disk of {side.node} cannot be used: {side.volume.signature}", missing_disk_advice(side)
+
+
+def missing_disk_advice(side: ResourceOnNode) -> Advice:
+    """For a backing disk that does not exist."""
+    return _task_then_up_advice(
+        ManualTaskKind.REPLACE_DISK,
+        f"bring that disk back, or write its present name as {side.disk_setting}",
+        side.node,
     )
 
 
@@ -338,7 +343,7 @@ def _explain_missing_metadata(case: PairUnderDiagnosis) -> SummaryAndAdvice:
         return (
             f"there is no DRBD metadata at the end of the disk of {_join_node_names(full)}, and the disk is not "
             f"blank: {full[0].volume.signature}",
-            _read_manual_page_advice("A disk that is not blank", "find out what is on that disk"),
+            advise_decision("find out what is on that disk", "A disk that is not blank"),
         )
     return f"there is no DRBD metadata on the disk of {_join_node_names(bare)}", PLAN
 
@@ -352,8 +357,7 @@ def _explain_enlarged_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 
 def _explain_drbd_device_mismatch(case: PairUnderDiagnosis) -> SummaryAndAdvice:
-    found = describe_device_mismatch(case.pair.wanted.name, case.sides)
-    return _explain_unknown_cause(case) if found is None else (found[0], as_advice(found[1]))
+    return describe_device_mismatch(case.pair.wanted.name, case.sides) or _explain_unknown_cause(case)
 
 
 def _explain_new_metadata_over_data(case: PairUnderDiagnosis) -> SummaryAndAdvice:
@@ -439,7 +443,9 @@ def _explain_refused_connection(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     return (
         f"DRBD on {blamed.node} refused the connection: {blamed.peer_device.trouble.text}",
         _task_then_up_advice(
-            ManualTaskKind.REPAIR_NODE, f"on {blamed.node}, remove the cause that DRBD names", blamed.node
+            ManualTaskKind.REPAIR_NODE,
+            "compare `drbdadm dump` and `cat /proc/drbd` on both nodes, and make them agree",
+            blamed.node,
         ),
     )
 
@@ -522,7 +528,7 @@ def _explain_blocks_marked_different(case: PairUnderDiagnosis) -> SummaryAndAdvi
     )
     return (
         f"both sides have the same generation identifiers, but {amount} are marked as different{forgets}",
-        _read_manual_page_advice("suspect", "decide which side has the right data"),
+        advise_decision("decide which side has the right data", "suspect"),
     )
 
 
@@ -533,7 +539,7 @@ def _explain_missing_initial_sync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 def _explain_both_inconsistent(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     return (
         "neither side has a complete copy of the data, and they are not new",
-        _read_manual_page_advice("both inconsistent", "make no side Primary yet"),
+        advise_decision("make no side Primary yet", "both inconsistent"),
     )
 
 
@@ -560,7 +566,7 @@ def open_port_advice(node: NodeFacts) -> Advice:
 
 
 def _explain_network_fault(case: PairUnderDiagnosis) -> SummaryAndAdvice:
-    unsure = join_with_and(node.name for node in case.nodes if node.layer("port").state.value == "Unknown")
+    unsure = join_with_and(node.name for node in case.nodes if node.layer("port").state is Layer.UNKNOWN)
     filters = f"the firewall of {unsure} could not be read" if unsure else "neither node's firewall blocks the other"
     check = "check the replication network between them (cable, switch, address, filters for outgoing packets)"
     return (
@@ -586,7 +592,7 @@ def _explain_stalled_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
         restart = Advice(command=orchestrate_command("down", "--node", target))
     return (
         f"the resync to {target} has stopped, with {left} left to copy",
-        evolve(restart, reason="if it stays stopped, so that `orchestrate up` can start it again", first=look),
+        evolve(restart, reason="if it stays stopped, so that it can be started again", first=look),
     )
 
 
@@ -594,13 +600,13 @@ def _explain_running_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     left = format_size(max((side.out_of_sync or 0 for side in case.sides), default=0))
     if is_resync_paused(case.sides):
         return f"the resync is paused with {left} left, by `drbdadm pause-sync` or until another resource is done", (
-            Advice(f"on the node that paused it: drbdadm resume-sync {case.pair.wanted.name}")
+            advise_decision(f"wait, or type on the node that paused it: drbdadm resume-sync {case.pair.wanted.name}")
         )
     word = next(
         (side.replication.value for side in case.sides if side.replication is not ReplicationState.ESTABLISHED), ""
     )
     return (
-        f"one side is being copied to the other ({word}), {left} left",
+        f"one side is being copied to the other ({word}), {estimate_resync(case.sides)}",
         Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, "wait; `orchestrate watch` shows the progress")),
     )
 

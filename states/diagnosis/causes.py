@@ -15,10 +15,10 @@ from functools import cached_property
 from attrs import evolve, frozen
 
 from states import handshake
+from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.diagnosis.formatting import describe_differing_settings
 from states.diagnosis.stall_symptoms import is_handshake_livelocked, is_inconsistent_without_resync, is_resync_paused
 from states.handshake import ConnectRefusalReason, HandshakePrediction, HandshakeVerdict
-from states.machines.quorum import is_primary_without_quorum
 from states.machines.resource_pair import (
     NO_RESYNC_STATES,
     Pair,
@@ -33,9 +33,9 @@ from states.machines.resource_pair import (
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
+from states.model.layer_id import layer_id
 from states.model.resource_on_node import DefinitionFact, ResourceOnNode
 from states.model.state_enums import (
-    NO_MODULE,
     AfterSplitBrainPolicy,
     ConnectionEnding,
     ConnectionState,
@@ -132,9 +132,9 @@ class PairUnderDiagnosis:
             for side, node in zip(self.sides, self.nodes, strict=True)
             if side.role is Role.PRIMARY and not side.attached
         )
-        names = (fact.name.partition(" ") for node in bare for fact in node.layers if fact.state is Layer.UP)
+        names = (layer_id(fact.name) for node in bare for fact in node.layers if fact.state is Layer.UP)
         return (
-            next((name for kind, _, name in names if kind in ("units", "address")), "")
+            next((one.subject for one in names if one.kind in ("units", "address")), "")
             if self.pair.has_one_diskless_side
             else ""
         )
@@ -319,7 +319,7 @@ def has_new_metadata_over_data(side: ResourceOnNode) -> bool:
 
 def nodes_without_drbd_module(case: PairUnderDiagnosis) -> tuple[NodeFacts, ...]:
     """Nodes whose running kernel has no DRBD."""
-    return tuple(node for node in case.nodes if node.layer("module").detail == NO_MODULE)
+    return tuple(node for node in case.nodes if node.layer("module").not_installed)
 
 
 def unusable_definitions(case: PairUnderDiagnosis) -> list[tuple[str, DefinitionFact]]:

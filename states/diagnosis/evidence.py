@@ -28,6 +28,7 @@ from states.machines.resource_pair import (
 )
 from states.model.connection_settings import AFTER_SPLIT_POLICIES, discarding_policies
 from states.model.facts import DrbdGeneration, NodeFacts
+from states.model.layer_id import layer_id
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import ConnectionEnding, ConnectionState, Layer, Role
@@ -111,7 +112,7 @@ def _device_in_use_lines(case: PairUnderDiagnosis) -> Iterator[str]:
         layers = [
             f"{fact.name} is {fact.state.value}"
             for fact in node.layers
-            if fact.name.partition(" ")[0] in LAYERS_USING_DATA and fact.state not in (Layer.DOWN, Layer.UNKNOWN)
+            if layer_id(fact.name).kind in LAYERS_USING_DATA and fact.state not in (Layer.DOWN, Layer.UNKNOWN)
         ]
         used = [*side.users, *layers]
         if used:

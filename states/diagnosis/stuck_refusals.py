@@ -8,44 +8,33 @@ from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair, crash_overcount_note
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunLedger, Step, Waiting, WantedResource
-from states.model.remedy import (
-    STATUS,
-    Advice,
-    ManualTask,
-    ManualTaskKind,
-    as_advice,
-    orchestrate_command,
-    task_then_retry_advice,
-)
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import MetadataState, Resource
-from states.rules.node_reachability import advice_while_awaiting_fencing, fencing_mode
+from states.model.usual_errors import way_on
+from states.rules.node_reachability import advice_while_awaiting_fencing
 
 S = Resource
-
-
-def _manual_decision_advice(words: str, page: str) -> Advice:
-    return Advice("to read how", orchestrate_command("explain", page), first=ManualTask(ManualTaskKind.DECIDE, words))
 
 
 WAY_OUT: dict[Resource, tuple[str, Advice]] = {
     # state          rule                            the next step, if the diagnosis does not say it
     S.SPLIT_BRAIN: (
         "no-discard-without-consent",
-        _manual_decision_advice("decide whose changes to keep", "split-brain"),
+        advise_decision("decide whose changes to keep", "split-brain"),
     ),
     S.DIVERGED: (
         "look-before-connect",
-        _manual_decision_advice("decide what becomes of the older Primary", "diverged"),
+        advise_decision("decide what becomes of the older Primary", "diverged"),
     ),
     S.UNRELATED: (
         "look-before-connect",
-        _manual_decision_advice("check `disk` in cluster.toml: these two disks never belonged together", "unrelated"),
+        advise_decision("check which `disk` each node has: these two disks never belonged together", "unrelated"),
     ),
     S.SUSPECT: (
         "suspect-is-not-healthy",
-        _manual_decision_advice("serve from the side with the newer data only", "suspect"),
+        advise_decision("serve from the side with the newer data only", "suspect"),
     ),
     S.FROZEN: (
         "no-steps-while-frozen",
@@ -64,7 +53,7 @@ WAY_OUT: dict[Resource, tuple[str, Advice]] = {
     ),
     S.INCONSISTENT: (
         "no-force-primary",
-        _manual_decision_advice("neither side has good data: decide which one to start from", "both inconsistent"),
+        advise_decision("neither side has good data: decide which one to start from", "both inconsistent"),
     ),
 }
 
@@ -110,7 +99,7 @@ def _describe_side(side: ResourceOnNode) -> str:
     )
 
 
-NO_ROW = ("no-row", Advice("this case is missing in the program: please report it"))
+NO_ROW = ("no-row", advise_decision("this case is missing in the program: please report it"))
 
 
 def refusal_for_stuck_state(goal: Goal, facts: ClusterFacts, pair: Pair, state: Resource) -> Refused:
@@ -135,7 +124,7 @@ def evidence_and_advice_for_state(goal: Goal, facts: ClusterFacts, pair: Pair, s
     dark = next((name for name in pair.wanted.nodes if not facts.node(name).reachable), None)
     if state is S.FROZEN and dark is not None:
         waiting = next(name for name in pair.wanted.nodes if name != dark)
-        return _describe_state_and_sides(state, pair), _resume_frozen_io_advice(goal, waiting, dark, pair.wanted.name)
+        return _describe_state_and_sides(state, pair), goal.arbiter.frozen_io_advice(waiting, dark, pair.wanted.name)
     return _diagnosed_evidence_and_advice(facts, pair, state)
 
 
@@ -156,7 +145,7 @@ def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, vict
             return evidence_and_advice_for_state(goal, facts, pair, S.FROZEN)[1]
     words = advice_while_awaiting_fencing(goal, facts, waiting, victim)
     if not facts.node(victim).reachable:
-        return as_advice(words)
+        return advise_decision(words)
     if not all(side.connected for name in (waiting, victim) for _, side in facts.node(name).sides):
         return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, str(words)))
     last = [node.name for node in facts.nodes if node.name in (waiting, victim)][-1]
@@ -171,34 +160,6 @@ def _describe_state_and_sides(state: Resource, pair: Pair) -> str:
     return f"{state.value}: {'; '.join(map(_describe_side, pair.sides))}"
 
 
-def _resume_frozen_io_advice(goal: Goal, waiting: str, dark: str, resource: str) -> Advice:
-    """What to do about IO that waits for a node that does not answer. Without fencing only the operator can decide that
-    IO may continue."""
-    if fencing_mode(goal) == "none":
-        return Advice(
-            "when it has no power",
-            ("drbdadm", "resume-io", resource),
-            waiting,
-            first=ManualTask(ManualTaskKind.SWITCH_OFF, f"switch {dark} off", dark),
-        )
-    waits = f"IO waits until {dark} is known to be off"
-    if fencing_mode(goal) == "witness":
-        words = f"IO waits for {dark}, or for the witness. Bring one of them back. If you cannot, switch {dark} off"
-        return Advice(
-            "when it has no power",
-            orchestrate_command("fence-ack", dark),
-            cost=f"If {dark} has taken over in the meantime, the two will have a split brain",
-            first=ManualTask(ManualTaskKind.DECIDE, words, dark),
-        )
-    if fencing_mode(goal) == "agent":
-        return Advice(f"{waits}. To switch {dark} off", orchestrate_command("fence", dark))
-    return Advice(
-        "when it has no power",
-        orchestrate_command("fence-ack", dark),
-        first=ManualTask(ManualTaskKind.SWITCH_OFF, f"{waits}. Switch {dark} off by hand", dark),
-    )
-
-
 def _diagnosis_if_informative(pair: Pair, facts: ClusterFacts) -> tuple[str, Advice | None]:
     """What the diagnosis adds to evidence and remedy; "" and None where it adds nothing."""
     kind, summary, advice = diagnose_without_evidence(pair, facts)
@@ -207,15 +168,19 @@ def _diagnosis_if_informative(pair: Pair, facts: ClusterFacts) -> tuple[str, Adv
 
 def refusal_for_layer_timeout(waiting: Waiting, waited: float) -> Refused:
     """The refusal for a layer that took longer than it may."""
+    nodes = " and ".join(waiting.nodes)
+    words = way_on(waiting.why, "see what it waits for, with `systemctl list-jobs` and `journalctl -e`")
+    task = ManualTask(
+        ManualTaskKind.REPAIR_NODE,
+        f"on {nodes}, {words}",
+    )
+    if waiting.event == "claim_ends":
+        task = ManualTask(ManualTaskKind.WAIT, f"wait until {nodes} has finished, which takes long on a large disk")
     return Refused(
         "deadline",
-        f"{waiting.layer} on {' and '.join(waiting.nodes)}",
+        f"{waiting.layer} on {nodes}",
         f"it was not finished after {waited:.0f} s: {waiting.why}",
-        task_then_retry_advice(
-            ManualTask(
-                ManualTaskKind.REPAIR_NODE, f"remove the cause that `journalctl` shows on {' and '.join(waiting.nodes)}"
-            )
-        ),
+        task_then_retry_advice(task),
         RefusalKind.DEADLINE,
     )
 

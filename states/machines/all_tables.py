@@ -2,28 +2,23 @@
 
 from __future__ import annotations
 
-from states.machines import (
-    backing_disk,
-    degraded,
-    drift,
-    failover,
-    installation,
-    layer,
-    node,
-    node_record,
-    resource,
-    room,
-    split_brain_recovery,
-    tie_breaker,
-    upgrade,
-    witness,
-)
+from states.abilities.drift import steps as drift
+from states.abilities.growth import steps as room
+from states.abilities.installation import steps as installation
+from states.abilities.recovery import table as split_brain_recovery
+from states.abilities.upgrade import steps as upgrade
+from states.arbiters import take_over
+from states.arbiters.quorum import table as tie_breaker
+from states.arbiters.witness import installation as enrolment
+from states.arbiters.witness import table as witness
+from states.machines import backing_disk, degraded, layer, node, node_record, resource
 from states.model.state_table import Row
 
 MACHINES: dict[str, tuple[Row, ...]] = {
-    "resource": (*resource.TABLE, *backing_disk.TABLE, resource.VERIFY),
+    "resource": (*resource.TABLE, resource.VERIFY),
     "alone": degraded.TABLE,
-    "failover": failover.TABLE,
+    "backing-disk": backing_disk.TABLE,
+    "failover": take_over.TABLE,
     "tie-breaker": tie_breaker.TABLE,
     "witness": witness.TABLE,
     "recovery": (*split_brain_recovery.TABLE, *split_brain_recovery.ON_REQUEST),
@@ -31,8 +26,10 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "room": room.TABLE,
     "upgrade": upgrade.TABLE,
     "record": node_record.TABLE,
-    "installation": installation.TABLE,
+    "installation": (*installation.TABLE, *enrolment.TABLE),
     "layer": layer.TABLE,
     "node": node.TABLE,
 }
 MACHINE_OF_ROW: dict[Row, str] = {row: name for name, table in MACHINES.items() for row in table}
+STEP_KINDS = {row.step.value: row.step for row in MACHINE_OF_ROW if row.step is not None}
+"""Every kind of step, by its name in plans and journals."""

@@ -75,8 +75,3 @@ TABLE: tuple[Row, ...] = (
     Row("seen_failed",   L.UNKNOWN,  L.FAILED,   FEARED),
 )
 # fmt: on
-
-
-def stop_row(state: Layer) -> Row:
-    """The row that stops a layer which is in this state."""
-    return next(row for row in TABLE if row.source is state and row.step is Action.STOP_LAYER)

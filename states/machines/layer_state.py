@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum, writes_failed_without_quorum
+from states.arbiters.quorum.voting import (
+    has_quorum_and_peer_io_fails,
+    is_primary_without_quorum,
+    writes_failed_without_quorum,
+)
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.goal import Goal, RunLedger, WantedResource
@@ -22,6 +26,11 @@ def node_to_run_service(goal: Goal, facts: ClusterFacts, wanted: WantedResource)
     primary = next((name for name in there if facts.node(name).side(wanted.name).role is Role.PRIMARY), "")
     dark = next((name for name in there if not facts.node(name).reachable), "")
     return wanted.to or quorum_takeover_node(facts, wanted) or primary or dark or there[0]
+
+
+def moving_layers(goal: Goal, wanted: WantedResource) -> tuple[PlacedLayer, ...]:
+    """The layers that move with the resource's Primary role; none if it has no service."""
+    return tuple([one for one in (goal.stack or NO_STACK).layers_on_resource(wanted.name) if one.spec.single])
 
 
 def quorum_takeover_node(facts: ClusterFacts, wanted: WantedResource) -> str:
@@ -82,7 +91,7 @@ def can_resource_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLaye
         return (
             writers == [node]
             and not is_primary_without_quorum(side)
-            and not (wanted.witnessed and side.suspended)  # its guard has withdrawn the service, and puts it back
+            and not (wanted.arbiter.shuts_out and side.suspended)  # it has withdrawn the service, and puts it back
             and (side.disk is DiskState.UP_TO_DATE or _is_diskless_using_peer_disk(side))
         )
     if any(one in goal.skipped_off_nodes(facts) for one in wanted.nodes):  # alone: nobody else can have written

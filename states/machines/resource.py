@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from states.arbiters.quorum.voting import has_quorum_without_peer, is_primary_without_quorum
 from states.handshake import HandshakeVerdict
-from states.machines.quorum import has_quorum_without_peer, is_primary_without_quorum
 from states.machines.resource_pair import (
     SPLIT_BRAIN_VERDICTS,
     Pair,
@@ -20,10 +20,12 @@ from states.machines.resource_pair import (
     primary_safe_to_demote,
 )
 from states.model import profiles
+from states.model.copy_age import is_resync_source
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.resource_on_node import ResourceOnNode
+from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import (
     Direction,
     DiskState,
@@ -290,6 +292,19 @@ def _must_promote_with_diskless_side(pair: Pair) -> bool:
     return pair.has_one_diskless_side and bool(pair.wanted.to) and not pair.primary_sides
 
 
+def _source_needs_promotion(pair: Pair) -> bool:
+    """Clients do not wait for the second copy. Of three copies, the first node of each link is the chosen one."""
+    wanted = pair.wanted
+    chosen = wanted.nodes[0] if wanted.is_link else wanted.to
+    sources = [side.node for side in pair.sides if is_resync_source(side) and side.volume.quorum]
+    return wanted.primaries > 0 and not pair.primary_sides and len(sources) == 1 and chosen in ("", *sources)
+
+
+def _serves_during_long_resync(pair: Pair) -> bool:
+    """`down` lets a short resync end, because that leaves two good copies."""
+    return bool(pair.primary_sides) and estimate_resync(pair.sides).is_long
+
+
 def _skips_initial_sync(pair: Pair) -> bool:
     return pair.wanted.skip_initial_sync
 
@@ -325,6 +340,7 @@ _YIELD = "it has no quorum and nothing uses it, and the other side has quorum"
 _REGAIN = "both sides were compared, and the Primary has quorum again once they are connected"
 _TAKE_OVER = "it has quorum, so the other side cannot write"
 _COPY = "blocks are copied until none is out of sync"
+_SOURCE = "it has all the data, and serves while the other side catches up"
 _GATE = "both sides are connected and UpToDate, and two Primaries are wanted and allowed"
 _MOVE = "the other node is to serve, and both sides hold the same data"
 _MOVE_OFF = "the other node is to serve, and both use the only disk that is left"
@@ -352,6 +368,8 @@ PLANNED: tuple[Row, ...] = (
     Row("moves_again",         S.SYNC_STALLED, S.SYNCING,      AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 60, "the copying has stopped"),
     Row("settled",             S.SUSPECT,      S.SECONDARY,    AWAITED, None,                   OnNodes.NOBODY,    None, (), (), 5, "the two looks were not simultaneous"),
     Row("promote",             S.SECONDARY,    S.PRIMARY,      US,      Action.PROMOTE,         OnNodes.ONE,       None, (), LOCKS, None, "both sides are UpToDate", UP),
+    Row("promote_source",      S.SYNCING,      S.SYNCING,      US,      Action.PROMOTE,         OnNodes.SOURCE,    _source_needs_promotion, (), LOCKS, None, _SOURCE, UP),
+    Row("promote_stalled",     S.SYNC_STALLED, S.SYNC_STALLED, US,      Action.PROMOTE,         OnNodes.SOURCE,    _source_needs_promotion, (), LOCKS, None, _SOURCE, UP),
     Row("promote_peer",        S.PRIMARY,      S.DUAL_PRIMARY, US,      Action.PROMOTE,         OnNodes.OTHER,     None, (), LOCKS, None, _GATE, UP),
     Row("step_down",           S.DIVERGED,     S.STAND_ALONE,  US,      Action.DEMOTE,          OnNodes.OLDER,     _may_demote_older_primary, (), (), None, _OLDER, UP),
     Row("yield",               S.FROZEN,       S.CONNECTING,   US,      Action.DEMOTE,          OnNodes.OLDER,     _must_yield_to_quorum_side, (), (), None, _YIELD, UP),
@@ -363,6 +381,7 @@ PLANNED: tuple[Row, ...] = (
     # going down: both become Secondary before either disconnects
     Row("demote_dual",         S.DUAL_PRIMARY, S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
     Row("demote",              S.PRIMARY,      S.SECONDARY,    US,      Action.DEMOTE,          OnNodes.PRIMARIES, None, (), (), None, _LINK, DOWN),
+    Row("demote_syncing",      S.SYNCING,      S.SYNCING,      US,      Action.DEMOTE,          OnNodes.PRIMARIES, _serves_during_long_resync, (), (), None, _LINK, DOWN),
     *(
         Row(f"demote_{state.name.lower()}", state, state,   US,      Action.DEMOTE,          OnNodes.PRIMARIES, _has_any_primary,  (),    (),   None, _LINK, DOWN)
         for state in (S.DEGRADED, S.SPLIT_BRAIN, S.DIVERGED, S.UNRELATED, S.STAND_ALONE, S.SUSPECT, S.DOWN, S.UNCONFIGURED, S.INCONSISTENT)
@@ -385,6 +404,8 @@ def row_of_event(event: str) -> Row:
     return next(row for row in PLANNED if row.event == event)
 
 
+RESYNC_STATES = (S.SYNCING, S.SYNC_STALLED)
+RESYNC_EVENTS = frozenset(row.event for row in PLANNED if row.source in RESYNC_STATES and row.by is AWAITED)
 DISKS_UP = (S.DOWN, S.ATTACHED, S.CONNECTING, S.DEGRADED, S.STAND_ALONE)
 SERVING = (S.PRIMARY, S.DUAL_PRIMARY)
 HEALTHY = (S.SECONDARY, *SERVING)

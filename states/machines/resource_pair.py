@@ -3,11 +3,13 @@ words."""
 
 from __future__ import annotations
 
+from functools import cached_property
+
 from attrs import define, field, frozen
 
 from states import handshake
+from states.arbiters.quorum.voting import is_primary_without_quorum, writes_failed_without_quorum
 from states.handshake import HandshakePrediction, HandshakeSettings, HandshakeVerdict
-from states.machines.quorum import is_primary_without_quorum, writes_failed_without_quorum
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import MetadataFlag, same_generation
 from states.model.goal import RunLedger, WantedResource
@@ -96,14 +98,11 @@ class _HandshakeCache:
     sides: tuple[ResourceOnNode, ResourceOnNode]
     classified: dict[bool, Resource] = field(factory=dict)
     sides_classified: list[Resource] = field(factory=list)
-    _prediction: HandshakePrediction | None = None
 
-    @property
+    @cached_property
     def predicted_handshake(self) -> HandshakePrediction:
         """See Pair."""
-        if self._prediction is None:
-            self._prediction = predict_pair_handshake(*self.sides, self.wanted, set(self.generations))
-        return self._prediction
+        return predict_pair_handshake(*self.sides, self.wanted, set(self.generations))
 
 
 def predict_pair_handshake(

@@ -1,7 +1,7 @@
 """The last seen state of every machine, kept by `transitions` from the rows of the tables.
 
-A state is what was seen, so a move is never refused: one that no row has is fired as UNEXPECTED. Whether a step may be
-sent is asked of other machines, in `states.rules.guarded_machine`.
+A state is what was seen, so a move is never refused: one that no row has is fired as UNEXPECTED. Steps are chosen by other
+machines, in `states.model.state_table`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ from typing import Any
 from attrs import define, field, frozen
 from transitions import Machine
 
-from states.machines import layer, node, resource, split_brain_recovery
+from states.abilities.recovery import table as split_brain_recovery
+from states.machines import layer, node, resource
 from states.model.state_enums import Layer, Node, Recovery, Resource, TransitionTrigger
 from states.model.state_table import Row
 

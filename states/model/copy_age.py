@@ -9,17 +9,16 @@ from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import DiskState, Role
+from states.model.state_enums import DiskState, ReplicationState, Role
 
 WAS_PRIMARY = frozenset({MetadataFlag.PRIMARY, MetadataFlag.CRASHED_PRIMARY, MetadataFlag.UNCLEAN_PRIMARY})
 
 
 def has_served_alone(side: ResourceOnNode) -> bool:
-    """It served while the other node was off, and has not given its data to that node since: no other copy can be
-    newer.
+    """It served while the other node was off or Inconsistent, and has not given all its data to that node since: no
+    other copy can be newer.
 
-    The record names the generation at which the two parted. DRBD keeps that one as the bitmap identifier until it
-    copies, so the record ends by itself.
+    The record names the bitmap identifier. DRBD drops that one when a resync ends, so the record ends by itself.
     """
     return all(
         one.identifiers is not None
@@ -29,6 +28,12 @@ def has_served_alone(side: ResourceOnNode) -> bool:
         and not is_outdated_or_inconsistent(one)
         for one in side.each
     )
+
+
+def is_resync_source(side: ResourceOnNode) -> bool:
+    """It has the only good copy, and DRBD has begun to copy that to the other side."""
+    copies = side.replication in (ReplicationState.SYNC_SOURCE, ReplicationState.PAUSED_SYNC_S)
+    return copies and side.disk is DiskState.UP_TO_DATE and side.peer_disk is DiskState.INCONSISTENT
 
 
 def last_shared_generation(identifiers: Identifiers) -> int:

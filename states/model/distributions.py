@@ -31,13 +31,17 @@ PACKAGES: dict[str, Names] = {
     "vgs": ("lvm2", "lvm2", "lvm2"),
     "mkfs.gfs2": ("gfs2-utils", "gfs2-utils", "gfs2-utils"),
     "smbd": ("samba", "samba", "samba"),
+    "winbindd": ("winbind", "samba-winbind", "samba-winbind"),
     "ctdbd": ("ctdb", "ctdb", "ctdb"),
+    "samba/vfs/acl_xattr.so": ("samba-vfs-modules", "samba", "samba"),
     "samba/vfs/fileid.so": ("samba-vfs-modules", "samba", "samba"),
     "exportfs": ("nfs-kernel-server", "nfs-utils", "nfs-kernel-server"),
     "fence_*": ("fence-agents", "fence-agents-all", "fence-agents"),
     "python3": ("python3", "python3.12", "python311"),
     "_cffi_backend": ("python3-cffi-backend", "python3.12-cffi", "python311-cffi"),
     "ssh": ("openssh-client", "openssh-clients", "openssh-clients"),
+    "tar": ("tar", "tar", "tar"),
+    "gzip": ("gzip", "gzip", "gzip"),
     "ping": ("iputils-ping", "iputils", "iputils"),
 }
 PACKAGES_BY_RELEASE: dict[str, dict[str, str]] = {
@@ -88,6 +92,11 @@ def all_unit_names(*kinds: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(name for kind in kinds for cell in UNITS[kind] for name in cell.split()))
 
 
+def names_of_unit(name: str) -> tuple[str, ...]:
+    """This name of a unit, and those that the unit has elsewhere."""
+    return all_unit_names(*(kind for kind in UNITS if name in all_unit_names(kind))) or (name,)
+
+
 DRBD_UNITS = re.compile(r"drbd(@.+)?\.(service|target)|drbd-(promote|services|lvchange)@.+")
 """Units that attach, connect or promote, the same everywhere. Those of drbd-utils that only wait or shut down are left
 out."""
@@ -95,8 +104,10 @@ VOLUME_SERVICES = frozenset(
     {"clvmd", "lvmlocks", "lvm2-activation", "lvm2-activation-early", "lvm2-activation-net", "gfs", "gfs2", "ocfs2"}
 )
 """Services that activate volumes or mount file systems, by their names in systemd and in System V."""
-SAMBA_UNITS = all_unit_names("samba", "nmb", "winbind", "domain controller")
-FILE_SERVER_SERVICES = frozenset((*all_unit_names("ctdb", "nfs"), *SAMBA_UNITS))
+SAMBA_HELPER_UNITS = all_unit_names("nmb", "winbind", "domain controller")
+"""They open no file of a share. With ctdb, they need its databases."""
+SAMBA_UNITS = (*all_unit_names("samba"), *SAMBA_HELPER_UNITS)
+FILE_SERVER_SERVICES = frozenset(all_unit_names("ctdb", "nfs", "samba"))
 """Services that serve mounted file systems. They matter only if the cluster has a stack."""
 MEMBERSHIP_SERVICES = frozenset({"cman", "corosync", "openais", "dlm", "rgmanager", "pacemaker"})
 """Services that join the cluster. If one starts alone at boot, it may fence a node that only boots more slowly."""

@@ -11,20 +11,22 @@ from typing import Any, Self
 
 from attrs import field, frozen
 
+from states.abilities.growth.facts import ActiveVolume
+from states.abilities.installation.facts import Installation
+from states.abilities.recovery.facts import RecoveryRecord
+from states.arbiters.witness.facts import NO_WITNESS, WitnessOnNode
 from states.model.by_name import PairsByName, TupleByName
-from states.model.discard_consent import RecoveryRecord
 from states.model.fast_evolve import evolve
-from states.model.installation import Installation
+from states.model.layer_id import layer_id
+from states.model.mount_point import MountPointFiles
 from states.model.remedy import Advice
 from states.model.resource_on_node import ResourceOnNode, Settings
-from states.model.room import ActiveVolume
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import (
     Layer,
     Node,
 )
 from states.model.supervisor_status import SupervisorIdentity
-from states.model.witness import NO_WITNESS, WitnessOnNode
 
 
 class DrbdGeneration(Enum):
@@ -54,10 +56,22 @@ class LayerFact:
     used: int | None = None
     notes: tuple[tuple[str, Advice], ...] = ()
     commands: tuple[str, ...] = ()  # shell commands that would bring it Up, for a layer that may be left to its owner
+    not_installed: bool = False  # of the layer `module`: the running kernel has no DRBD at all
     volume: ActiveVolume | None = None  # of the layer `active`
+    version: str = ""  # has to be equal on all nodes: the digest of `authkey`, the config_version of `files`
+    boot_links: tuple[str, ...] = ()  # of the layer `boot`: what starts DRBD at boot
+    awaits_fencing: bool = False  # of the layer `dlm`: its locks are stopped until a node is off
+    plain_users: int | None = None  # of the layer `ctdb` before its first start: users of the node's plain Samba
+    would_hide: MountPointFiles | None = None  # of the layer `mount`, while it is Down
+    unrecorded: bool = field(default=False, eq=False)  # of `address`: its connections could be recorded, and are not
     serves_since: float = field(
         default=0.0, eq=False
     )  # the node's uptime when it got a service's address; 0: not known
+
+    @property
+    def kind(self) -> str:
+        """Such as `mount`."""
+        return layer_id(self.name).kind
 
 
 @frozen
@@ -145,29 +159,33 @@ class NodeFacts:
     off: tuple[str, ...] = ()
     recoveries: tuple[RecoveryRecord, ...] = ()  # what it has on disk of recoveries from split brain
     # resources of which it has such a record that cannot be read: whom it names is not known
-    unread: tuple[str, ...] = ()
+    unreadable_recoveries: tuple[str, ...] = ()
     fencing: tuple[PendingFenceFact, ...] = ()
     # why nobody is to touch it unasked, as it has that on disk: "down", or a human's words; "" if nothing
     maintenance: str = ""
-    leased: str = ""  # who is at work on it under the lease; "" if nobody is
+    lease_holder: str = ""  # who is at work on it under the lease; "" if nobody is
     lease_epoch: int = 0  # how often the lease has got a new holder
     sessions: int | None = None  # open SMB sessions; None where no smbd runs, or nobody counted
     managers: tuple[OtherManagerFact, ...] = ()  # other programs that manage resources here
     user: str = ""  # who looked at it; "" for root
     # as `sides`, of resources for which this node has no disk and only votes
-    ties: SidesByResource = field(default=SidesByResource(), converter=SidesByResource)
+    tie_breakers: SidesByResource = field(default=SidesByResource(), converter=SidesByResource)
     # the command that installs what is missing there; "" if nothing is, or its distribution is not known
     to_install: str = ""
-    kept: RecordsOnNode | None = None  # its records of services and of unguarded peers; None if they were not seen
+    records: RecordsOnNode | None = None  # its records of services and of unguarded peers; None if they were not seen
     watcher: SupervisorIdentity | None = None  # the supervisor that watches it
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
+    watcher_logged_in: bool = False  # a supervisor has a process there, even if it is late with renewing its lock
+    look_hangs: bool = False  # it ran a look, which did not end in time
     unwatched: tuple[str, ...] = ()  # resources that DRBD runs here, and that cluster.toml does not name
     tickets: Settings = ()  # a resource, and the words of its ticket
     leaving: bool = False  # it is shutting down, and stops its own layers
     power_asked: float | None = None  # its uptime when it last asked a fence agent in vain whether its peer is off
     installation: Installation | None = None  # None if nothing is installed, and nothing is to be
     witness: WitnessOnNode = NO_WITNESS
-    froze: tuple[float, ...] = ()  # with a service: its uptimes when DRBD last began and ceased to wait for its handler
+    freeze_uptimes: tuple[
+        float, ...
+    ] = ()  # with a service: its uptimes when DRBD last began and ceased to wait for its handler
     off_since: float = 0.0  # with a service: its uptime when it learnt that the other node is off; 0 if it has not
     next_version: str = ""  # of the module that it would load now; read only while 8.4 runs and DRBD 9 is wanted
 
@@ -178,12 +196,16 @@ class NodeFacts:
 
     def has_resource(self, resource: str) -> bool:
         """Whether the look was about this resource."""
-        return resource in self.sides.index_by_name or resource in self.ties.index_by_name
+        return resource in self.sides.index_by_name or resource in self.tie_breakers.index_by_name
 
     def side(self, resource: str) -> ResourceOnNode:
         """This node's side of a resource; all-unknown if it could not be seen."""
         at = self.sides.index_by_name.get(resource)
-        return self.sides[at][1] if at is not None else self.ties.value_for_name(resource) or ResourceOnNode(self.name)
+        return (
+            self.sides[at][1]
+            if at is not None
+            else self.tie_breakers.value_for_name(resource) or ResourceOnNode(self.name)
+        )
 
     def layer(self, name: str) -> LayerFact:
         """One layer; UNKNOWN if it could not be seen."""
@@ -201,8 +223,8 @@ class NodeFacts:
 
     def with_side(self, resource: str, side: ResourceOnNode, **more: Any) -> NodeFacts:
         """The same look with one side replaced, and other fields of the node."""
-        if resource in self.ties.index_by_name:
-            return evolve(self, ties=self.ties.with_item((resource, side)), **more)
+        if resource in self.tie_breakers.index_by_name:
+            return evolve(self, tie_breakers=self.tie_breakers.with_item((resource, side)), **more)
         return evolve(self, sides=self.sides.with_item((resource, side)), **more)
 
     def with_layer(self, fact: LayerFact) -> NodeFacts:
@@ -252,12 +274,7 @@ class ClusterFacts:
 
     def describe_off(self, words: str = "is off") -> str:
         """What is said of one of `nodes_known_off`. With a witness, that node cannot write, but may have power."""
-        return "is shut out" if self.has_witness else words
-
-    @property
-    def has_witness(self) -> bool:
-        """A node has a round, or is set up for a witness."""
-        return any(node.witness != NO_WITNESS for node in self.nodes)
+        return "is shut out" if any(node.witness != NO_WITNESS for node in self.nodes) else words
 
     def resource_sides(self, resource: str, nodes: tuple[str, ...]) -> tuple[ResourceOnNode, ...]:
         """Both sides of a resource, in the order of `nodes`, each with its connection to the other."""

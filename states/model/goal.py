@@ -5,22 +5,27 @@ from __future__ import annotations
 from enum import Enum
 from functools import lru_cache
 from itertools import combinations
-from typing import Any
+from typing import Any, TypeVar
 
 from attrs import Factory, evolve, field, frozen
 
+from states.abilities.growth.facts import NO_SIZES, WantedSizes
+from states.abilities.recovery.facts import Consent
+from states.arbiters.arbiter import Arbiter
+from states.arbiters.by_hand import NO_ARBITER
 from states.model.by_name import TupleByName
-from states.model.discard_consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import Identifiers
+from states.model.layer_id import layer_id
 from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.remedy import Advice, as_advice
 from states.model.resource_on_node import Settings
-from states.model.room import NO_SIZES, WantedSizes
 from states.model.running_config import ServiceRecord
 from states.model.state_enums import Direction
-from states.model.state_table import Row
-from states.model.step_kinds import Action, StepKey
+from states.model.state_table import Row, choose_row
+from states.model.step_definition import StepKey, StepKind
+
+Args = TypeVar("Args")
 
 
 @frozen
@@ -56,11 +61,16 @@ class WantedResource:
     restart: str = ""  # a layer of its service that is stopped once, with all above it, and started again
     # the node that serves cannot be looked at, and the other one has found the service's address silent
     deserted: bool = False
-    ticketed: bool = False  # one node serves, DRBD freezes it without its peer, and the other one needs a ticket
-    witnessed: bool = False  # it is ticketed, and a witness decides which node goes on alone
+    arbiter: Arbiter = NO_ARBITER  # the cluster's, if one node serves and DRBD freezes it until that has decided
     sizes: WantedSizes = NO_SIZES
     data_on: str = ""  # the node whose disk has data before the pair is made
+    accept_mixed_sectors: bool = False
     upgrades: bool = False  # it goes to DRBD 9, so a node with 9 may meet one with 8.4
+
+    @property
+    def needs_ticket(self) -> bool:
+        """The other node may take over only with a ticket (`states.arbiters.tickets`)."""
+        return self.arbiter.fences
 
     def for_volume(self, number: int) -> WantedResource:
         """The same, as a question about one of its volumes."""
@@ -115,9 +125,9 @@ class Goal:
 
     `stack`: the layers above DRBD, None where DRBD is all there is. `only`: nodes that take part, all if empty.
     `degraded`: nodes that were confirmed to be off need not be seen, and their peers may serve alone. `consents`: whose
-    changes may go. `unasked`: no human asked for this run (rule nobody-asked). `leave`: machines that are left as they
+    changes may go. `unasked`: no human asked for this run (rule nobody-asked). `left_alone`: machines that are left as they
     are, by their names: a resource, or "LAYER on NODE". `fences`: a node that served and is lost may be switched off,
-    so that the other one takes over. `still`: every layer is left as it is.
+    so that the other one takes over. `leaves_all_layers`: every layer is left as it is.
     """
 
     direction: Direction
@@ -128,24 +138,30 @@ class Goal:
     degraded: bool = False
     consents: tuple[Consent, ...] = ()
     unasked: bool = False
-    leave: frozenset[str] = field(default=frozenset())
+    left_alone: frozenset[str] = field(default=frozenset())
     fences: bool = False
-    still: bool = False
+    leaves_all_layers: bool = False
     # a person has decided that a node may start alone although nobody can know how old its copy is
     risks_old_data: bool = False
     cluster: str = ""  # its name; "" for a goal that is about a part of it, and says nothing about the rest
-    named: tuple[ServiceRecord, ...] = ()  # the parts of every service in cluster.toml
+    configured_services: tuple[ServiceRecord, ...] = ()  # the parts of every service in cluster.toml
     on_nodes: bool = False  # the nodes with storage run a supervisor each
     hand_over: bool = False  # they stop their layers in order when they shut down
+    replaces_config: bool = False  # also a cluster.toml that somebody else has given the nodes
 
     @property
     def wants_drbd_9(self) -> bool:
         """Nodes with DRBD 8.4 are to be upgraded."""
         return bool(self.resources) and self.resources[0].upgrades
 
+    @property
+    def arbiter(self) -> Arbiter:
+        """Who decides that a node may go on alone."""
+        return NO_ARBITER if self.stack is None else self.stack.arbiter
+
     def leaves_layer_alone(self, layer: str, node: str) -> bool:
         """That layer is not started there."""
-        return self.still or f"{layer} on {node}" in self.leave
+        return self.leaves_all_layers or f"{layer} on {node}" in self.left_alone
 
     def for_stopping_victim(self, node: str) -> Goal:
         """What is wanted of a node whose changes are to be saved and discarded: that it stands still, by itself."""
@@ -155,13 +171,12 @@ class Goal:
         """The goal this step serves: a split brain's victim is taken down on the way up, and an older Primary is made
         Secondary."""
         victims = {one.victim for one in self.consents}
-        stops = step.do in (Action.DEMOTE, Action.TAKE_DOWN, Action.STOP_LAYER)
-        if self.direction is Direction.DOWN or not stops:
+        if self.direction is Direction.DOWN or not step.kind.stops:
             return self
         if step.node in victims:
             return self.for_stopping_victim(step.node)
         # what the other side carries goes on
-        return evolve(self, only=frozenset({step.node})) if step.do is Action.DEMOTE else self
+        return evolve(self, only=frozenset({step.node})) if step.kind.demotes else self
 
     def participating_nodes(self, nodes: tuple[str, ...], facts: ClusterFacts) -> tuple[str, ...]:
         """Those of these nodes that this run moves."""
@@ -177,35 +192,53 @@ class Goal:
 class Step:
     """One thing for one node to do."""
 
-    do: Action
+    kind: StepKind
     node: str
     resource: str
     layer: str = ""
     because: str = ""
-    expect: str = ""  # identifiers this side must still have when the step runs; "" where the step brings its own proof
+    identifiers: str = ""  # this side must still have them when the step runs; "" if the step brings its own proof
     row: Row | None = field(default=None, eq=False, repr=False)  # None if the step is only asked for its key
     replaces: bool = False  # the kernel knows the resource already: only what is missing is added
-    says: str = ""  # what is written down on the node, or names the consent this step stands on
     volume: int | None = None  # the one of several volumes that it acts on
     follows: str = ""  # the lane of an earlier step that it is sent together with
     peer: str = ""  # the other end of the connection that it is about, where the node has several
-    service: ServiceRecord | None = None  # the parts of a service that it stops, in this order
-    record: ServiceRecord | None = None  # what the node has on record of that service afterwards
     forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
+    victim: str = ""  # the other node, which it switches off, shuts out or asks about
+    args: object = None  # of the class that its kind takes
+
+    def arguments(self, kind: type[Args]) -> Args:
+        """Its arguments. Raises TypeError if they are of another class."""
+        if not isinstance(self.args, kind):
+            raise TypeError(f"{self.key} takes {kind.__name__}, not {self.args!r}")
+        return self.args
 
     @classmethod
     def from_row(
         cls, row: Row, node: str, resource: str, layer: str = "", *, words: dict[str, str] | None = None, **details: Any
     ) -> Step:
-        """The step of a row for one node. `words` fill the gaps in the row's reason."""
+        """The step of a row for one node. `words` fill the gaps in the row's reason. Raises TypeError unless
+        `args` are those of its kind."""
         if row.step is None:
             raise ValueError(f"{row.event}: the row has no step")
+        if not isinstance(details.get("args"), row.step.takes):
+            raise TypeError(f"{row.step.value} takes {row.step.takes.__name__}")
         details.setdefault("because", row.because.format(**words) if words else row.because)
         return cls(row.step, node, resource, layer, row=row, **details)
 
+    @classmethod
+    def on_request(
+        cls, table: tuple[Row, ...], state: Enum, kind: StepKind, node: str, resource: str, **details: Any
+    ) -> Step:
+        """A step that a person asks for. Raises ValueError unless the table has it in this state."""
+        row = choose_row(tuple(row for row in table if row.step is kind), state)
+        if row is None:
+            raise ValueError(f"{kind.value} does not lead away from {state.value}")
+        return cls.from_row(row, node, resource, **details)
+
     def with_row(self, row: Row) -> Step:
         """The same step, as that of another row."""
-        return evolve(self, do=row.step or self.do, row=row)
+        return evolve(self, kind=row.step or self.kind, row=row)
 
     @property
     def event(self) -> str:
@@ -216,7 +249,7 @@ class Step:
     def key(self) -> StepKey:
         """Its name within one run."""
         part = f"to-{self.peer}" if self.peer else self.layer if self.volume is None else f"volume-{self.volume}"
-        return _build_step_key(self.do, part, self.resource, self.node, self.layer)
+        return _build_step_key(self.kind, part, self.resource, self.node, self.layer)
 
     @property
     def stack_machine(self) -> str:
@@ -226,17 +259,13 @@ class Step:
     @property
     def description(self) -> str:
         """What it does, for people."""
-        if self.do.kind.installs:
-            return f"{self.do.value.replace('-', ' ')} on {self.node}"
+        if self.kind.installs:
+            return f"{self.kind.value.replace('-', ' ')} on {self.node}"
         if not self.layer:
-            to = f" to {self.peer}" if self.peer and self.do is Action.CONNECT else ""
-            return f"{self.do.value.replace('-', ' ')} {self.resource} on {self.node}{to}"
-        what = (
-            layer_spec_by_name(self.layer).start
-            if self.do is Action.START_LAYER
-            else layer_spec_by_name(self.layer).stop
-        )
-        about = self.resource or self.layer.partition(" ")[2]
+            to = f" to {self.peer}" if self.peer and self.kind.connects else ""
+            return f"{self.kind.value.replace('-', ' ')} {self.resource} on {self.node}{to}"
+        what = layer_spec_by_name(self.layer).stop if self.kind.stops else layer_spec_by_name(self.layer).start
+        about = self.resource or layer_id(self.layer).subject
         return f"{what}{f' ({about})' if about else ''} on {self.node}"
 
     @property
@@ -247,7 +276,7 @@ class Step:
     @property
     def execution_lane(self) -> str:
         """Steps of one lane of one node are carried out one after the other; lanes run at the same time."""
-        return self.follows or self.resource or self.layer.partition(" ")[2] or "stack"
+        return self.follows or self.resource or layer_id(self.layer).subject or "stack"
 
     @property
     def destructive(self) -> bool:
@@ -256,11 +285,11 @@ class Step:
 
 
 @lru_cache(4096)
-def _build_step_key(do: Action, part: str, resource: str, node: str, layer: str) -> StepKey:
-    key = StepKey(":".join(word.replace(" ", "-") for word in (do.value, part, resource, node) if word))
-    key.action, key.node, key.resource, key.layer = do, node, resource, layer
-    made_once = do is Action.START_LAYER and not resource and layer_spec_by_name(layer).once
-    key.destructive = do.kind.destructive or made_once
+def _build_step_key(kind: StepKind, part: str, resource: str, node: str, layer: str) -> StepKey:
+    key = StepKey(":".join(word.replace(" ", "-") for word in (kind.value, part, resource, node) if word))
+    key.action, key.node, key.resource, key.layer = kind, node, resource, layer
+    made_once = bool(layer) and not (resource or kind.stops) and layer_spec_by_name(layer).once
+    key.destructive = kind.destructive or made_once
     return key
 
 
@@ -286,7 +315,7 @@ class RunLedger:
     def archives_valid_after(self, steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
         """The archives that these steps leave valid: a side that has to be demoted was writing again since it was
         saved."""
-        written = {step.resource for step in steps if step.do is Action.DEMOTE}
+        written = {step.resource for step in steps if step.kind.demotes}
         return tuple((resource, place) for resource, place in self.archives if resource not in written)
 
     def is_busy(self, resource: str = "", node: str = "") -> bool:

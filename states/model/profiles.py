@@ -7,12 +7,15 @@ here name them with `data`: the node's own side must be Primary and UpToDate.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import cache, lru_cache
 
 from attrs import evolve, field, frozen
 
+from states.arbiters.arbiter import Arbiter
+from states.arbiters.by_hand import NO_ARBITER
 from states.model.by_name import TupleByName
+from states.model.layer_id import layer_id
 
 
 @frozen
@@ -28,7 +31,9 @@ class LayerSpec:
     its Failed means "runs with older files", and starting it anew cures that. `parts`: its Failed means that a part of
     it has stopped, and starting it starts that part. `single`: on one node at a time, the one that serves. `together`:
     started on all nodes at once or on none, for who starts alone harms the others. `of_group`: file systems in one volume
-    group share it. `further`: only where the group has further disks. `deadline`: seconds.
+    group share it. `further`: only where the group has further disks. `deadline`: seconds. `works_on_disk`: for a step,
+    these begin again as long as DRBD's device works. `before`: see FILE_SERVER_ROWS. `after`: layers of the node whose
+    start it waits for, although it can do without them.
     """
 
     name: str
@@ -52,6 +57,18 @@ class LayerSpec:
     of_group: bool = False
     further: bool = False
     deadline: float = 60.0
+    works_on_disk: bool = False
+    before: tuple[str, ...] = ()
+    after: tuple[str, ...] = ()
+
+    @property
+    def serves(self) -> bool:
+        """Clients notice at once if it is not Up. Without a layer below a cluster's mount, they may go on for a time."""
+        return self.single or self.name in ("mount", *FILE_SERVER_LAYERS)
+
+
+FILE_SERVER_LAYERS = ("ctdb", "samba", "addresses", "nfs")
+"""Layers that hand files to clients."""
 
 
 # fmt: off
@@ -77,10 +94,10 @@ MODERN: tuple[LayerSpec, ...] = (
     LayerSpec("disks",     ("lockspace",), "add the further disks to the volume group", "cluster.toml names them, and they are blank", volume=True, data=True, once=True, of_group=True, further=True),
     LayerSpec("lv",        ("lockspace",), "create the logical volume", "the group has none of that name", volume=True, data=True, once=True),
     LayerSpec("active",    ("lockspace", "lv"), "activate the logical volume, shared", "both nodes use it", "deactivate the logical volume", volume=True, data=True),
-    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0),
-    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0),
+    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0, works_on_disk=True),
+    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0, works_on_disk=True),
     LayerSpec("extended",  ("active", "disks"), "make the logical volume larger, on this node too", "cluster.toml wants it larger", volume=True, data=True, copied=True, grows=True),
-    LayerSpec("grown",     ("mount", "extended"), "grow the file system", "its volume has room that it does not use", volume=True, data=True, joint=True, grows=True, deadline=300.0),
+    LayerSpec("grown",     ("mount", "extended"), "grow the file system", "its volume has room that it does not use", volume=True, data=True, joint=True, grows=True, deadline=300.0, works_on_disk=True),
 )
 # fmt: on
 """What carries the shares. What serves them follows: one of SAMBA_LAYERS, all needing the mounts."""
@@ -89,16 +106,29 @@ MODERN: tuple[LayerSpec, ...] = (
 SAMBA_LAYERS: dict[str, tuple[LayerSpec, ...]] = {
     "none": (),
     "plain": (
-        LayerSpec("samba", ("mount",), "start smbd", "the shares are served", "stop smbd"),
+        LayerSpec("samba", ("mount",), "start smbd", "the shares are served", "stop smbd", parts=True, deadline=120.0, works_on_disk=True),
     ),
     "ctdb": (
         LayerSpec("ctdb", ("mount",), "start ctdb and wait until it is healthy", "the nodes' smbd share their locks through it", "stop ctdb",
-                  deadline=120.0),
-        LayerSpec("samba", ("ctdb",), "start smbd", "the shares are served", "stop smbd"),
+                  parts=True, deadline=120.0),
+        LayerSpec("samba", ("ctdb",), "start smbd", "the shares are served", "stop smbd", parts=True, deadline=120.0, works_on_disk=True),
     ),
 }
 # fmt: on
-NFS = LayerSpec("nfs", ("mount",), "start the NFS server", "the exports are served", "stop the NFS server")
+ADDRESSES = LayerSpec(
+    "addresses",
+    ("samba",),
+    "let ctdb put addresses here",
+    "clients find the shares there",
+    "move the addresses to the other node",
+    parts=True,
+    deadline=120.0,
+    works_on_disk=True,
+)
+"""With `addresses` in [samba]. It stops before smbd, so that clients take their open files along."""
+NFS = LayerSpec(
+    "nfs", ("mount",), "start the NFS server", "the exports are served", "stop the NFS server", works_on_disk=True
+)
 
 # fmt: off
 RHCS: tuple[LayerSpec, ...] = (
@@ -113,8 +143,8 @@ RHCS: tuple[LayerSpec, ...] = (
     LayerSpec("vg",        ("clvmd",), "create the shared volume group", "the disk is blank, and will hold the file system", volume=True, data=True, once=True),
     LayerSpec("lv",        ("clvmd", "vg"), "create the logical volume", "the group has none of that name", volume=True, data=True, once=True),
     LayerSpec("active",    ("clvmd", "lv"), "activate the logical volume, shared", "both nodes use it", "deactivate the logical volume", volume=True, data=True),
-    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0),
-    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0),
+    LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0, works_on_disk=True),
+    LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0, works_on_disk=True),
     LayerSpec("rgmanager", ("mount",), "start rgmanager", "it looks after the cluster's services", "stop rgmanager"),
 )
 # fmt: on
@@ -125,11 +155,11 @@ clvmd's, so there is no lockspace to start for each."""
 SERVICE: tuple[LayerSpec, ...] = (
     LayerSpec("packages",  (), "", "the service's units and its network have to be there", volume=True, single=True),
     LayerSpec("sealed",    (), "protect the empty mount point", "what is written there while nothing is mounted would be on one node only", volume=True),
-    LayerSpec("formatted", ("packages",), "make the file system", "the disk is blank", volume=True, data=True, once=True, deadline=300.0),
+    LayerSpec("formatted", ("packages",), "make the file system", "the disk is blank", volume=True, data=True, once=True, deadline=300.0, works_on_disk=True),
     LayerSpec("group",     ("formatted",), "activate the volume group", "it lies on DRBD's device", "deactivate the volume group", volume=True, data=True, single=True, parts=True),
-    LayerSpec("mount",     ("group",), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, single=True, deadline=240.0),
-    LayerSpec("units",     ("mount",), "start the service's units", "they serve what is mounted", "stop the service's units", volume=True, data=True, single=True, parts=True, deadline=300.0),
-    LayerSpec("address",   ("units",), "add the service's address", "clients find the service there", "remove the service's address", volume=True, data=True, single=True, parts=True),
+    LayerSpec("mount",     ("group",), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, single=True, deadline=240.0, works_on_disk=True),
+    LayerSpec("units",     ("mount",), "start the service's units", "they serve what is mounted", "stop the service's units", volume=True, data=True, single=True, parts=True, deadline=300.0, works_on_disk=True),
+    LayerSpec("address",   ("units",), "add the service's address", "clients find the service there", "remove the service's address", volume=True, data=True, single=True, parts=True, works_on_disk=True),
 )
 # fmt: on
 """What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait
@@ -140,6 +170,38 @@ FENCE_FILES_LAYER = LayerSpec(
     "files", (), "write the cluster's files", "a take-over needs them to make sure that the lost node is off", file=True
 )
 """Beside services, on both nodes."""
+SETTINGS_LAYER = LayerSpec(
+    "settings", (), "write the file server's settings", "both nodes have to serve the same", file=True
+)
+"""Beside a service with shares or exports, on both nodes. Nothing that serves needs it, so a node with older
+settings still takes over."""
+
+# fmt: off
+FILE_SERVER_ROWS: tuple[LayerSpec, ...] = (
+    LayerSpec("users", ("mount", "ctdb"), "give the node the pair's users, passwords and SID", "clients have the same rights on both nodes", before=("samba",), deadline=300.0, works_on_disk=True),
+    LayerSpec("domain", ("users",), "give Samba the domain's settings, if the pair has joined", "`orchestrate domain join` lets the domain's users in", before=("samba",), deadline=180.0),
+    LayerSpec("winbind", ("samba",), "start winbind", "it knows the domain's users", "stop winbind", before=("addresses",)),
+    LayerSpec("shares", ("samba", "settings"), "make the shares' folders, and apply their rights", "cluster.toml describes them", works_on_disk=True),
+    LayerSpec("exports", ("nfs", "address", "addresses"), "make the exports' folders, and apply their rights", "cluster.toml describes them", works_on_disk=True),
+)
+# fmt: on
+"""Layers that cluster.toml switches on, above GFS2 or in a service. `before`: the layers that then need this one."""
+
+
+def with_file_server_rows(specs: tuple[LayerSpec, ...], names: Collection[str]) -> tuple[LayerSpec, ...]:
+    """These layers, and the rows of these names. What a row names and the cluster lacks is left out. In a service a row
+    moves with the mount, and `units` stands for the servers."""
+    moves = any(one.single for one in specs)
+    meant = {"samba": "units", "nfs": "units"} if moves else {}
+    beside = (SETTINGS_LAYER,) if moves else ()
+    for row in (one for one in FILE_SERVER_ROWS if one.name in names):
+        needs, before = ({meant.get(name, name) for name in listed} for listed in (row.needs, row.before))
+        new = evolve(row, needs=tuple(one.name for one in (*beside, *specs) if one.name in needs))
+        at = next((at for at, one in enumerate(specs) if one.name in before), len(specs))
+        above = (evolve(one, needs=(*one.needs, row.name)) if one.name in before else one for one in specs[at:])
+        specs = (*specs[:at], evolve(new, volume=True, data=True, single=True) if moves else new, *above)
+    readers = (*names, "units") if moves and names else ()
+    return tuple(evolve(one, after=(SETTINGS_LAYER.name,)) if one.name in readers else one for one in specs)
 
 
 @frozen(eq=False)
@@ -160,11 +222,12 @@ SERVICE_PROFILE = Profile("service", SERVICE, fails_over=True)
 STACKS = {one.name: one for one in (MODERN_PROFILE, RHCS_PROFILE)}
 """What `profile` in cluster.toml chooses from."""
 
+_ROW_NAMES = [row.name for row in FILE_SERVER_ROWS]
 PROFILES: dict[str, tuple[LayerSpec, ...]] = {
     "drbd": DRBD,
-    "modern": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS),
+    "modern": with_file_server_rows((*MODERN, *SAMBA_LAYERS["ctdb"], ADDRESSES, NFS), _ROW_NAMES),
     "rhcs": (*RHCS, *SAMBA_LAYERS["plain"]),
-    "service": (FENCE_FILES_LAYER, *SERVICE),
+    "service": (FENCE_FILES_LAYER, SETTINGS_LAYER, *with_file_server_rows(SERVICE, _ROW_NAMES)),
 }
 
 
@@ -172,10 +235,9 @@ PROFILES: dict[str, tuple[LayerSpec, ...]] = {
 def layer_spec_by_name(name: str) -> LayerSpec:
     """The layer of that name; `mount opt` is the layer `mount` of file system opt. Raises KeyError for a layer no
     profile has."""
-    kind = name.partition(" ")[0]
     for profile in PROFILES.values():
         for layer in profile:
-            if layer.name == kind:
+            if layer.name == layer_id(name).kind:
                 return layer
     raise KeyError(name)
 
@@ -194,6 +256,7 @@ class PlacedLayer:
     nodes: tuple[str, ...]
     resource: str = ""
     also_on: tuple[str, ...] = ()
+    subject: str = ""  # its file system or service
 
     @property
     def resources(self) -> tuple[str, ...]:
@@ -229,14 +292,14 @@ class FileSystemSpec:
 
 @frozen(cache_hash=True)  # what is worked out for a stack is kept by it
 class LayerStack:
-    """Every layer above (and beside) DRBD in one cluster, lowest first. `fencing`: agent, manual or none.
+    """Every layer above (and beside) DRBD in one cluster, lowest first.
 
     `voters`: those of the nodes that have no storage: they count for the quorum, and never lock, mount or write.
     """
 
     layers: PlacedLayersByName = field(default=PlacedLayersByName(), converter=PlacedLayersByName)
     nodes: tuple[str, ...] = ()
-    fencing: str = "none"
+    arbiter: Arbiter = NO_ARBITER
     accept_no_fencing: bool = False
     owner_fences: bool = field(default=False, kw_only=True)  # dlm.conf is the owner's, and may name fence agents
     voters: tuple[str, ...] = ()
@@ -365,12 +428,12 @@ def _layer_instance_names(
 
 
 def _place_layer_for_volume(layer: LayerSpec, volume: FileSystemSpec, specs: tuple[LayerSpec, ...]) -> PlacedLayer:
-    lower = (next(one for one in specs if one.name == need) for need in layer.needs)
+    lower = (next(one for one in (*specs, SETTINGS_LAYER) if one.name == need) for need in layer.needs)
     needs = tuple(filter(None, (volume.name_of_layer(one) if one.volume else one.name for one in lower)))
     if layer.name == "lv" and volume.earlier:  # the last one may take all that is free
         needs += (f"lv {volume.earlier[-1]}",)
     also_on = tuple(dict.fromkeys(name for name in volume.also_on if name != volume.resource))
-    return PlacedLayer(f"{layer.name} {volume.name}", layer, needs, volume.nodes, volume.resource, also_on)
+    return PlacedLayer(f"{layer.name} {volume.name}", layer, needs, volume.nodes, volume.resource, also_on, volume.name)
 
 
 def specs_without_layer(specs: tuple[LayerSpec, ...], name: str) -> tuple[LayerSpec, ...]:

@@ -52,6 +52,11 @@ class Advice:
     cost: str = ""
     first: ManualTask | None = None
 
+    @property
+    def is_actionable(self) -> bool:
+        """It has a task or a command, and so is more than a sentence."""
+        return self.first is not None or bool(self.command)
+
     def __str__(self) -> str:
         """The sentences for people. The command is last, so that it can be copied."""
         lead = self.reason or ("then" if self.first is not None and self.command else "")
@@ -82,7 +87,29 @@ def as_advice(remedy: str | Advice) -> Advice:
     return remedy if isinstance(remedy, Advice) else Advice(remedy)
 
 
-UP, STATUS = orchestrate_command("up"), orchestrate_command("status")
+def advise_repair(node: str, words: str, then: tuple[str, ...] = ()) -> Advice:
+    """Work on a node, or on several if `node` is "". `then`: our command after it."""
+    return Advice(command=then, first=ManualTask(ManualTaskKind.REPAIR_NODE, words, node))
+
+
+def advise_edit(words: str, then: tuple[str, ...] = ()) -> Advice:
+    """A change of cluster.toml. `then`: our command after it."""
+    return Advice(command=then, first=ManualTask(ManualTaskKind.EDIT_CONFIG, words))
+
+
+def advise_decision(words: str, page: str = "") -> Advice:
+    """A choice that only a person can make. `page`: what `explain` has about it."""
+    task = ManualTask(ManualTaskKind.DECIDE, words)
+    return Advice("to read how", orchestrate_command("explain", page), first=task) if page else Advice(first=task)
+
+
+def advise_script(node: str, reason: str, script: str) -> Advice:
+    """Several commands for the shell of a node."""
+    return Advice(reason, ("sh", "-c", script), node)
+
+
+UP, STATUS, CHECK = orchestrate_command("up"), orchestrate_command("status"), orchestrate_command("check")
+APPLY_CONFIG = (*UP, "--apply-config")
 RUN_AGAIN_TEXT = "run the same command again"
 """What a refusal says to somebody who has just typed a command."""
 

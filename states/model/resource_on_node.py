@@ -8,10 +8,10 @@ from typing import Any
 
 from attrs import field, fields, frozen
 
+from states.abilities.growth.facts import NO_ROOM_SEEN, Room
 from states.model.connection_log import ConnectionLog, DisconnectReason
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers
-from states.model.room import NO_ROOM_SEEN, Room
 from states.model.running_config import DeviceGrowth, KernelSettings
 from states.model.state_enums import (
     ConnectionState,
@@ -99,6 +99,7 @@ class DrbdVolume:
     size: int | None = None
     quorum: bool = True  # False if DRBD wants one, and does not have it
     stalled_at: int | None = None  # KiB out of sync at which DRBD said that its resync has not advanced for minutes
+    resync_rate: int | None = field(default=None, eq=False)  # KiB per second, as DRBD has measured it lately
     growth: DeviceGrowth | None = None  # why blocks are marked, if the device has grown since they were last copied
     room: Room = NO_ROOM_SEEN  # sizes below and above the device
     users: tuple[str, ...] = ()  # what stands on the device, and mounts of that
@@ -107,9 +108,11 @@ class DrbdVolume:
 
     # the backing disk
     backing_size: int | None = None
+    sector_bytes: int | None = None  # the smallest unit that it reads or writes
     metadata: MetadataState = MetadataState.UNKNOWN
     metadata_of: str = ""  # "8.4" or "9", if the node has the other DRBD, which cannot read it
     metadata_on: str = ""  # the device that has the metadata, if that is not the disk
+    named_in: str = field(default="", eq=False)  # FILE:LINE on the node that names the disk; "" if cluster.toml does
     bitmaps: tuple[tuple[str, int], ...] = ()  # the identifier for each of several peers, while DRBD is down
     grown: bool = False  # it was enlarged while DRBD was down, and its metadata is where it used to end
     contents: DiskContents = DiskContents.UNKNOWN
@@ -120,6 +123,11 @@ class DrbdVolume:
     touched: bool = False  # by the node's record, somebody had the disk while DRBD had not
     mounted_behind: bool = False  # and mounted what is on it
     let_go: bool = False  # somebody has said on the node that nothing is needed of what was written then
+
+    @property
+    def backing_mounts(self) -> list[str]:
+        """Where the disk itself is mounted, without DRBD."""
+        return [one.removeprefix("mount:") for one in self.holders if one.startswith("mount:")]
 
     def peer_device(self, peer: str) -> PeerDevice:
         """All is unknown of one that was not seen."""
@@ -209,6 +217,15 @@ class ResourceOnNode:
     @property
     def disk(self) -> DiskState:
         return self.volumes[0].disk
+
+    @property
+    def disk_setting(self) -> str:
+        """Where a person writes another backing disk for this side."""
+        return (
+            f"`disk` in {self.volume.named_in} on {self.node}"
+            if self.volume.named_in
+            else "`disk` or `disks` in cluster.toml"
+        )
 
     @property
     def attached(self) -> bool:

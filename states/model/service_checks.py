@@ -59,7 +59,7 @@ class CheckRoute:
 @frozen
 class CheckRound:
     """All checks of a service, asked once. `pinged`: the address answered a ping. `unresolved`: no machine claims it on
-    the link, which no firewall explains. `witness`: a third machine answered on the same interface. `age`: seconds
+    the link, which no firewall explains. `neighbour_answered`: a third machine answered on the same interface. `age`: seconds
     since the youngest unit started."""
 
     route: CheckRoute
@@ -67,7 +67,7 @@ class CheckRound:
     replies: tuple[CheckReply, ...] = ()
     pinged: bool = False
     unresolved: bool = False
-    witness: bool = False
+    neighbour_answered: bool = False
     age: float = math.inf
 
     @property
@@ -182,9 +182,9 @@ class CheckHistory:
         words = f"{route.asker} gets no answer from {found.address}"
         proved = found.unresolved or (route.asker, ADDRESS_CHECK) in self.passed
         written = any(not one.automatic for one in found.replies)
-        if found.witness and proved:
+        if found.neighbour_answered and proved:
             return ServiceFault(route, Layer.FAILED, f"{words}, although it reaches other machines", RepairAction.MOVE)
-        if (dark and (proved or found.replies)) or (found.witness and written):
+        if (dark and (proved or found.replies)) or (found.neighbour_answered and written):
             return ServiceFault(route, Layer.FAILED, words)
         return (
             ServiceFault(route, Layer.UNKNOWN, f"{words}, nor from another machine in that network")
@@ -214,7 +214,7 @@ def _advice_for_fault(goal: Goal, one: ServiceFault, *, dark: bool) -> Advice:
         return Advice(
             command=STATUS, first=ManualTask(ManualTaskKind.WAIT, f"wait until {service} has started", server)
         )
-    if dark and one.cure is RepairAction.MOVE and (goal.stack or NO_STACK).fencing == "agent":
+    if dark and one.cure is RepairAction.MOVE and (goal.stack or NO_STACK).arbiter.switches_off:
         return Advice(f"to switch {server} off, so that {asker} can serve", orchestrate_command("fence", server))
     if dark:
         words = f"repair the network of {server}. If that takes long, switch {server} off, so that {asker} can serve"

@@ -233,7 +233,3 @@ class AfterSplitBrainPolicy(ToolOutputEnum):
     CALL_PRI_LOST = "call-pri-lost-after-sb"
     VIOLENTLY = "violently-as0p"
     UNKNOWN = "Unknown"
-
-
-NO_MODULE = "the kernel module is not installed"
-"""The detail of the layer `module` where the running kernel has no DRBD at all."""

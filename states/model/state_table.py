@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from enum import Enum
-from functools import cache
+from functools import cache, partial
+from types import SimpleNamespace
 from typing import Any
 
 from attrs import frozen
+from transitions import Machine
 
 from states.model.state_enums import Direction, TransitionTrigger
-from states.model.step_kinds import Action
+from states.model.step_definition import StepKind
 
 
 class OnNodes(Enum):
@@ -24,6 +26,7 @@ class OnNodes(Enum):
     PRIMARIES = "every Primary"
     OLDER = "the Primary with older data"
     MAJORITY = "the side with quorum"
+    SOURCE = "the source of the resync"
     VICTIM = "the victim of a split brain"
     SURVIVOR = "the side whose data stays"
     NOBODY = "nobody"  # the world moves
@@ -44,7 +47,7 @@ class Row:
     source: Enum
     target: Enum
     by: TransitionTrigger
-    step: Action | None = None
+    step: StepKind | None = None
     on: OnNodes = OnNodes.NOBODY
     when: Callable[[Any], bool] | None = None
     rules: tuple[str, ...] = ()
@@ -52,10 +55,6 @@ class Row:
     deadline: float | None = None
     because: str = ""
     way: Direction | None = None
-
-    def condition_holds(self, view: object) -> bool:
-        """This row is the one to take, as far as `view` shows."""
-        return self.when is None or self.when(view)
 
 
 @cache
@@ -77,6 +76,29 @@ def distances_to_goal(table: tuple[Row, ...], goal: Enum, way: Direction) -> dic
     return found
 
 
+def choose_row(table: tuple[Row, ...], state: Enum | None, view: object = None) -> Row | None:
+    """Start the table's machine in the state that was found from the facts, and return the row by which it leaves: the
+    first whose `when` holds for `view`. None if it stays."""
+    leave = _leaving_event(table)
+    model = SimpleNamespace(state=state, view=view, row=None)
+    return model.row if state is not None and state.name in leave.transitions and leave.trigger(model, model) else None
+
+
+@cache
+def _leaving_event(table: tuple[Row, ...]) -> Any:
+    """The one event of a `transitions` machine that has each row as a transition."""
+    states = list(dict.fromkeys(state for row in table for state in (row.source, row.target)))
+    machine = Machine(model=None, states=states, initial=None, auto_transitions=False)
+    for row in table:
+        machine.add_transition("leave", row.source, row.target, conditions=partial(_try_row, row))
+    return machine.events["leave"]
+
+
+def _try_row(row: Row, model: SimpleNamespace) -> bool:
+    model.row = row
+    return row.when is None or bool(row.when(model.view))
+
+
 def next_row_towards_goal(
     table: tuple[Row, ...], state: Enum, goal: Enum, way: Direction, view: object, rows: tuple[Row, ...] = ()
 ) -> Row | None:
@@ -84,10 +106,8 @@ def next_row_towards_goal(
 
     A row that leads back to its own state (it changes what its `when` asks) is taken before any other.
     """
-    return next(
-        (row for row in _rows_leading_to_goal(table, state, goal, way, rows or table) if row.condition_holds(view)),
-        None,
-    )
+    ways = _rows_leading_to_goal(table, state, goal, way, rows or table)
+    return choose_row(ways, state, view) if ways else None
 
 
 @cache

@@ -21,6 +21,11 @@ class SupervisorIdentity:
     where: str = ""
     digest: str = ""
 
+    @property
+    def host(self) -> str:
+        """The machine that it runs on."""
+        return self.where.rpartition("@")[2]
+
 
 @frozen
 class SupervisorStatus:

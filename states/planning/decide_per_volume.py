@@ -14,7 +14,8 @@ from states.model.goal import (
     WantedResource,
 )
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
-from states.model.step_kinds import Action, ActsOn
+from states.model.step_definition import ActsOn, StepKind
+from states.model.step_kinds import Action
 from states.planning.merge_decisions import merge_part_decisions, ready_steps_of
 from states.planning.step_safety_gate import admit_steps
 
@@ -33,7 +34,7 @@ def decide_across_volumes(run: RunState, wanted: WantedResource, ask: Ask) -> De
         for number, view in zip(volume_numbers(run.facts, wanted.name), views, strict=True)
     ]
     answers = [ask(*one) for one in each]
-    alone = tuple(step for step in ready_steps_of(answers) if step.do.kind.acts_on is ActsOn.ONE_VOLUME)
+    alone = tuple(step for step in ready_steps_of(answers) if step.kind.acts_on is ActsOn.ONE_VOLUME)
     merged = merge_part_decisions(answers, alone)
     if merged is not None:
         return merged
@@ -49,5 +50,5 @@ def decide_across_volumes(run: RunState, wanted: WantedResource, ask: Ask) -> De
     return admit_steps(run, wanted, worst.steps) if isinstance(worst, ReadySteps) else worst
 
 
-def _includes_step_kind(answer: Decision, do: Action) -> bool:
-    return isinstance(answer, ReadySteps) and any(step.do is do for step in answer.steps)
+def _includes_step_kind(answer: Decision, do: StepKind) -> bool:
+    return isinstance(answer, ReadySteps) and any(step.kind is do for step in answer.steps)

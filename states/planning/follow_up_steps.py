@@ -25,14 +25,14 @@ def prepare_promotion(run: RunState, steps: tuple[Step, ...]) -> PreparedPromoti
     """What may be sent as soon as all these steps of one node have succeeded, if they end with a demotion. The
     promotion asks DRBD on its own node whether the pair is whole and has no Primary."""
     stack, last = run.goal.stack, steps[-1]
-    if stack is None or not stack.profile.fails_over or last.do is not Action.DEMOTE:
+    if stack is None or not stack.profile.fails_over or last.kind is not Action.DEMOTE:
         return None
     facts = run.facts
     for step in steps:
         facts = facts_after_step(facts, step, run.goal.resources.find(step.resource), stack)
     answer = decide(run.goal, facts, run.ledger)
     for step in answer.steps if isinstance(answer, ReadySteps) else ():
-        if step.do is Action.PROMOTE and step.resource == last.resource and step.node != last.node:
+        if step.kind is Action.PROMOTE and step.resource == last.resource and step.node != last.node:
             return PreparedPromotion(batch_follow_up_steps(evolve(run, facts=facts), ReadySteps((step,))).steps, facts)
     return None
 
@@ -74,7 +74,7 @@ def batch_follow_up_steps(run: RunState, found: ReadySteps) -> ReadySteps:
 def _is_service_move_step(stack: LayerStack, step: Step) -> bool:
     """It is about the role of a resource, or a layer that moves with it, and can be repeated."""
     return not step.destructive and (
-        step.do.kind.hands_over if step.resource else stack.layer_by_name(step.layer).spec.single
+        step.kind.hands_over if step.resource else stack.layer_by_name(step.layer).spec.single
     )
 
 

@@ -3,18 +3,14 @@ help."""
 
 from __future__ import annotations
 
+from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.diagnosis.cause_explanations import open_port_advice
 from states.diagnosis.stuck_refusals import advice_for_pending_fence
-from states.machines.quorum import is_primary_without_quorum
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, WantedResource
 from states.model.remedy import Advice
 from states.model.state_enums import Layer
 from states.planning.lost_node_advice import advise_fencing
-from states.rules.node_reachability import fencing_mode
-
-WAITS_FOR_FENCING = "wait fencing"
-"""What dlm says of a lockspace that is stopped until a node is off."""
 
 
 def advice_while_io_frozen(goal: Goal, facts: ClusterFacts) -> Advice | None:
@@ -26,13 +22,13 @@ def advice_while_io_frozen(goal: Goal, facts: ClusterFacts) -> Advice | None:
     if shut is not None:
         return open_port_advice(shut)
     booted = next((name for name in apart.nodes if facts.node(name).side(apart.name).configured is False), None)
-    return advise_fencing(goal, facts, booted) if booted is not None and fencing_mode(goal) != "none" else None
+    return advise_fencing(goal, facts, booted) if booted is not None and goal.arbiter.has_handler else None
 
 
 def advice_while_locks_await_fencing(goal: Goal, facts: ClusterFacts) -> Advice | None:
     """The next step if a node waits until another one is off; else None."""
     asked = [(node.name, one.victim) for node in facts.nodes for one in node.fencing]
-    stopped = [node.name for node in facts.nodes if WAITS_FOR_FENCING in node.layer("dlm").detail]
+    stopped = [node.name for node in facts.nodes if node.layer("dlm").awaits_fencing]
     asked += [(name, other) for name in stopped for other in goal.resources[0].nodes if other != name]
     return advice_for_pending_fence(goal, facts, *asked[0]) if asked else None
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from states.machines.quorum import is_primary_without_quorum
+from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
@@ -16,7 +16,7 @@ from states.model.state_enums import Layer, Role
 from states.model.step_kinds import Action
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_plan_purpose
-from states.rules.node_reachability import evidence_node_is_running, fencing_mode
+from states.rules.node_reachability import evidence_node_is_running
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.stale_copy import RULE as UNSURE
 from states.rules.stale_copy import advise_manual_promotion
@@ -40,8 +40,8 @@ def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
         return Advice(describe_plan_purpose(now), UP)
     if lost in facts.nodes_known_off:
         alone = build_plan(evolve(goal, degraded=True), facts, ledger)
-        if _plan_has_steps(alone) and _asks_silent_witness(facts, alone):
-            alone = build_plan(evolve(goal, degraded=True), _facts_as_if_fenced(facts, lost), ledger)
+        if _plan_has_steps(alone) and _asks_arbiter_in_vain(goal, facts, alone):
+            alone = _plan_as_if_fenced(goal, facts, lost, ledger)
         if _plan_has_steps(alone):
             return _advise_degraded_start(goal, alone, lost)
         return (
@@ -56,13 +56,13 @@ def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
 
 def _advice_to_keep_node_out(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger) -> Advice:
     """The lost node may still be running."""
-    if fencing_mode(goal) == "witness":
+    if goal.arbiter.shuts_out:
         asked = build_plan(evolve(goal, degraded=True), facts, ledger)
-        if _plan_has_steps(asked) and asked.refused is None and not _asks_silent_witness(facts, asked):
+        if _plan_has_steps(asked) and asked.refused is None and not _asks_arbiter_in_vain(goal, facts, asked):
             return _advise_degraded_start(goal, asked, lost)
-    if fencing_mode(goal) == "none" or not _are_fence_scripts_installed(facts):
+    if not goal.arbiter.has_handler or not _are_fence_scripts_installed(facts):
         return _advise_restoring_lost_node(facts, lost)
-    alone = build_plan(evolve(goal, degraded=True), _facts_as_if_fenced(facts, lost), ledger)
+    alone = _plan_as_if_fenced(goal, facts, lost, ledger)
     if _any_node_awaits_fencing(facts) or (_plan_has_steps(alone) and alone.refused is None):
         return advise_fencing(goal, facts, lost)
     if alone.refused is not None and alone.refused.rule == UNSURE:
@@ -106,16 +106,16 @@ def _as_risky_alternative(advice: Advice, lost: str, cost: str) -> Advice:
 
 
 def _freezes_without_peer(goal: Goal) -> bool:
-    return all(wanted.ticketed for wanted in goal.resources)
+    return all(wanted.needs_ticket for wanted in goal.resources)
 
 
 def _plan_has_steps(found: Plan) -> bool:
     return any(item.step is not None for item in found.items)
 
 
-def _asks_silent_witness(facts: ClusterFacts, found: Plan) -> bool:
+def _asks_arbiter_in_vain(goal: Goal, facts: ClusterFacts, found: Plan) -> bool:
     steps = (item.step for item in found.items if item.step is not None)
-    return any(step.do is Action.ASK_WITNESS and not facts.node(step.node).witness.answers for step in steps)
+    return not all(goal.arbiter.would_grant(facts.node(step.node)) for step in steps if step.kind.excludes_peer)
 
 
 def _are_fence_scripts_installed(facts: ClusterFacts) -> bool:
@@ -137,20 +137,18 @@ def _any_node_awaits_fencing(facts: ClusterFacts) -> bool:
     )
 
 
-def _facts_as_if_fenced(facts: ClusterFacts, lost: str) -> ClusterFacts:
-    """What the other nodes would show after `fence` or `fence-ack`. A witness that does not answer decides nothing."""
-
-    def with_lost_node_marked_off(node: NodeFacts) -> NodeFacts:
-        witness = node.witness if node.witness.answers or node.witness.has_won else evolve(node.witness, round="")
-        return evolve(node, off=(*node.off, lost), fencing=(), witness=witness) if node.reachable else node
-
-    return ClusterFacts(tuple(map(with_lost_node_marked_off, facts.nodes)))
+def _plan_as_if_fenced(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger) -> Plan:
+    """The plan of `up --degraded` after `fence` or `fence-ack`. An arbiter that does not answer decides nothing."""
+    for node in (one for one in facts.nodes if one.reachable):
+        asked = node if goal.arbiter.would_grant(node) else goal.arbiter.after_asking(node)
+        facts = facts.with_node(evolve(asked, off=(*node.off, lost), fencing=()))
+    return build_plan(evolve(goal, degraded=True), facts, ledger)
 
 
 def advise_fencing(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
     """Have a node switched off by its agent, or by a person if there is no agent that works."""
     agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
-    if fencing_mode(goal) == "agent" and not agent_failed:
+    if goal.arbiter.switches_off and not agent_failed:
         cost = (
             ""
             if _any_node_awaits_fencing(facts) or _freezes_without_peer(goal)
@@ -159,18 +157,18 @@ def advise_fencing(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
         return Advice(
             f"to switch {lost} off, so that the other node can continue", orchestrate_command("fence", lost), cost=cost
         )
-    if fencing_mode(goal) == "witness":
-        cost = f"If {lost} has taken over in the meantime, the two will have a split brain"
+    cost = goal.arbiter.words.wrongly_called_off.format(peer=lost)
+    if goal.arbiter.shuts_out:
         return _as_risky_alternative(Advice(command=orchestrate_command("fence-ack", lost)), lost, cost)
     return Advice(
         command=orchestrate_command("fence-ack", lost),
-        cost=f"If {lost} is still running, both nodes will write, and data will be lost",
+        cost=cost,
         first=ManualTask(ManualTaskKind.SWITCH_OFF, f"make sure that {lost} has no power", lost),
     )
 
 
 def _advise_degraded_start(goal: Goal, alone: Plan, lost: str) -> Advice:
-    promotes = any(item.step is not None and item.step.do is Action.PROMOTE_ALONE for item in alone.items)
+    promotes = any(item.step is not None and item.step.kind is Action.PROMOTE_ALONE for item in alone.items)
     cost = f"If the link broke before {lost} stopped, what {lost} wrote in between is missing"
     cost = cost if promotes and not _freezes_without_peer(goal) else ""
     return Advice(describe_plan_purpose(alone), orchestrate_command("up", "--degraded"), cost=cost)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from states.abilities.rehearsal.problems import rehearsal_problems
+from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.diagnosis import Cause, Diagnosis, diagnose
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
@@ -12,7 +14,6 @@ from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, 
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
-from states.planning.drbd_upgrade import next_node_to_upgrade
 from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
@@ -35,7 +36,11 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
-    return advice_while_io_frozen(goal, facts) or _advice_from_up_plan(goal, facts, ledger)
+    return (
+        advice_while_io_frozen(goal, facts)
+        or _advice_from_up_plan(goal, facts, ledger)
+        or next((one.advice for one in rehearsal_problems(facts)), None)
+    )
 
 
 def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:
@@ -76,7 +81,7 @@ def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diag
     links = [
         link
         for wanted in goal.resources
-        if wanted.name not in goal.leave
+        if wanted.name not in goal.left_alone
         for link in wanted.node_pair_links or (wanted,)
     ]
     found = (

@@ -6,24 +6,37 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import permutations
 
-from states.machines import backing_disk, node_record
-from states.machines.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum
-from states.model.copy_age import is_older_generation, is_outdated_or_inconsistent, last_shared_generation
+from states.arbiters.fencing_arbiter import FencingArbiter
+from states.arbiters.quorum.voting import has_quorum_and_peer_io_fails, is_primary_without_quorum
+from states.arbiters.steps import Ticket
+from states.arbiters.tickets import has_ticket, ticket_words
+from states.machines.node_record import NodeRecord, steps_to_record
+from states.model.copy_age import (
+    has_served_alone,
+    is_older_generation,
+    is_outdated_or_inconsistent,
+    is_resync_source,
+    last_shared_generation,
+)
 from states.model.generation_identifiers import SERVED_ALONE, same_generation
 from states.model.goal import ReadySteps, RunState, Step, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.resource_on_node import ResourceOnNode
+from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import DiskState, Role
-from states.model.tickets import has_ticket, ticket_words
-from states.planning.step_safety_gate import admit_optional_steps, step_for_side
-from states.planning.witness_rounds import next_round_step
-from states.rules.backing_disk_repair import is_disk_use_unrecorded
+from states.planning.step_safety_gate import admit_optional_steps
+from states.rules.backing_disk_repair import choose_disk_record_row
+
+RECORDED_RESYNC_KIB = 256 * 1024
+"""The record of a smaller resync would only hold up the tickets, unless DRBD says that the resync is slow."""
 
 
 def pending_record_steps(run: RunState) -> ReadySteps | None:
     """What the nodes have not written down yet, of all resources; None if there is nothing."""
     found = (
-        record_steps_for_resource(run, wanted) for wanted in run.goal.resources if wanted.name not in run.goal.leave
+        record_steps_for_resource(run, wanted)
+        for wanted in run.goal.resources
+        if wanted.name not in run.goal.left_alone
     )
     steps = tuple(step for one in found if one is not None for step in one.steps)
     return ReadySteps(steps) if steps else None
@@ -58,8 +71,8 @@ def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterato
     views = facts_per_volume(facts, wanted.name)
     for number, view in zip(volume_numbers(facts, wanted.name) if len(views) > 1 else (None,), views, strict=True):
         for side, peer in permutations(view.resource_sides(wanted.name, wanted.nodes)):
-            if is_disk_use_unrecorded(side):
-                yield Step.from_row(backing_disk.NOTE_USE, side.node, wanted.name, volume=number)
+            if row := choose_disk_record_row(side):
+                yield Step.from_row(row, side.node, wanted.name, volume=number)
             about = wanted.for_volume(number) if number is not None else wanted
             others = [one.node(side.node).side(wanted.name) for one in views if one is not view]
             # the step marks all volumes
@@ -67,28 +80,37 @@ def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterato
             if markable and (
                 _peer_serves_without_this_side(run, side, peer) or _peer_seen_with_newer_data(run, about, side, peer)
             ):
-                yield Step.from_row(
-                    node_record.OUTDATE,
+                yield from steps_to_record(
+                    NodeRecord.OLD_COPY,
                     side.node,
                     wanted.name,
                     words={"other": peer.node},
-                    expect=str(side.identifiers or ""),
+                    identifiers=str(side.identifiers or ""),
                 )
             if _is_lone_primary_unrecorded(side) and (
                 peer.node in facts.nodes_known_off or _peer_cannot_be_promoted(run, wanted, side)
             ):
-                yield Step.from_row(node_record.NOTE_ALONE, side.node, wanted.name, words={"other": peer.node})
-    for side, peer in permutations(facts.resource_sides(wanted.name, wanted.nodes)) if wanted.ticketed else ():
+                yield from steps_to_record(NodeRecord.SERVES_ALONE, side.node, wanted.name, words={"other": peer.node})
+    for side, peer in permutations(facts.resource_sides(wanted.name, wanted.nodes)) if wanted.needs_ticket else ():
+        if _is_only_good_copy_unrecorded(side):
+            yield from steps_to_record(NodeRecord.ONLY_GOOD_COPY, side.node, wanted.name, words={"other": peer.node})
         if side.connected and not has_ticket(facts.node(side.node), wanted.name):
-            says = " ".join(ticket_words(side))
-            yield step_for_side(node_record.GIVE_TICKET, side, wanted, words={"other": peer.node}, says=says)
-    if wanted.witnessed and (step := next_round_step(run.goal, facts, wanted.name)) is not None:
+            yield from steps_to_record(
+                NodeRecord.WHOLE_COPY,
+                side.node,
+                wanted.name,
+                identifiers=str(side.identifiers or ""),
+                replaces=True,
+                words={"other": peer.node},
+                args=Ticket(" ".join(ticket_words(side))),
+            )
+    if isinstance(wanted.arbiter, FencingArbiter) and (step := wanted.arbiter.upkeep_step(run, wanted.name)):
         yield step
 
 
 def _peer_cannot_be_promoted(run: RunState, wanted: WantedResource, side: ResourceOnNode) -> bool:
     """DRBD's fencing has made sure that the other copy is old, and that its node knows it."""
-    fenced = wanted.ticketed or (run.goal.on_nodes and wanted.fencing != "dont-care")
+    fenced = wanted.needs_ticket or (run.goal.on_nodes and wanted.fencing != "dont-care")
     return fenced and side.peer_disk in (DiskState.OUTDATED, DiskState.INCONSISTENT)
 
 
@@ -153,3 +175,12 @@ def _is_lone_primary_unrecorded(side: ResourceOnNode) -> bool:
     return side.volume.alone_since is None or not same_generation(
         side.volume.alone_since, last_shared_generation(side.identifiers)
     )
+
+
+def _is_only_good_copy_unrecorded(side: ResourceOnNode) -> bool:
+    """It serves during a resync. The other node gets no ticket before this one has seen the resync end, and that ends
+    the record."""
+    copies = all(is_resync_source(one) and one.identifiers is not None and one.identifiers.bitmap for one in side.each)
+    rest = estimate_resync((side,))
+    lasts = rest.is_long or rest.left >= RECORDED_RESYNC_KIB
+    return copies and lasts and side.role is Role.PRIMARY and not has_served_alone(side)

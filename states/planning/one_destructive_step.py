@@ -7,7 +7,8 @@ from states.model.facts import ClusterFacts
 from states.model.goal import ReadySteps, RunLedger, Step, Waiting, wait_for_answers
 
 CLAIM_DEADLINE_SECONDS = 400.0
-"""Seconds a claimed step of an earlier run may still take: more than any step's own limit on the node."""
+"""Seconds that a run waits for a step of an earlier run. By then its node has ended that step, unless its disk still
+works. Only the wait ends."""
 
 
 def wait_for_running_steps(steps: tuple[Step, ...], facts: ClusterFacts, ledger: RunLedger) -> Waiting:

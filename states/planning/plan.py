@@ -9,10 +9,14 @@ from collections.abc import Iterable, Iterator
 
 from attrs import define, evolve, field, frozen
 
+from states.abilities.recovery import table as split_brain_recovery
+from states.abilities.recovery.steps import SAVE
+from states.abilities.upgrade import steps as upgrade
+from states.abilities.upgrade.steps import UNLOAD_MODULE
 from states.diagnosis.formatting import describe_awaited_event
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.machines import resource as resources
-from states.machines import split_brain_recovery, upgrade
+from states.machines.all_tables import MACHINES
 from states.machines.resource import worst_pair
 from states.model.copy_age import ledger_preferring_last_primary
 from states.model.facts import ClusterFacts, DrbdGeneration
@@ -29,6 +33,7 @@ from states.model.goal import (
     WantedResource,
 )
 from states.model.profiles import layer_spec_by_name
+from states.model.remedy import advise_decision
 from states.model.state_table import OnNodes
 from states.model.step_kinds import Action
 from states.planning.decide import decide
@@ -79,7 +84,7 @@ class PlanBuilder:
             about = [("resource", item.resource)]
             about += [("layer", item.step.layer)] if item.step is not None and item.step.resource == "" else []
             about += [("event", item.waiting.event)] if item.waiting is not None else []
-            about += [("demoted", item.node)] if item.step is not None and item.step.do is Action.DEMOTE else []
+            about += [("demoted", item.node)] if item.step is not None and item.step.kind is Action.DEMOTE else []
             for one in about:
                 self._about.setdefault(one, []).append(item)
 
@@ -100,7 +105,7 @@ class PlanBuilder:
     def _latest_keys_on_node(self, resource: str, node: str) -> Iterator[str]:
         seen: set[int] = set()
         for item in reversed(self._about.get(("resource", resource), ())):
-            if item.node not in (node, "") or (item.step and item.step.do is Action.START_LAYER):
+            if item.node not in (node, "") or (item.step and item.step.kind is Action.START_LAYER):
                 continue
             volume = item.step.volume if item.step is not None else None
             if volume is None or volume in seen:
@@ -162,7 +167,7 @@ def _endless_loop_refusal(goal: Goal, answer: ReadySteps | Waiting) -> Refused:
         "no-row",
         f"plan for {goal.direction.value}",
         f"the tables lead in circles: {what} comes again and again",
-        "this is a bug in the tables: please report it",
+        advise_decision("this is a bug in the tables: please report it"),
     )
 
 
@@ -180,7 +185,7 @@ def _end_plan_until_module_loaded(refused: Refused, items: list[PlanItem], facts
 def _end_plan_until_disk_released(items: list[PlanItem]) -> Refused | None:
     """A disk that something else has cannot be read: what is on it is known once it is released."""
     nodes = tuple(
-        dict.fromkeys(item.node for item in items if item.step is not None and item.step.do is Action.RELEASE)
+        dict.fromkeys(item.node for item in items if item.step is not None and item.step.kind is Action.RELEASE)
     )
     return (
         _needs_fresh_facts_refusal(FreshFactsNeeded(nodes, "what the disk holds can be read once it is released"))
@@ -206,8 +211,8 @@ def _refusal_instead_of_waiting(waiting: Waiting, facts: ClusterFacts, wanted: W
 
 
 def _ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger:
-    chosen = {step.resource: step.node for step in steps if step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
-    archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.do is Action.SAVE}
+    chosen = {step.resource: step.node for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
+    archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.kind is SAVE}
     return evolve(
         ledger,
         chosen=tuple({**dict(ledger.chosen), **chosen}.items()),
@@ -216,7 +221,7 @@ def _ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger
 
 
 def _plan_item_for_step(step: Step, draft: PlanBuilder, goal: Goal, wanted: dict[str, WantedResource]) -> PlanItem:
-    if step.record is not None:  # its resource may be gone from cluster.toml
+    if step.resource and step.resource not in wanted:  # it is gone from cluster.toml
         lower = draft.latest_item_keys(step.resource, (step.node,))
     else:
         lower = (
@@ -234,8 +239,8 @@ def _stack_step_dependencies(step: Step, draft: PlanBuilder, goal: Goal) -> tupl
         raise ValueError(f"{step.key}: a step of the stack in a cluster without one")
     placed = goal.stack.layer_by_name(step.layer)
     above = {one.name for one in goal.stack.layers_above(placed.name)}
-    names = set(placed.needs) if step.do is Action.START_LAYER else above
-    all_nodes = placed.spec.joint or (placed.spec.together and step.do is Action.START_LAYER)
+    names = set(placed.needs) if step.kind is Action.START_LAYER else above
+    all_nodes = placed.spec.joint or (placed.spec.together and step.kind is Action.START_LAYER)
     found = [
         item.key
         for item in draft.items_about("layer", names)
@@ -243,11 +248,11 @@ def _stack_step_dependencies(step: Step, draft: PlanBuilder, goal: Goal) -> tupl
         or all_nodes
         or (item.step is not None and goal.stack.layer_by_name(item.step.layer).spec.once)
     ]
-    if step.do is Action.START_LAYER:  # what ran too early was stopped first; a copy needs what is copied
+    if step.kind is Action.START_LAYER:  # what ran too early was stopped first; a copy needs what is copied
         found += [
             item.key
             for item in draft.items_about("layer", {step.layer, *above})
-            if item.node == step.node and item.step is not None and item.step.do is Action.STOP_LAYER
+            if item.node == step.node and item.step is not None and item.step.kind is Action.STOP_LAYER
         ]
         found += [item.key for item in draft.items_about("layer", (step.layer,)) if placed.spec.copied]
         found += [item.key for item in draft.items_about("event", ("solved",))]
@@ -260,36 +265,31 @@ def _stack_step_dependencies(step: Step, draft: PlanBuilder, goal: Goal) -> tupl
             if placed.spec.data and (item.node in (step.node, "") or placed.spec.further)
         ][-1:]
     ]
-    if step.do is Action.STOP_LAYER and is_layer_needed_by_primary(goal.stack, placed):
+    if step.kind is Action.STOP_LAYER and is_layer_needed_by_primary(goal.stack, placed):
         roles = [item.key for item in draft.items_about("demoted", (step.node,))][-1:]
     return tuple(dict.fromkeys((*found, *roles)))
 
 
 def resource_step_dependencies(step: Step, draft: PlanBuilder, wanted: WantedResource) -> tuple[str, ...]:
     """Keys of the earlier items this step waits for: its layers, and what came last on its own node or on both."""
-    if step.do is Action.START_LAYER:
-        unloaded = [Step(Action.UNLOAD_MODULE, step.node, step.resource).key] if step.layer == "module" else []
-        before = (*_drbd_layer_start_keys(step, layer_spec_by_name(step.layer).needs), *unloaded)
+    if step.kind is Action.START_LAYER:
+        unloaded = [Step(UNLOAD_MODULE, step.node, step.resource).key] if step.layer == "module" else []
+        before = (*_layer_start_keys(step, layer_spec_by_name(step.layer).needs), *unloaded)
         return tuple(key for key in before if key in draft)
     rows = (*resources.TABLE, *split_brain_recovery.TABLE, *upgrade.TABLE)
     row = next((row for row in rows if row.event == step.event), None)
-    if row is None:  # a step of a side that starts alone: one after the other
-        return draft.latest_item_keys(step.resource, (step.node,))
+    if row is None:  # one after the other; each node connects to the tie-breaker by itself
+        return draft.latest_item_keys(
+            step.resource, (step.node,) if step.row in MACHINES["tie-breaker"] else wanted.nodes
+        )
     alone = row.on is OnNodes.EACH and row.when is None
-    lower = tuple(
-        key
-        for key in (*_drbd_layer_start_keys(step, row.layers), *_stack_layer_start_keys(step, row.layers))
-        if key in draft
-    )
+    lower = tuple(key for key in _layer_start_keys(step, row.layers) if key in draft)
     return lower + draft.latest_item_keys(step.resource, (step.node,) if alone else wanted.nodes)
 
 
-def _stack_layer_start_keys(step: Step, layers: tuple[str, ...]) -> list[str]:
-    return [Step(Action.START_LAYER, step.node, "", name).key for name in layers]
-
-
-def _drbd_layer_start_keys(step: Step, layers: tuple[str, ...]) -> list[str]:
-    return [Step(Action.START_LAYER, step.node, step.resource, name).key for name in layers]
+def _layer_start_keys(step: Step, layers: tuple[str, ...]) -> list[str]:
+    """A layer is started for the step's resource, or for the stack."""
+    return [Step(Action.START_LAYER, step.node, owner, name).key for owner in (step.resource, "") for name in layers]
 
 
 def _plan_item_for_wait(waiting: Waiting, draft: PlanBuilder, wanted: WantedResource | None) -> PlanItem:
@@ -308,10 +308,10 @@ def _plan_item_for_wait(waiting: Waiting, draft: PlanBuilder, wanted: WantedReso
 
 def describe_step(step: Step) -> str:
     """One step in words."""
-    if step.do is Action.START_LAYER:
+    if step.kind is Action.START_LAYER:
         return layer_spec_by_name(step.layer).start
-    what = layer_spec_by_name(step.layer).stop if step.do is Action.STOP_LAYER else step.do.value.replace("-", " ")
-    what += f" to {step.peer}" if step.peer and step.do is Action.CONNECT else ""
+    what = layer_spec_by_name(step.layer).stop if step.kind is Action.STOP_LAYER else step.kind.value.replace("-", " ")
+    what += f" to {step.peer}" if step.peer and step.kind is Action.CONNECT else ""
     return what if step.volume is None else f"{what} (volume {step.volume})"
 
 

@@ -4,6 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from states.abilities.drift.steps import ADJUST, RECORD_SERVICE, RETIRE
+from states.abilities.growth.steps import (
+    ADD_METADATA,
+    ENLARGE_DISK,
+    EXTEND_VOLUME,
+    GROW_FILE_SYSTEM,
+    GROW_GROUP,
+    RESIZE,
+)
+from states.abilities.installation.steps import END_SUPERVISOR, RUN_SUPERVISOR
+from states.abilities.upgrade.steps import CONVERT_METADATA
 from states.diagnosis.formatting import join_with_and
 from states.model.goal import Step
 from states.model.step_kinds import Action
@@ -11,15 +22,15 @@ from states.planning.plan import Plan
 
 PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})
 PURPOSE_BY_STEP_KIND = {
-    Action.RETIRE: "stop what cluster.toml no longer names",
+    RETIRE: "stop what cluster.toml no longer names",
     **dict.fromkeys(
-        (Action.ENLARGE_DISK, Action.RESIZE, Action.GROW_GROUP, Action.EXTEND_VOLUME, Action.GROW_FILE_SYSTEM),
+        (ENLARGE_DISK, RESIZE, GROW_GROUP, EXTEND_VOLUME, GROW_FILE_SYSTEM),
         "grow to the size in cluster.toml",
     ),
-    Action.ADJUST: "put the wished settings into force",
-    Action.RECORD_SERVICE: "record on the nodes what each service is made of",
-    Action.RUN_SUPERVISOR: "have the nodes watch the pair, with this version and this cluster.toml",
-    Action.END_SUPERVISOR: "remove the supervisors from the nodes",
+    ADJUST: "put the wished settings into force",
+    RECORD_SERVICE: "record on the nodes what each service is made of",
+    RUN_SUPERVISOR: "have the nodes watch the pair, with this version and this cluster.toml",
+    END_SUPERVISOR: "remove the supervisors from the nodes",
 }
 MAX_NAMES_SHOWN = 3
 """Names in one list. More are counted."""
@@ -34,34 +45,31 @@ def describe_plan_purpose(found: Plan) -> str:
 
 def _describe_copy_to_new_disk(steps: list[Step]) -> str:
     """Empty unless a blank disk gets data that another node has."""
-    kept = {step.resource for step in steps if step.do is Action.ADD_METADATA}
-    new_pairs = {step.resource for step in steps if step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)} - kept
-    blank = [step for step in steps if step.do is Action.CREATE_METADATA and step.resource not in new_pairs]
+    kept = {step.resource for step in steps if step.kind is ADD_METADATA}
+    new_pairs = {step.resource for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)} - kept
+    blank = [step for step in steps if step.kind is Action.CREATE_METADATA and step.resource not in new_pairs]
     if not blank:
         return ""
     nodes = _join_names_abbreviated(blank, lambda step: step.node)
-    return f"copy {_join_names_abbreviated(blank, _resource_of_step)} to the blank disk of {nodes}"
+    return f"copy {_join_names_abbreviated(blank)} to the blank disk of {nodes}"
 
 
 def _describe_main_outcome(steps: list[Step]) -> str:
-    promoted = [step for step in steps if step.do in PROMOTES]
-    converted = [step for step in steps if step.do is Action.CONVERT_METADATA]
-    started = [step for step in steps if step.do is Action.START_LAYER and not step.resource]
-    connected = [step for step in steps if step.do is Action.CONNECT]
+    promoted = [step for step in steps if step.kind in PROMOTES]
+    converted = [step for step in steps if step.kind is CONVERT_METADATA]
+    started = [step for step in steps if step.kind is Action.START_LAYER and not step.resource]
+    connected = [step for step in steps if step.kind is Action.CONNECT]
     if promoted:
         nodes = dict.fromkeys(step.node for step in promoted)
         each = (
-            f"{_join_names_abbreviated([step for step in promoted if step.node == node], _resource_of_step)} Primary "
-            f"on {node}"
+            f"{_join_names_abbreviated([step for step in promoted if step.node == node])} Primary on {node}"
             for node in nodes
         )
         same = len({(step.resource, step.node) for step in promoted}) == len(nodes) * len(
             {step.resource for step in promoted}
         )
         roles = (
-            f"{_join_names_abbreviated(promoted, _resource_of_step)} Primary on {join_with_and(nodes)}"
-            if same
-            else join_with_and(each)
+            f"{_join_names_abbreviated(promoted)} Primary on {join_with_and(nodes)}" if same else join_with_and(each)
         )
         return f"make {roles}{', and to start what uses it' if started else ''}"
     if converted:
@@ -69,22 +77,18 @@ def _describe_main_outcome(steps: list[Step]) -> str:
     if copy := _describe_copy_to_new_disk(steps):
         return copy
     if connected:
-        return f"connect {_join_names_abbreviated(connected, _resource_of_step)}"
-    kind = next((do for do in PURPOSE_BY_STEP_KIND if any(step.do is do for step in steps)), None)
-    if kind is not None and (kind is Action.RETIRE or not started):
+        return f"connect {_join_names_abbreviated(connected)}"
+    kind = next((do for do in PURPOSE_BY_STEP_KIND if any(step.kind is do for step in steps)), None)
+    if kind is not None and (kind is RETIRE or not started):
         return PURPOSE_BY_STEP_KIND[kind]
     if len({step.layer for step in started}) > 1:
         return f"start what is not running on {_join_names_abbreviated(started, lambda step: step.node)}"
-    if steps[-1].do is Action.NOTE_USE:
+    if steps[-1].kind is Action.NOTE_USE:
         return f"record on {steps[-1].node} that its disk is in use below DRBD"
     return (started or steps)[-1].description
 
 
-def _resource_of_step(step: Step) -> str:
-    return step.resource
-
-
-def _join_names_abbreviated(steps: list[Step], name: Callable[[Step], str]) -> str:
+def _join_names_abbreviated(steps: list[Step], name: Callable[[Step], str] = lambda step: step.resource) -> str:
     names = list(dict.fromkeys(map(name, steps)))
     return join_with_and(
         names

@@ -6,10 +6,12 @@ once.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import cached_property
 
 from attrs import evolve
 
+from states.abilities.growth.plan import may_still_grow
 from states.machines import layer as layers
 from states.machines.layer_state import (
     can_resource_serve_layer,
@@ -35,17 +37,18 @@ from states.model.goal import (
     WantedResource,
     wait_for_answers,
 )
-from states.model.profiles import LayerStack, PlacedLayer, unclustered_samba_warning
-from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advice
+from states.model.profiles import NO_STACK, LayerStack, PlacedLayer, unclustered_samba_warning
+from states.model.remedy import ManualTask, ManualTaskKind, advise_decision, advise_repair, task_then_retry_advice
 from states.model.state_enums import Direction, DiskState, Layer, Role, TransitionTrigger
-from states.model.state_table import Row, next_row_towards_goal
+from states.model.state_table import next_row_towards_goal
+from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
-from states.planning.growth import may_still_grow
+from states.model.usual_errors import way_on
 from states.planning.one_destructive_step import CLAIM_DEADLINE_SECONDS
 from states.planning.step_safety_gate import admit_steps
 from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
-from states.rules.rule_context_and_violation import KEEP_DATA, advise_install_or_repair
-from states.rules.stack_layers import layer_running_on_other_node
+from states.rules.rule_context_and_violation import advise_install_or_repair
+from states.rules.stack_layers import advise_on_existing_data, layer_running_on_other_node
 
 
 def decide_stack(run: RunState) -> Decision:
@@ -67,11 +70,17 @@ def decide_stack(run: RunState) -> Decision:
     return _StackPlanner(goal, facts, run.ledger, stack).decide_stop_steps()
 
 
+def stop_layers_on_node(run: RunState, own: tuple[PlacedLayer, ...], node: str) -> Decision:
+    """The next steps that stop only these layers there, from the top."""
+    stack = evolve(run.goal.stack or NO_STACK, layers=own)
+    return decide_stack(evolve(run, goal=evolve(run.goal.for_stopping_victim(node), stack=stack)))
+
+
 def _stop_layers_for_restart(run: RunState, stack: LayerStack) -> Decision | None:
     """Stop the layers that are to be restarted, once in a run. The way up then starts them. None if none has to
     stop."""
     goal, facts = run.goal, run.facts
-    for wanted in goal.resources if stack.profile.fails_over and not goal.still else ():
+    for wanted in goal.resources if stack.profile.fails_over and not goal.leaves_all_layers else ():
         node = node_to_run_service(goal, facts, wanted)
         lowest = wanted.restart or _failed_mount_to_remount(run, stack, wanted, node)
         if not lowest or run.ledger.uptime_when_sent(Step(Action.STOP_LAYER, node, "", lowest).key) is not None:
@@ -106,6 +115,10 @@ class _StackPlanner:
 
     def __init__(self, goal: Goal, facts: ClusterFacts, ledger: RunLedger, stack: LayerStack) -> None:
         self.goal, self.facts, self.ledger, self.stack = goal, facts, ledger, stack
+        self.steps: list[Step] = []
+        self.waits: list[Waiting] = []
+        self.missing: list[tuple[PlacedLayer, str]] = []  # layers that are not at the goal, with their nodes
+        self._effective_facts: dict[tuple[str, str], LayerFact] = {}
 
     @cached_property
     def nodes_with_mounts(self) -> frozenset[str]:
@@ -114,10 +127,6 @@ class _StackPlanner:
             (placed.name, node) for placed in self.stack.layers if placed.spec.name == "mount" for node in placed.nodes
         ]
         return frozenset(node for name, node in mounts if not is_layer_down(self.facts.node(node).layer(name)))
-
-    @cached_property
-    def _effective_facts(self) -> dict[tuple[str, str], LayerFact]:
-        return {}
 
     def _effective_fact(self, placed: PlacedLayer, node: str) -> LayerFact:
         """Each layer above asks for it again."""
@@ -128,102 +137,75 @@ class _StackPlanner:
 
     def decide_start_steps(self) -> Decision:
         """Every layer whose needs are met is started; what is started already is waited for."""
-        steps: list[Step] = []
-        waiting: Waiting | None = None
-        missing: list[tuple[PlacedLayer, str]] = []
-        for placed, node in () if self.goal.still else self._layer_node_pairs(self.stack.layers):
-            if self._is_unreachable_quorum_node(node) or self.goal.leaves_layer_alone(placed.name, node):
-                continue
-            fact = self._effective_fact(placed, node)
-            early = fact.state is Layer.UP and self._why_started_out_of_order(placed, node)
-            if fact.state is Layer.UP and not early:
-                continue
-            missing.append((placed, node))
-            if early:
-                answer = self._stop_layer_if_unused(
-                    placed, node, f"it was started before what it needs: {early}", layers.stop_row(Layer.UP)
-                )
-                if isinstance(answer, Refused | Waiting):
-                    return answer
-                steps += answer
-                continue
-            if not self._is_ready_to_start(placed, node):
-                continue
-            made = self._wait_for_shared_layer_creation(placed)
-            if made is not None:
-                waiting = waiting or made
-                continue
-            row = next_row_towards_goal(layers.TABLE, fact.state, Layer.UP, Direction.UP, placed.spec)
-            if row is None:
-                return self._decide_for_stuck_layer(placed, node, fact)
-            if placed.spec.renews and fact.state is Layer.FAILED and not self._has_nothing_running_above(placed, node):
-                continue
-            if row.by is TransitionTrigger.AWAITED:
-                waiting = waiting or Waiting(
-                    row.event,
-                    f"{placed.name} on {node} is {fact.state.value}: {fact.detail}",
-                    placed.spec.deadline,
-                    "",
-                    (node,),
-                    placed.name,
-                )
-                continue
-            answer = self._admit_layer_row(row, placed, node, placed.spec.because)
-            if isinstance(answer, Refused | Waiting):
-                return answer
-            steps += answer
-        return self._final_decision(steps, waiting, missing)
+        for placed, node in () if self.goal.leaves_all_layers else self._layer_node_pairs(self.stack.layers):
+            if not self.goal.leaves_layer_alone(placed.name, node) and (end := self._start(placed, node)):
+                return end
+        return self._final_decision()
+
+    def _start(self, placed: PlacedLayer, node: str) -> Decision | None:
+        fact = self._effective_fact(placed, node)
+        if fact.state is Layer.UP:
+            early = self._why_started_out_of_order(placed, node)
+            return self._stop(placed, node, fact, f"it was started before what it needs: {early}") if early else None
+        self.missing.append((placed, node))
+        if not self._is_ready_to_start(placed, node) or self._follows_pending_start(placed, node):
+            return None
+        if made := self._wait_for_shared_layer_creation(placed):
+            self.waits.append(made)
+            return None
+        in_use = placed.spec.renews and fact.state is Layer.FAILED and not self._has_nothing_running_above(placed, node)
+        return None if in_use else self._follow_table(placed, node, fact, Direction.UP, placed.spec.because)
 
     def decide_stop_steps(self) -> Decision:
         """Every layer nothing stands on any more is stopped."""
-        steps: list[Step] = []
-        waiting: Waiting | None = None
-        missing: list[tuple[PlacedLayer, str]] = []
         for placed, node in self._layer_node_pairs(tuple(reversed(self.stack.layers))):
-            if self._is_unreachable_quorum_node(node):
-                continue
             fact = self.facts.node(node).layer(placed.name)
-            if not placed.spec.stop or is_layer_down(fact):
-                continue
-            missing.append((placed, node))
-            if not self._has_nothing_running_above(placed, node):
-                continue
-            row = next_row_towards_goal(layers.TABLE, fact.state, Layer.DOWN, Direction.DOWN, placed.spec)
-            if row is None:
-                return self._decide_for_stuck_layer(placed, node, fact)
-            if row.by is TransitionTrigger.AWAITED:
-                waiting = waiting or Waiting(
-                    row.event,
-                    f"{placed.name} on {node} is {fact.state.value}: {fact.detail}",
-                    placed.spec.deadline,
-                    "",
-                    (node,),
-                    placed.name,
-                )
-                continue
-            answer = self._stop_layer_if_unused(placed, node, "nothing uses it any more", row)
-            if isinstance(answer, Refused | Waiting):
-                return answer
-            steps += answer
-        return self._final_decision(steps, waiting, missing)
+            if (
+                placed.spec.stop
+                and not is_layer_down(fact)
+                and (end := self._stop(placed, node, fact, "nothing uses it any more"))
+            ):
+                return end
+        return self._final_decision()
+
+    def _stop(self, placed: PlacedLayer, node: str, fact: LayerFact, because: str) -> Decision | None:
+        self.missing.append((placed, node))
+        unused = self._has_nothing_running_above(placed, node)
+        return self._follow_table(placed, node, fact, Direction.DOWN, because) if unused else None
+
+    def _follow_table(
+        self, placed: PlacedLayer, node: str, fact: LayerFact, way: Direction, because: str
+    ) -> Decision | None:
+        """Note the step or the wait that the table has for the layer's state. A decision holds all other layers back."""
+        row = next_row_towards_goal(
+            layers.TABLE, fact.state, Layer.UP if way is Direction.UP else Layer.DOWN, way, placed.spec
+        )
+        if row is None:
+            return self._decide_for_stuck_layer(placed, node, fact)
+        if row.by is TransitionTrigger.AWAITED:
+            why = f"{placed.name} on {node} is {fact.state.value}: {fact.detail}"
+            self.waits.append(Waiting(row.event, why, placed.spec.deadline, "", (node,), placed.name))
+            return None
+        step = Step.from_row(row, node, "", placed.name, because=because)
+        answer = admit_steps(RunState(self.goal, self.facts, self.ledger), None, (step,))
+        if isinstance(answer, Waiting):  # the step is under way
+            return None
+        self.steps.append(step)
+        return self._wait_for_earlier_run(step, self.facts.nodes) or (answer if isinstance(answer, Refused) else None)
 
     def _layer_node_pairs(self, order: tuple[PlacedLayer, ...]) -> list[tuple[PlacedLayer, str]]:
-        acting = self.goal.participating_nodes(self.stack.nodes, self.facts)
+        acting = [
+            node
+            for node in self.goal.participating_nodes(self.stack.nodes, self.facts)
+            if not self._is_unreachable_quorum_node(node)
+        ]
         if not (self.goal.unasked and self.goal.only):  # on a node that shuts down, only a hand-over acts
-            acting = tuple([node for node in acting if not self.facts.node(node).leaving])
+            acting = [node for node in acting if not self.facts.node(node).leaving]
         return [(placed, node) for placed in order for node in placed.nodes if node in acting]
 
     def _is_unreachable_quorum_node(self, node: str) -> bool:
         """A node without storage that cannot be seen: nobody waits for it, and the goal is not reached without it."""
         return node in self.stack.voters and not self.facts.node(node).reachable
-
-    def _stop_layer_if_unused(
-        self, placed: PlacedLayer, node: str, because: str, row: Row
-    ) -> list[Step] | Refused | Waiting:
-        """Stop it, if nothing stands on it on this node."""
-        if not self._has_nothing_running_above(placed, node):
-            return []
-        return self._admit_layer_row(row, placed, node, because)
 
     def _why_started_out_of_order(self, placed: PlacedLayer, node: str) -> str:
         """What a running layer needs and has not, in words: a boot script or a hand started it out of order."""
@@ -271,6 +253,10 @@ class _StackPlanner:
             return node == self._node_to_create_layer(placed) and self._is_ready_on_all_nodes(placed)
         return not placed.spec.once or node == self._node_to_create_layer(placed)
 
+    def _follows_pending_start(self, placed: PlacedLayer, node: str) -> bool:
+        keys = (Step(Action.START_LAYER, node, "", name).key for name in placed.spec.after)
+        return any(key in self.ledger.in_flight or any(step.key == key for step in self.steps) for key in keys)
+
     def _can_all_nodes_use_its_disks(self, placed: PlacedLayer) -> bool:
         return all(
             side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE
@@ -291,7 +277,7 @@ class _StackPlanner:
         run = RunState(self.goal, self.facts, self.ledger)
         return any(may_still_grow(run, wanted) for wanted in self.goal.resources if wanted.name in placed.resources)
 
-    def _is_step_in_flight(self, do: Action, placed: PlacedLayer, node: str) -> bool:
+    def _is_step_in_flight(self, do: StepKind, placed: PlacedLayer, node: str) -> bool:
         """Such a step is on its way, and how that layer was seen is not how it will be."""
         return bool(self.ledger.in_flight) and Step(do, node, "", placed.name).key in self.ledger.in_flight
 
@@ -306,16 +292,23 @@ class _StackPlanner:
                 step = Step(Action.START_LAYER, node, "", need.name)
                 if step.key in self.ledger.in_flight:
                     return wait_for_answers()
-                if any(
-                    claim.running and claim.resource == step.claim_subject for claim in self.facts.node(node).claims
-                ):
-                    return self._wait_for_running_step(step, node)
+                if waiting := self._wait_for_earlier_run(step, (self.facts.node(node),)):
+                    return waiting
         return None
 
-    def _wait_for_running_step(self, step: Step, node: str) -> Waiting:
-        return Waiting(
-            "claim_ends", f"{step.layer} is still being made on {node}", CLAIM_DEADLINE_SECONDS, "", (node,), step.layer
-        )
+    def _wait_for_earlier_run(self, step: Step, nodes: Iterable[NodeFacts]) -> Waiting | None:
+        """An earlier run's command for this layer has not ended on one of these nodes."""
+        for node in nodes:
+            if any(claim.running and claim.resource == step.claim_subject for claim in node.claims):
+                return Waiting(
+                    "claim_ends",
+                    f"{step.layer} is still being made on {node.name}",
+                    CLAIM_DEADLINE_SECONDS,
+                    "",
+                    (node.name,),
+                    step.layer,
+                )
+        return None
 
     def _could_start_on_node(self, placed: PlacedLayer, node: str) -> bool:
         """It runs there, or all that it needs there is Up. Who cannot be seen could; the rule says what is wrong with
@@ -365,29 +358,6 @@ class _StackPlanner:
             self.goal, self.facts.node(node)
         )
 
-    def _node_still_running_step(self, step: Step) -> str | None:
-        """A node on which an earlier run's command for this layer has not ended."""
-        for node in self.facts.nodes:
-            if any(claim.running and claim.resource == step.claim_subject for claim in node.claims):
-                return node.name
-        return None
-
-    def _admit_layer_row(
-        self, row: Row, placed: PlacedLayer, node: str, because: str
-    ) -> list[Step] | Refused | Waiting:
-        """Take the row through the gate. A step that is under way holds no other layer back."""
-        run, step = (
-            RunState(self.goal, self.facts, self.ledger),
-            Step.from_row(row, node, "", placed.name, because=because),
-        )
-        answer = admit_steps(run, None, (step,))
-        if isinstance(answer, Waiting):
-            return []
-        claim = self._node_still_running_step(step)
-        if claim is not None:
-            return self._wait_for_running_step(step, claim)
-        return answer if isinstance(answer, Refused) else [step]
-
     def _decide_for_stuck_layer(self, placed: PlacedLayer, node: str, fact: LayerFact) -> Decision:
         """No row leads on from what was seen."""
         if self.ledger.in_flight:
@@ -399,18 +369,18 @@ class _StackPlanner:
         machine = f"{placed.name} on {node}"
         what, evidence = f"{self.goal.direction.value} {machine}", f"it is {fact.state.value}: {fact.detail}"
         if placed.spec.once and fact.state is Layer.FAILED:
-            return Refused("no-mkfs-over-data", what, evidence, KEEP_DATA, machine=machine)
+            return Refused("no-mkfs-over-data", what, evidence, advise_on_existing_data(fact, node), machine=machine)
         rule, remedy = REMEDY_BY_LAYER_STATE.get(fact.state, REMEDY_BY_LAYER_STATE[Layer.UNKNOWN])
-        advice = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, remedy.format(node), node))
+        advice = task_then_retry_advice(
+            ManualTask(ManualTaskKind.REPAIR_NODE, f"on {node}, {way_on(fact.detail, remedy)}", node)
+        )
         advice = advise_install_or_repair(self.facts.node(node), advice) if placed.spec.name == "packages" else advice
         return Refused(rule, what, evidence, advice, RefusalKind.FAILED, machine)
 
-    def _final_decision(
-        self, steps: list[Step], waiting: Waiting | None, missing: list[tuple[PlacedLayer, str]]
-    ) -> Decision:
-        if steps:
-            return ReadySteps(tuple(steps))
-        if not missing:
+    def _final_decision(self) -> Decision:
+        if self.steps:
+            return ReadySteps(tuple(self.steps))
+        if not self.missing:
             silent = next(
                 (
                     node
@@ -424,12 +394,12 @@ class _StackPlanner:
             return self._unreachable_node_refusal(silent)
         if self.ledger.in_flight:
             return wait_for_answers()
-        if waiting is not None:
-            return waiting
-        placed, node = missing[0]
+        if self.waits:
+            return self.waits[0]
+        placed, node = self.missing[0]
         lacking = self._describe_what_blocks_layer(placed, node)
         remedy = (
-            f"to restart it with all that uses it: {RESTART_ALL_ADVICE}"
+            advise_decision("to restart it with all that uses it: orchestrate down, then orchestrate up")
             if not lacking and self.goal.direction is Direction.UP
             else REPAIR_LOWEST_LAYER_ADVICE
         )
@@ -459,18 +429,14 @@ class _StackPlanner:
 
     def _safety_warnings(self) -> tuple[str, ...]:
         """What is up and yet not as safe as people may think."""
-        if self.goal.direction is Direction.DOWN or self.stack.profile.fails_over:
+        if self.goal.direction is Direction.DOWN:
             return ()
-        fencing = {
-            "none": "there is no fencing (accept_no_fencing): if the nodes lose each other, both go on writing",
-            "manual": (
-                "fencing is by hand: if the nodes lose each other, both stop until you type `orchestrate fence-ack "
-                "NODE`"
-            ),
-        }
-        return tuple(
-            text for text in (fencing.get(self.stack.fencing, ""), unclustered_samba_warning(self.stack)) if text
-        )
+        if self.stack.profile.fails_over:
+            served = (
+                one for node in self.facts.nodes for one in node.layers if one.notes and one.kind in ("mount", "units")
+            )
+            return tuple(f"{what}. For the remedy: orchestrate check" for one in served for what, _ in one.notes)
+        return tuple(filter(None, (self.stack.arbiter.words.both_serve_warning, unclustered_samba_warning(self.stack))))
 
     def _describe_what_blocks_layer(self, placed: PlacedLayer, node: str) -> str:
         """What a layer that cannot move waits for, in words; "" if only its users keep it from being restarted."""
@@ -497,13 +463,12 @@ class _StackPlanner:
         return f"it has to be restarted ({seen.layer(placed.name).detail}), but {user} uses it"
 
 
-RESTART_ALL_ADVICE = "orchestrate down, then orchestrate up"
-REPAIR_LOWEST_LAYER_ADVICE = "repair the lowest layer that is not Up; to see it: orchestrate status"
+REPAIR_LOWEST_LAYER_ADVICE = advise_repair("", "repair the lowest layer that is not Up; to see it: orchestrate status")
 REMEDY_BY_LAYER_STATE: dict[Layer, tuple[str, str]] = {
-    # state         rule               what a person has to do; {} is the node
-    Layer.FAILED: ("layer-failed", "remove the cause on {}"),
-    Layer.HUNG: ("layer-hung", "remove the cause of the hang on {}, as `orchestrate explain 'a hung layer'` describes"),
-    Layer.UNKNOWN: ("fresh-facts", "on {}, remove the cause that `orchestrate status --why` shows"),
+    # state         rule               what a person has to do there, unless the message is a usual one
+    Layer.FAILED: ("layer-failed", "correct what was seen. `orchestrate explain layers` says what each layer needs"),
+    Layer.HUNG: ("layer-hung", "end the hang, as `orchestrate explain 'a hung layer'` describes"),
+    Layer.UNKNOWN: ("fresh-facts", "repair the program that has not answered. `orchestrate status --why` quotes it"),
 }
 
 

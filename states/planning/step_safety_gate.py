@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from states.abilities.symptoms.failed_step import StepFailed, task_after_failure
 from states.model.goal import (
     ReadySteps,
     RefusalKind,
@@ -18,12 +19,14 @@ from states.model.goal import (
     WantedResource,
     wait_for_answers,
 )
+from states.model.remedy import task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
 from states.model.state_table import OnNodes, Row
-from states.model.step_kinds import Action, ActsOn, WaitsFor
-from states.rules.invariants import find_step_violation
-from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
+from states.model.step_definition import ActsOn, WaitsFor
+from states.model.step_kinds import Action
+from states.rules.invariants import RULES, find_step_violation
+from states.rules.rule_context_and_violation import RuleContext, advise_install_or_repair, advise_repair_on_node
 from states.rules.stack_layers import find_layer_step_violation
 
 ExplainFailure = Callable[[RunState, Step, str], Refused]
@@ -36,9 +39,9 @@ def step_for_side(row: Row, side: ResourceOnNode, wanted: WantedResource, **deta
         row,
         side.node,
         wanted.name,
-        expect=str(side.identifiers or ""),
+        identifiers=str(side.identifiers or ""),
         replaces=side.configured is True,
-        volume=wanted.volume if row.step is not None and row.step.kind.acts_on is ActsOn.ONE_VOLUME else None,
+        volume=wanted.volume if row.step is not None and row.step.acts_on is ActsOn.ONE_VOLUME else None,
         peer=wanted.peer_of(side.node) if row.step is Action.CONNECT else "",
         **details,
     )
@@ -46,8 +49,8 @@ def step_for_side(row: Row, side: ResourceOnNode, wanted: WantedResource, **deta
 
 def failed_step_refusal(run: RunState, step: Step, said: str) -> Refused:
     """The usual refusal. It names the command that installs what the node lacks, if it lacks anything."""
-    advice = advise_install_or_repair(run.facts.node(step.node))
-    return Refused("step-failed", step.description, said, advice, RefusalKind.FAILED, step.stack_machine)
+    advice = advise_install_or_repair(run.facts.node(step.node), task_then_retry_advice(task_after_failure(step, said)))
+    return StepFailed("step-failed", step.description, said, advice, RefusalKind.FAILED, step.stack_machine, step=step)
 
 
 def admit_steps(
@@ -88,7 +91,7 @@ def must_wait_for_step_in_flight(run: RunState, step: Step) -> bool:
     ledger = run.ledger
     if not ledger.in_flight:
         return False
-    match step.do.kind.waits_for:
+    match step.kind.waits_for:
         case WaitsFor.ITSELF:
             return step.key in ledger.in_flight
         case WaitsFor.SIDE:
@@ -110,6 +113,12 @@ def refuse_if_rule_violated(run: RunState, wanted: WantedResource | None, step: 
     return None if violation is None else violation.to_refusal(step)
 
 
+def refuse_ahead(run: RunState, wanted: WantedResource, step: Step, what: str, *rules: str) -> Refused | None:
+    """Ask some rules about a step that is still to come, so that nothing is prepared for it in vain."""
+    asked = RuleContext(run.facts, step, wanted, run.goal, run.ledger)
+    return next((Refused(name, what, *found) for name in rules if (found := RULES[name].check(asked))), None)
+
+
 def _refuse_if_layer_missing(run: RunState, wanted: WantedResource | None, step: Step) -> Refused | None:
     """A layer that the row needs is not Up. No side is told to connect before all of them can."""
     row = step.row
@@ -122,6 +131,6 @@ def _refuse_if_layer_missing(run: RunState, wanted: WantedResource | None, step:
             fact = run.facts.node(node).layer_for_resource(name, wanted.name)
             if fact.state is not Layer.UP:
                 seen = f"{fact.name} on {node} is {fact.state.value}: {fact.detail}"
-                what = f"{step.do.value.replace('-', ' ')} {wanted.name}"
+                what = f"{step.kind.value.replace('-', ' ')} {wanted.name}"
                 return Refused("layer-needs-lower", what, seen, advise_repair_on_node(node), RefusalKind.FAILED)
     return None

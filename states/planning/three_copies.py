@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import lru_cache
 
+from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
+from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.handshake import HandshakeVerdict
-from states.machines.quorum import is_primary_without_quorum
 from states.machines.resource import row_of_event, worst_pair
 from states.machines.resource_pair import lacks_backing_device
-from states.machines.split_brain_recovery import current_recovery_stage, recovery_case_for
 from states.model.fast_evolve import evolve
 from states.model.goal import (
     Decision,
@@ -106,7 +106,7 @@ def _delay_promote_until_resync(run: RunState, link: WantedResource, answer: Dec
     """A node that has missed the end of a resync begins it once more, although both have the same data. DRBD refuses
     that connection for good if the target has become Primary meanwhile (seen on 9.2.18)."""
     early = (
-        [step.node for step in answer.steps if step.do is Action.PROMOTE_ALONE]
+        [step.node for step in answer.steps if step.kind is Action.PROMOTE_ALONE]
         if isinstance(answer, ReadySteps)
         else []
     )
@@ -175,12 +175,15 @@ def _steps_all_node_pairs_agree_on(answers: Answers) -> tuple[Step, ...]:
     for link, mine in asked:
         for step in mine:
             keys = [
-                {evolve(one, do=Action.PROMOTE).key if one.do is Action.PROMOTE_ALONE else one.key for one in others}
+                {
+                    evolve(one, kind=Action.PROMOTE).key if one.kind is Action.PROMOTE_ALONE else one.key
+                    for one in others
+                }
                 for other, others in asked
                 if step.node in other.nodes
             ]
-            new = step.do is not Action.FORCE_PRIMARY or all(
-                one.do is step.do for _, others in asked for one in others or (_NOTHING,)
+            new = step.kind is not Action.FORCE_PRIMARY or all(
+                one.kind is step.kind for _, others in asked for one in others or (_NOTHING,)
             )
             if not step.peer and new and all(step.key in known for known in keys):
                 steps.setdefault(step.key, step)
@@ -202,7 +205,8 @@ def _decide_without_lost_node(run: RunState, wanted: WantedResource, dark: str, 
     answer = ask(*_narrow_run_to_node_pair(run, link, first))
     if isinstance(answer, ReadySteps):
         steps = tuple(
-            step.with_row(row_of_event("promote")) if step.do is Action.PROMOTE_ALONE else step for step in answer.steps
+            step.with_row(row_of_event("promote")) if step.kind is Action.PROMOTE_ALONE else step
+            for step in answer.steps
         )
         return _refuse_if_unsafe_without_third(
             run, wanted, dark, ReadySteps(_steps_all_node_pairs_agree_on([(link, ReadySteps(steps))]))
@@ -250,7 +254,7 @@ def _refuse_if_unsafe_without_third(run: RunState, wanted: WantedResource, dark:
                 f"make {dark} reachable",
                 RefusalKind.UNREACHABLE,
             )
-        if step.do is Action.PROMOTE and not step.expect and not run.facts.node(step.node).fresh:
+        if step.kind is Action.PROMOTE and not step.identifiers and not run.facts.node(step.node).fresh:
             return FreshFactsNeeded((step.node,), "the generation identifiers have to be read")
         refused = refuse_if_rule_violated(run, wanted, step)
         if refused is not None:

@@ -8,14 +8,14 @@ marked, and `verify` found ten that differ. What was mounted may hold what someb
 from __future__ import annotations
 
 from states.handshake import HandshakeVerdict
-from states.machines.backing_disk import DISTRUST, RELEASE
+from states.machines.backing_disk import TABLE, BackingDisk
 from states.machines.resource_pair import Pair
 from states.model.generation_identifiers import MetadataFlag
 from states.model.remedy import UP as TYPE_UP
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import MetadataState
-from states.model.state_table import Row
+from states.model.state_table import Row, choose_row
 
 
 def choose_disk_repair_row(pair: Pair, side: ResourceOnNode) -> Row | None:
@@ -24,10 +24,12 @@ def choose_disk_repair_row(pair: Pair, side: ResourceOnNode) -> Row | None:
     if side.attached or side.configured is None:
         return None
     if side.volume.holders:
-        return RELEASE if pair.wanted.repairs and is_held_only_by_device_mapper(side) else None
+        return (
+            choose_row(TABLE, BackingDisk.HELD) if pair.wanted.repairs and is_held_only_by_device_mapper(side) else None
+        )
     given_up = side.volume.touched and (pair.wanted.repairs or side.volume.let_go)
     return (
-        DISTRUST
+        choose_row(TABLE, BackingDisk.TOUCHED)
         if given_up
         and side.volume.metadata is MetadataState.VALID
         and why_overwrite_would_lose_data(pair, side) is None
@@ -35,11 +37,16 @@ def choose_disk_repair_row(pair: Pair, side: ResourceOnNode) -> Row | None:
     )
 
 
+def choose_disk_record_row(side: ResourceOnNode) -> Row | None:
+    """The row that puts the use of this side's disk on record, if that is still to be done."""
+    return choose_row(TABLE, BackingDisk.UNRECORDED) if is_disk_use_unrecorded(side) else None
+
+
 def is_disk_use_unrecorded(side: ResourceOnNode) -> bool:
     """Something has a disk with DRBD's metadata on it, and the node has not written that down yet."""
     if not side.volume.holders or side.attached:
         return False
-    mounted = any(holder.startswith("mount:") for holder in side.volume.holders)
+    mounted = bool(side.volume.backing_mounts)
     return side.volume.metadata is MetadataState.VALID and not (
         side.volume.touched and (side.volume.mounted_behind or not mounted)
     )
@@ -76,12 +83,6 @@ def why_overwrite_would_lose_data(pair: Pair, side: ResourceOnNode) -> str | Non
 
 
 LOSSLESS_VERDICTS = (HandshakeVerdict.IN_SYNC, HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC)
-
-
-def untrusted_disk_message(label: str, side: ResourceOnNode) -> tuple[str, str]:
-    """`untrusted_disk_advice` in words."""
-    seen, advice = untrusted_disk_advice(label, side)
-    return seen, str(advice)
 
 
 def untrusted_disk_advice(label: str, side: ResourceOnNode) -> tuple[str, Advice]:

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
+from states.abilities.drift.facts import nodes_lacking_quorum_or_fencing
+from states.abilities.recovery.rules import is_connect_covered_by_consent
+from states.arbiters.quorum.steps import TIE
+from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.handshake import HandshakeVerdict
-from states.machines.quorum import tie_breaker_is_primary
-from states.model.config_drift import nodes_lacking_quorum_or_fencing
 from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import Goal, Refused, Step, WantedResource
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
 from states.model.resource_on_node import DefinitionFact
 from states.model.state_enums import Role
 from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
-from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule, make_rule
-from states.rules.split_brain_recovery import is_connect_covered_by_consent
+from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
 
 UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")
 """Rules about a definition with which nothing may be done at all: not even the way down is known to be harmless."""
@@ -94,8 +95,8 @@ def _refuse_auto_discard_policy(asked: RuleContext) -> tuple[str, Advice] | None
 def _is_after_sb_policy_irrelevant(asked: RuleContext) -> bool:
     """True if an after-split-brain policy decides nothing when this step is taken. A disk that is attached while the
     sides are connected is compared as in a handshake."""
-    attaches = asked.step.do is Action.ATTACH and asked.own_side.trying
-    connects = asked.step.do is Action.CONNECT and not asked.resource_pair.is_connected
+    attaches = asked.step.kind is Action.ATTACH and asked.own_side.trying
+    connects = asked.step.kind is Action.CONNECT and not asked.resource_pair.is_connected
     return (
         not (attaches or connects)
         or asked.resource_pair.predicted_handshake.verdict in NO_SPLIT
@@ -138,7 +139,7 @@ def _refuse_writing_discard_policy(asked: RuleContext) -> tuple[str, Advice] | N
 
 
 def _refuse_differing_settings(asked: RuleContext) -> tuple[str, Advice] | None:
-    if asked.step.do is Action.ATTACH and not asked.own_side.trying:
+    if asked.step.kind is Action.ATTACH and not asked.own_side.trying:
         return None
     for node in asked.wanted.nodes:
         side = asked.facts.node(node).side(asked.wanted.name)
@@ -190,25 +191,23 @@ def _refuse_too_long_secret(asked: RuleContext) -> tuple[str, Advice] | None:
     )
 
 
-def _refuse_quorum_on_drbd8(asked: RuleContext) -> tuple[str, str] | None:
+def _refuse_quorum_on_drbd8(asked: RuleContext) -> tuple[str, Advice] | None:
     """DRBD 8 knows neither a third node nor a quorum."""
     node, wanted = asked.facts.node(asked.step.node), asked.wanted
-    concerned = (wanted.on_no_quorum or wanted.is_link) and (
-        asked.step.layer == "config" or asked.step.do is Action.TIE
-    )
+    concerned = (wanted.on_no_quorum or wanted.is_link) and (asked.step.layer == "config" or asked.step.kind is TIE)
     if not concerned or node.generation not in (DrbdGeneration.V83, DrbdGeneration.V84):
         return None
     if wanted.is_link:
         return (
             f"{node.name} has DRBD {node.version}, and only DRBD 9 keeps three copies",
-            "install DRBD 9 on all nodes, or write storage = false for one node in cluster.toml",
+            advise_decision("install DRBD 9 on all nodes, or write storage = false for one node in cluster.toml"),
         )
     third = f'write quorum = "off" in [resource.{wanted.name}]'
     if wanted.tie_breaker:
         third = f"remove [node.{wanted.tie_breaker}] from cluster.toml"
     return (
         f"{node.name} has DRBD {node.version}, and only DRBD 9 has a quorum",
-        f"install DRBD 9 on all nodes, or {third}",
+        advise_decision(f"install DRBD 9 on all nodes, or {third}"),
     )
 
 
@@ -241,21 +240,14 @@ def _refuse_primary_tie_breaker(asked: RuleContext) -> tuple[str, Advice] | None
 
 
 RULES: tuple[SafetyRule, ...] = (
-    *(
-        make_rule(name, _make_resource_definition_rule(name), *set(Action) - {Action.NOTE_GUARDS})
-        for name in UNUSABLE_DEFINITION_RULES
-    ),
-    make_rule("keep-definition", _refuse_replacing_definition, Action.START_LAYER),
-    make_rule("same-settings", _refuse_differing_settings, Action.CONNECT, Action.ATTACH, Action.PROMOTE),
-    make_rule("no-auto-discard", _refuse_auto_discard_policy, Action.CONNECT, Action.ATTACH, Action.PROMOTE),
-    make_rule("no-discarding-config", _refuse_writing_discard_policy, Action.START_LAYER),
-    make_rule(
-        "guards-in-force", _refuse_if_quorum_or_fencing_off, Action.PROMOTE_ALONE, Action.FENCE_PEER, Action.ASK_WITNESS
-    ),
-    make_rule(
-        "tie-breaker-is-primary", _refuse_primary_tie_breaker, Action.PROMOTE, Action.PROMOTE_ALONE, Action.FENCE_PEER
-    ),
-    make_rule("config-drift", _refuse_config_drift),
-    make_rule("secret-fits", _refuse_too_long_secret, Action.START_LAYER),
-    make_rule("quorum-unsupported", _refuse_quorum_on_drbd8, Action.START_LAYER, Action.TIE),
+    *(SafetyRule(name, _make_resource_definition_rule(name)) for name in UNUSABLE_DEFINITION_RULES),
+    SafetyRule("keep-definition", _refuse_replacing_definition),
+    SafetyRule("same-settings", _refuse_differing_settings),
+    SafetyRule("no-auto-discard", _refuse_auto_discard_policy),
+    SafetyRule("no-discarding-config", _refuse_writing_discard_policy),
+    SafetyRule("guards-in-force", _refuse_if_quorum_or_fencing_off),
+    SafetyRule("tie-breaker-is-primary", _refuse_primary_tie_breaker),
+    SafetyRule("config-drift", _refuse_config_drift),
+    SafetyRule("secret-fits", _refuse_too_long_secret),
+    SafetyRule("quorum-unsupported", _refuse_quorum_on_drbd8),
 )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from states.abilities.growth.rules import is_named_source_of_first_copy
+from states.abilities.recovery import rules as losses
 from states.handshake import HandshakeVerdict, loses_no_writes
 from states.machines.resource_pair import are_both_sides_new, only_activity_log_is_dirty
 from states.model.facts import DrbdGeneration
@@ -10,7 +12,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, MetadataState, Role
 from states.model.step_kinds import Action
-from states.rules import split_brain_recovery as losses
+from states.rules import found_disk_rules
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
     is_disk_use_unrecorded,
@@ -18,8 +20,7 @@ from states.rules.backing_disk_repair import (
     untrusted_disk_advice,
     why_overwrite_would_lose_data,
 )
-from states.rules.rule_context_and_violation import RuleContext, SafetyRule, make_rule
-from states.rules.size_rules import is_named_source_of_first_copy
+from states.rules.rule_context_and_violation import RuleContext, SafetyRule, advise_repair_on_node
 
 Found = tuple[str, str | Advice] | None
 LOOK_AGAIN = Advice("look again", STATUS)
@@ -39,7 +40,7 @@ def _refuse_create_md_on_used_disk(asked: RuleContext) -> Found:
     side = asked.own_side
     if side.volume.holders:
         return f"the device is in use by {', '.join(side.volume.holders)}", task_then_retry_advice(
-            ManualTask(ManualTaskKind.DECIDE, "stop what uses it, or name another disk in cluster.toml", side.node)
+            ManualTask(ManualTaskKind.DECIDE, f"stop what uses it, or write another {side.disk_setting}", side.node)
         )
     if side.volume.metadata is MetadataState.VALID:
         return "it already has DRBD metadata", LOOK_AGAIN
@@ -60,27 +61,24 @@ def _refuse_create_md_on_used_disk(asked: RuleContext) -> Found:
         return seen, _advise_on_disk_with_data(asked)
     return (
         f"it is not known whether the disk of {side.node} is blank, because it could not be read",
-        "to see why: orchestrate status --why; then run the same command again",
+        advise_repair_on_node(side.node),
     )
 
 
 def _advise_on_disk_with_data(asked: RuleContext) -> Advice:
     node, peer, wanted = asked.step.node, asked.peer_side, asked.wanted
-    words = "if it is the wrong disk, write the right one as `disk` or `disks` in cluster.toml"
-    reason = "if it is the right one"
+    words = f"if it is the wrong disk, write the right one as {asked.own_side.disk_setting}"
     if (
         peer.volume.metadata is MetadataState.MISSING
-        and _is_disk_blank(peer)
         and wanted.volume is None
-        and not wanted.is_link
+        and not (wanted.is_link or wanted.data_on)
     ):
         words += f'. To copy its data to {peer.node}, write data_on = "{node}" in [resource.{wanted.name}]'
-        reason = "to read more"
-    return Advice(
-        reason,
-        orchestrate_command("explain", "A disk that is not blank"),
-        first=ManualTask(ManualTaskKind.DECIDE, words, node),
-    )
+    else:
+        words += ". If it was part of this pair: `orchestrate explain 'A disk that is not blank'`"
+    if wanted.skip_initial_sync:
+        words += ". A wiped disk is not all zeros, so it needs skip_initial_sync = false"
+    return found_disk_rules.wipe_advice(wanted, node, words)
 
 
 def _refuse_force_primary_over_data(asked: RuleContext) -> Found:
@@ -88,7 +86,7 @@ def _refuse_force_primary_over_data(asked: RuleContext) -> Found:
     # another volume of the resource is new; this one has its copy
     if asked.whole is not None and pair.is_connected_and_in_sync:
         return (f"{pair.primary_sides[0].node} is already Primary", NEW_VOLUME) if pair.primary_sides else None
-    source = asked.step.do is Action.FORCE_PRIMARY and is_named_source_of_first_copy(asked, asked.own_side)
+    source = asked.step.kind is Action.FORCE_PRIMARY and is_named_source_of_first_copy(asked, asked.own_side)
     full = [side for side in pair.sides if not _is_disk_blank(side) and not (source and side.node == asked.step.node)]
     if full:
         return _describe_non_blank_disk(full[0]), BOTH_INCONSISTENT
@@ -147,10 +145,10 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
     if losses.is_connect_covered_by_consent(asked.discard_context):
         return None
     pair, prediction = asked.resource_pair, asked.resource_pair.predicted_handshake
-    if asked.step.do is Action.ATTACH and not asked.own_side.trying:
+    if asked.step.kind is Action.ATTACH and not asked.own_side.trying:
         return None  # attaching is connecting only where the link is up
     if (
-        asked.step.do is Action.ATTACH
+        asked.step.kind is Action.ATTACH
         and asked.own_side.role is Role.PRIMARY
         and not asked.peer_side.attached
         and _peer_has_newer_data(asked)
@@ -162,7 +160,7 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
         return seen, Advice("to attach that disk first", ("drbdadm", "attach", asked.wanted.name), asked.peer_side.node)
     if prediction.verdict is HandshakeVerdict.UNKNOWN:
         armed = (
-            asked.step.do is Action.ATTACH
+            asked.step.kind is Action.ATTACH
             and asked.own_side.identifiers is not None
             and asked.peer_side.identifiers is not None
         )
@@ -259,7 +257,7 @@ def _refuse_backing_disk_in_use(asked: RuleContext) -> Found:
     seen = f"the backing device is in use by {', '.join(side.volume.holders)}, so its data may have changed behind DRBD's back"
     if is_disk_use_unrecorded(side):
         return seen, advise_recording_disk_use(side)
-    mounts = [one.removeprefix("mount:") for one in side.volume.holders if one.startswith("mount:")]
+    mounts = side.volume.backing_mounts
     if not mounts:
         return seen, task_then_retry_advice(
             ManualTask(ManualTaskKind.REPAIR_NODE, losses.how_to_free_backing_disk(side), side.node)
@@ -272,21 +270,13 @@ def _refuse_backing_disk_in_use(asked: RuleContext) -> Found:
 
 
 RULES: tuple[SafetyRule, ...] = (
-    make_rule("no-create-md", _refuse_create_md_on_used_disk, Action.CREATE_METADATA),
-    make_rule("no-force-primary", _refuse_force_primary_over_data, Action.FORCE_PRIMARY, Action.CLEAR_BITMAP),
-    make_rule("skip-only-zeros", _refuse_skip_sync_unless_zeroed, Action.CLEAR_BITMAP),
-    make_rule("look-before-connect", _refuse_unsafe_connect, Action.CONNECT, Action.ATTACH),
-    make_rule(
-        "no-lvm-under-drbd", _refuse_backing_disk_in_use, Action.CREATE_METADATA, Action.CONVERT_METADATA, Action.ATTACH
-    ),
-    make_rule("only-unused-volumes", _refuse_deactivating_used_lvs, Action.RELEASE),
-    make_rule("peer-has-all", _refuse_lossy_invalidate, Action.DISTRUST),
-    make_rule(
-        "backing-touched",
-        _refuse_disk_used_outside_drbd,
-        Action.CONNECT,
-        Action.ATTACH,
-        Action.PROMOTE,
-        Action.PROMOTE_ALONE,
-    ),
+    *found_disk_rules.RULES,
+    SafetyRule("no-create-md", _refuse_create_md_on_used_disk),
+    SafetyRule("no-force-primary", _refuse_force_primary_over_data),
+    SafetyRule("skip-only-zeros", _refuse_skip_sync_unless_zeroed),
+    SafetyRule("look-before-connect", _refuse_unsafe_connect),
+    SafetyRule("no-lvm-under-drbd", _refuse_backing_disk_in_use),
+    SafetyRule("only-unused-volumes", _refuse_deactivating_used_lvs),
+    SafetyRule("peer-has-all", _refuse_lossy_invalidate),
+    SafetyRule("backing-touched", _refuse_disk_used_outside_drbd),
 )

@@ -6,9 +6,23 @@ No rule trusts that another one was asked.
 
 from __future__ import annotations
 
-from states.machines import failover
+from functools import cache
+
+from states.abilities.growth import rules as size_rules
+from states.abilities.growth.steps import ADD_METADATA, MAKE_ROOM
+from states.abilities.recovery import rules as losses
+from states.abilities.recovery.steps import DISCARD, RECORD_CONSENT, SAVE
+from states.abilities.rehearsal.problems import old_copy
+from states.abilities.upgrade import rules as upgrade_rules
+from states.abilities.verify.rules import why_verify_cannot_run
+from states.arbiters import ticket_rules
+from states.arbiters.agents import AGENTS
+from states.arbiters.quorum.voting import has_quorum_without_peer
+from states.arbiters.steps import FENCE_PEER
+from states.arbiters.tickets import may_take_over_by_ticket
+from states.arbiters.witness import rules as witness_rules
+from states.machines import degraded
 from states.machines.layer_state import describe_layer_using_resource
-from states.machines.quorum import has_quorum_without_peer
 from states.model.copy_age import has_served_alone, is_older_generation, is_outdated_or_inconsistent
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
@@ -31,17 +45,13 @@ from states.model.state_enums import ConnectionState, Direction, DiskState, Laye
 from states.model.state_table import Row
 from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
-from states.model.tickets import may_take_over_by_ticket
 from states.rules import config_safety_rules as config_rules
 from states.rules import disk_safety_rules as disk_rules
-from states.rules import size_rules, stale_copy, ticket_rules, upgrade_rules, witness_rules
-from states.rules import split_brain_recovery as losses
+from states.rules import stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
-from states.rules.guarded_machine import GuardedMachines
 from states.rules.node_reachability import advice_for_unreachable_node
-from states.rules.online_verify import why_verify_cannot_run
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, make_rule
+from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, first_violation
 from states.rules.supervisor_limits import refuse_unattended_step
 
 UNTIL_EQUAL = Advice(
@@ -71,6 +81,8 @@ def _refuse_if_lower_layer_not_up(asked: RuleContext) -> Found:
 
 def _refuse_promote_of_stale_disk(asked: RuleContext) -> Found:
     side, peer = asked.own_side, asked.peer_side
+    if old := old_copy(asked.facts.node(side.node), asked.wanted.name):
+        return old
     if asked.resource_pair.has_one_diskless_side and asked.wanted.to:
         # both use the disk that is left
         left, lost = (side, peer) if side.disk is DiskState.UP_TO_DATE else (peer, side)
@@ -132,14 +144,14 @@ def _refuse_unfenced_dual_primary(wanted: WantedResource) -> Found:
 def _is_initial_sync_step(asked: RuleContext) -> bool:
     """The pair is new, and this step is one of those that lead to its first copy."""
     new = all(side.volume.metadata is MetadataState.MISSING for side in asked.resource_pair.sides)
-    return asked.step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP, Action.MAKE_ROOM, Action.ADD_METADATA) or (
-        asked.step.do is Action.CREATE_METADATA and new
+    return asked.step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP, MAKE_ROOM, ADD_METADATA) or (
+        asked.step.kind is Action.CREATE_METADATA and new
     )
 
 
 def _refuse_unsafe_dual_primary(asked: RuleContext) -> Found:
     pair, wanted = asked.resource_pair, asked.wanted
-    if asked.step.do is not Action.PROMOTE:  # said before hours of copying, and not after them
+    if asked.step.kind is not Action.PROMOTE:  # said before hours of copying, and not after them
         return _refuse_unfenced_dual_primary(wanted) if wanted.primaries == 2 and _is_initial_sync_step(asked) else None
     if asked.peer_side.role is Role.SECONDARY:  # it will be the only Primary
         return None
@@ -194,7 +206,7 @@ def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
     """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last
     heard."""
     side, start_the_other = asked.own_side, stale_copy.advise_starting_newer_node(asked.peer_side.node)
-    if asked.step.do is Action.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
+    if asked.step.kind is Action.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
         return f"its disk is {side.disk.value}, so its data may be old", start_the_other
     if side.identifiers is None:
         return "its generation identifiers could not be read", LOOK_AGAIN
@@ -213,7 +225,7 @@ def _without_forgotten_generations(asked: RuleContext, ledger: RunLedger) -> Run
     """DRBD's history reaches back one resync, so a journal that has missed one names data that neither node knows any
     more. If the node has its own proof, only data that has grown out of its copy speaks against that."""
     side, node = asked.own_side, asked.facts.node(asked.step.node)
-    proven = has_served_alone(side) or (asked.wanted.ticketed and may_take_over_by_ticket(node, asked.wanted))
+    proven = has_served_alone(side) or (asked.wanted.needs_ticket and may_take_over_by_ticket(node, asked.wanted))
     if not proven or side.identifiers is None:
         return ledger
     return evolve(ledger, newest=tuple(one for one in ledger.newest if is_older_generation(side.identifiers, one[2])))
@@ -264,7 +276,7 @@ def _refuse_stop_of_last_good_copy(asked: RuleContext) -> Found:
     if asked.own_side.disk is not DiskState.UP_TO_DATE:
         return None
     # the role moves, and this disk stays in use
-    if asked.step.do is Action.DEMOTE and asked.wanted.to and asked.resource_pair.has_one_diskless_side:
+    if asked.step.kind is Action.DEMOTE and asked.wanted.to and asked.resource_pair.has_one_diskless_side:
         return None
     seen = (
         f"{asked.own_side.node} has the only good copy: the disk of {asked.peer_side.node} is "
@@ -317,7 +329,7 @@ def _refuse_demote_of_newer_data(asked: RuleContext) -> Found:
 
 def _refuse_bad_recovery_record(asked: RuleContext) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
-    recovers = asked.step.do in (Action.DISCARD, Action.SAVE, Action.RECORD_CONSENT)
+    recovers = asked.step.kind in (DISCARD, SAVE, RECORD_CONSENT)
     return (
         losses.refuse_conflicting_victim(asked.discard_context)
         if recovers
@@ -339,13 +351,11 @@ def _refuse_unjustified_fencing(asked: RuleContext) -> Found:
     """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is
     known."""
     victim, side = asked.peer_side.node, asked.own_side
-    node, by_hand = asked.facts.node(victim), f"only if you want to switch {victim} off: orchestrate fence {victim}"
-    if asked.wanted.witnessed:
-        by_hand = f"switch {victim} on, or repair the network to it; then: orchestrate up"
-    if asked.step.do is Action.ASK_WITNESS:  # it serves only if it wins
-        asked = evolve(asked, wanted=evolve(asked.wanted, witnessed=False))
+    node, by_hand = asked.facts.node(victim), asked.wanted.arbiter.words.overrule.format(peer=victim)
+    if asked.wanted.arbiter.shuts_out and asked.step.kind is not FENCE_PEER:  # it serves only if it wins
+        asked = evolve(asked, wanted=evolve(asked.wanted, arbiter=AGENTS))
     if may_fence_running_peer(asked):
-        return _refuse_lone_start_on_stale_data(evolve(asked, step=evolve(asked.step, do=Action.PROMOTE_ALONE)))
+        return _refuse_lone_start_on_stale_data(evolve(asked, step=evolve(asked.step, kind=Action.PROMOTE_ALONE)))
     if node.reachable or node.answers:
         return f"{victim} answers", by_hand
     if not side.attached and asked.goal.on_nodes and not has_served_alone(side):
@@ -356,113 +366,59 @@ def _refuse_unjustified_fencing(asked: RuleContext) -> Found:
         return f"DRBD on {side.node} still has a connection to {victim}, or may have", by_hand
     if side.role is not Role.SECONDARY:
         return f"{asked.wanted.name} on {side.node} is {side.role.value}, so nothing has to be taken over", by_hand
-    alone = evolve(asked, step=evolve(asked.step, do=Action.PROMOTE_ALONE if side.attached else Action.ATTACH))
+    alone = evolve(asked, step=evolve(asked.step, kind=Action.PROMOTE_ALONE if side.attached else Action.ATTACH))
     return _refuse_lone_start_on_stale_data(alone) or stale_copy.refuse_start_on_maybe_stale_copy(alone)
 
 
 RULES: dict[str, SafetyRule] = {
     one.name: one
     for one in (
-        make_rule(
+        SafetyRule(
             "nobody-asked",
             lambda asked: refuse_unattended_step(asked.facts, asked.step, asked.goal, asked.wanted.nodes),
-            *set(Action) - {Action.NOTE_GUARDS},
         ),
-        make_rule(
+        SafetyRule(
             "other-manager",
-            lambda asked: refuse_step_under_other_manager(asked.facts, asked.goal, asked.wanted.name, asked.step.do),
-            *set(Action) - {Action.VERIFY, Action.NOTE_GUARDS},
+            lambda asked: refuse_step_under_other_manager(asked.facts, asked.goal, asked.wanted.name, asked.step.kind),
         ),
-        make_rule("one-node-file-system", _refuse_promote_if_peer_mounted, Action.PROMOTE),
+        SafetyRule("one-node-file-system", _refuse_promote_if_peer_mounted),
         *upgrade_rules.RULES,
         *disk_rules.RULES,
         *config_rules.RULES,
         *size_rules.RULES,
-        make_rule("layer-needs-lower", _refuse_if_lower_layer_not_up, Action.START_LAYER),
-        make_rule("promote-up-to-date", _refuse_promote_of_stale_disk, Action.PROMOTE),
-        make_rule(
-            "dual-primary-gate",
-            _refuse_unsafe_dual_primary,
-            Action.PROMOTE,
-            Action.CREATE_METADATA,
-            Action.MAKE_ROOM,
-            Action.ADD_METADATA,
-            Action.FORCE_PRIMARY,
-            Action.CLEAR_BITMAP,
+        SafetyRule("layer-needs-lower", _refuse_if_lower_layer_not_up),
+        SafetyRule("promote-up-to-date", _refuse_promote_of_stale_disk),
+        SafetyRule("dual-primary-gate", _refuse_unsafe_dual_primary),
+        SafetyRule("no-start-alone-on-stale", _refuse_lone_start_on_stale_data),
+        SafetyRule("alone-needs-fenced-peer", _refuse_unless_peer_fenced),
+        SafetyRule(stale_copy.RULE, stale_copy.refuse_start_on_maybe_stale_copy),
+        SafetyRule("never-stop-the-only-good", _refuse_stop_of_last_good_copy),
+        SafetyRule("stop-from-top", _refuse_stop_while_in_use),
+        SafetyRule("only-older-steps-down", _refuse_demote_of_newer_data),
+        SafetyRule("unknown-is-not-down", _refuse_if_peer_state_unknown),
+        SafetyRule(
+            "no-discard-without-consent", lambda asked: losses.refuse_without_valid_consent(asked.discard_context)
         ),
-        make_rule("no-start-alone-on-stale", _refuse_lone_start_on_stale_data, Action.PROMOTE_ALONE),
-        make_rule("alone-needs-fenced-peer", _refuse_unless_peer_fenced, Action.PROMOTE_ALONE),
-        make_rule(stale_copy.RULE, stale_copy.refuse_start_on_maybe_stale_copy, Action.PROMOTE_ALONE),
-        make_rule("never-stop-the-only-good", _refuse_stop_of_last_good_copy, Action.DEMOTE, Action.TAKE_DOWN),
-        make_rule("stop-from-top", _refuse_stop_while_in_use, Action.DEMOTE, Action.TAKE_DOWN),
-        make_rule("only-older-steps-down", _refuse_demote_of_newer_data, Action.DEMOTE),
-        make_rule(
-            "unknown-is-not-down",
-            _refuse_if_peer_state_unknown,
-            Action.PROMOTE,
-            Action.FORCE_PRIMARY,
-            Action.CLEAR_BITMAP,
-            Action.CONNECT,
-            Action.TAKE_DOWN,
-            Action.DISCARD,
-            Action.VERIFY,
+        SafetyRule("one-victim", _refuse_bad_recovery_record),
+        SafetyRule("victim-is-idle", lambda asked: losses.refuse_if_victim_in_use(asked.discard_context)),
+        SafetyRule(
+            "never-discard-the-only-good", lambda asked: losses.refuse_if_survivor_unhealthy(asked.discard_context)
         ),
-        make_rule(
-            "no-discard-without-consent",
-            lambda asked: losses.refuse_without_valid_consent(asked.discard_context),
-            Action.DISCARD,
-            Action.SAVE,
-            Action.RECORD_CONSENT,
-        ),
-        make_rule(
-            "one-victim",
-            _refuse_bad_recovery_record,
-            *(action for action in Action if action.kind.destructive),
-            Action.SAVE,
-            Action.RECORD_CONSENT,
-            Action.RECORD_ARCHIVE,
-        ),
-        make_rule(
-            "victim-is-idle",
-            lambda asked: losses.refuse_if_victim_in_use(asked.discard_context),
-            Action.DISCARD,
-            Action.SAVE,
-        ),
-        make_rule(
-            "never-discard-the-only-good",
-            lambda asked: losses.refuse_if_survivor_unhealthy(asked.discard_context),
-            Action.DISCARD,
-            Action.SAVE,
-            Action.RECORD_CONSENT,
-        ),
-        make_rule(
-            "primary-first",
-            lambda asked: losses.refuse_if_third_node_primary(asked.facts, asked.wanted),
-            Action.DISCARD,
-            Action.SAVE,
-            Action.RECORD_CONSENT,
-        ),
-        make_rule(
-            "save-before-discard",
-            lambda asked: losses.refuse_discard_before_save(asked.discard_context),
-            Action.DISCARD,
-        ),
-        make_rule(
-            "fence-the-hung-victim-only",
-            lambda asked: losses.refuse_unjustified_power_cycle(asked.discard_context),
-            Action.POWER_CYCLE,
+        SafetyRule("primary-first", lambda asked: losses.refuse_if_third_node_primary(asked.facts, asked.wanted)),
+        SafetyRule("save-before-discard", lambda asked: losses.refuse_discard_before_save(asked.discard_context)),
+        SafetyRule(
+            "fence-the-hung-victim-only", lambda asked: losses.refuse_unjustified_power_cycle(asked.discard_context)
         ),
         *witness_rules.RULES,
-        make_rule("fence-the-lost-only", _refuse_unjustified_fencing, Action.FENCE_PEER, Action.ASK_WITNESS),
+        SafetyRule("fence-the-lost-only", _refuse_unjustified_fencing),
         *ticket_rules.RULES,
-        make_rule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair), Action.VERIFY),
-        make_rule(
-            "discards-the-victim-only",
-            lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context),
-            Action.DISCARD,
+        SafetyRule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair)),
+        SafetyRule(
+            "discards-the-victim-only", lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context)
         ),
     )
 }
+"""Every rule, in the order in which they are asked. A kind of step names those that judge it."""
 
 
 def find_running_state_violation(facts: ClusterFacts, wanted: WantedResource, goal: Goal) -> RuleViolation | None:
@@ -486,9 +442,9 @@ def find_step_violation(
         return next((violation for violation in links if violation is not None), None)
     views, goal = facts_per_volume(facts, wanted.name), goal.for_step(step)
     if len(views) == 1:
-        return _MACHINES.find_violation(step, RuleContext(facts, step, wanted, goal, ledger))
+        return _ask_rules(RuleContext(facts, step, wanted, goal, ledger))
     found = (
-        _MACHINES.find_violation(step, RuleContext(view, step, wanted.for_volume(number), goal, ledger, facts))
+        _ask_rules(RuleContext(view, step, wanted.for_volume(number), goal, ledger, facts))
         for number, view in zip(volume_numbers(facts, wanted.name), views, strict=True)
         if step.volume in (None, number)
     )
@@ -504,19 +460,19 @@ def _find_violation_for_node_pair(
         return None
     consent = next((one for one in goal.consents if one.resource == link.name), None)
     if consent is not None and not consent.is_about_nodes(link.nodes):
-        if step.do.kind.of_recovery or (step.node == consent.victim and step.do in (Action.DEMOTE, Action.TAKE_DOWN)):
+        if step.kind.of_recovery or (step.node == consent.victim and step.kind in (Action.DEMOTE, Action.TAKE_DOWN)):
             return None  # the link of the consent judges it
         goal = evolve(goal, consents=())
     view = facts_narrowed_to_node_pair(facts, link)
     side = view.node(step.node).side(link.name)
     if (
-        step.do is Action.PROMOTE
+        step.kind is Action.PROMOTE
         and not facts.node(link.peer_of(step.node)).reachable
         and _drbd_reports_peer_healthy(side)
     ):
         return None
-    if step.do is Action.PROMOTE and has_quorum_without_peer(side):
-        step = step.with_row(failover.TAKE_OVER)
+    if step.kind is Action.PROMOTE and has_quorum_without_peer(side):
+        step = step.with_row(next(row for row in degraded.TABLE if row.step is Action.PROMOTE_ALONE))
     return find_step_violation(view, step, link, evolve(goal, resources=(link,)), ledger)
 
 
@@ -525,13 +481,12 @@ def _drbd_reports_peer_healthy(side: ResourceOnNode) -> bool:
     return side.connected and side.disk is side.peer_disk is DiskState.UP_TO_DATE and side.peer_role is Role.SECONDARY
 
 
-def _rule_names_for_table_row(row: Row) -> list[str]:
-    return [name for name, rule in RULES.items() if row.step in rule.judges or name in row.rules]
+@cache
+def _rule_names(row: Row) -> list[str]:
+    """Those of the row and of its kind, in the order of RULES. Raises ValueError for a name that no rule has."""
+    return sorted({*row.rules, *(row.step.rule_names if row.step else ())}, key=list(RULES).index)
 
 
-def _check_rule(name: str, asked: RuleContext) -> RuleViolation | None:
-    found = RULES[name].check(asked)
-    return None if found is None else RuleViolation(name, *found)
-
-
-_MACHINES = GuardedMachines(_rule_names_for_table_row, _check_rule)
+def _ask_rules(asked: RuleContext) -> RuleViolation | None:
+    row = asked.step.row
+    return first_violation(map(RULES.__getitem__, _rule_names(row) if row else ()), asked)

@@ -7,7 +7,7 @@ from attrs import evolve
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RefusalKind, Refused, WantedResource
 from states.model.per_volume_facts import facts_per_volume
-from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, advise_edit
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState
 from states.rules.stale_copy import first_manual_promote_advice
@@ -42,7 +42,7 @@ def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> s
     if promote is not None:
         return f"Without fencing, `orchestrate` cannot continue while {name} is unreachable: {promote}"
     return how_to_fence_node(goal, name) + (
-        f" Then, to continue without it: `{again}`" if fencing_mode(goal) != "none" else ""
+        f" Then, to continue without it: `{again}`" if goal.arbiter.has_handler else ""
     )
 
 
@@ -64,35 +64,13 @@ def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:
     return ""
 
 
-def fencing_mode(goal: Goal) -> str:
-    """How nodes that are lost are dealt with: `witness`, `agent`, `manual` or `none`; where there is no stack, nobody is there to
-    be told."""
-    return goal.stack.fencing if goal.stack is not None else "none"
-
-
 def how_to_fence_node(goal: Goal, node: str) -> str:
     """What to do about a node that may be off. Without fencing there is no command to tell the cluster that it is
     off."""
-    hint = (
-        f". To have fencing next time, write [node.{node}.fence]: orchestrate explain configuration"
-        if goal.stack is not None
-        else ""
+    hint = f". To have fencing next time, write [node.{node}.fence]: orchestrate explain configuration"
+    return goal.arbiter.words.how_to_fence.format(peer=node) + (
+        "" if goal.stack is None or goal.arbiter.has_handler else hint
     )
-    return {
-        "agent": (
-            f"To switch {node} off: `orchestrate fence {node}`. If {node} has no power already: `orchestrate "
-            f"fence-ack {node}`."
-        ),
-        "manual": f"Switch {node} off by hand. When it has no power: `orchestrate fence-ack {node}`.",
-        "witness": (
-            f"If the witness does not answer either, make sure that {node} has no power. Then: `orchestrate fence-ack "
-            f"{node}`."
-        ),
-        "none": (
-            f"If {node} is off, switch it on. If it hangs, switch it off and on. Without fencing, `orchestrate` "
-            f"cannot continue while {node} is unreachable{hint}"
-        ),
-    }[fencing_mode(goal)]
 
 
 def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
@@ -106,14 +84,16 @@ def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
             "right-node",
             what,
             f"the machine is called {node.hostname} (`uname -n`), and DRBD knows it only by that name",
-            f"in cluster.toml, replace {node.name} by {node.hostname} everywhere: [node.{quoted}]",
+            advise_edit(f"in cluster.toml, replace {node.name} by {node.hostname} everywhere: [node.{quoted}]"),
         )
     return Refused(
         "right-node",
         what,
         f"the machine at its address is called {node.hostname} (`uname -n`)",
-        f"correct the `address` of {node.name} in cluster.toml; if the address is right, replace {node.name} by "
-        f"{node.hostname}",
+        advise_edit(
+            f"correct the `address` of {node.name} in cluster.toml; if the address is right, replace {node.name} by "
+            f"{node.hostname}"
+        ),
     )
 
 
@@ -131,7 +111,7 @@ def refuse_non_root_user(goal: Goal, facts: ClusterFacts, wanted: WantedResource
                 "needs-root",
                 f"{goal.direction.value} {wanted.name}",
                 f"{node.user} is not root on {node.name}, and the steps need root",
-                SUDO.format(node.user, node.name),
+                advise_decision(SUDO.format(node.user, node.name)),
             )
     return None
 
@@ -186,7 +166,7 @@ def refuse_wrong_machine(facts: ClusterFacts, wanted: WantedResource) -> Refused
             "right-node",
             f"every step on {other.name}",
             f"the machine at its address is {one.name}",
-            f"correct the `address` of {other.name} in cluster.toml",
+            advise_edit(f"correct the `address` of {other.name} in cluster.toml"),
         )
     return None
 
@@ -206,7 +186,7 @@ def refuse_wrong_drbd_device(goal: Goal, facts: ClusterFacts, wanted: WantedReso
     return Refused("right-device", f"{goal.direction.value} {wanted.name}", *found) if found is not None else None
 
 
-def describe_device_mismatch(resource: str, sides: tuple[ResourceOnNode, ...]) -> tuple[str, str] | None:
+def describe_device_mismatch(resource: str, sides: tuple[ResourceOnNode, ...]) -> tuple[str, Advice] | None:
     """Which DRBD device has the disks that cluster.toml names, where it is another one, and what to write there."""
     found = {side.node: side.volume.elsewhere.split() for side in sides if side.volume.elsewhere}
     if not found:
@@ -217,9 +197,11 @@ def describe_device_mismatch(resource: str, sides: tuple[ResourceOnNode, ...]) -
     said = f"the disk of {resource} belongs to another DRBD device than cluster.toml says: {seen}"
     minors = {words[0].removeprefix("drbd") for words in found.values()}
     if len(minors) > 1 or any(side.attached and not side.volume.elsewhere for side in sides):
-        return said, "give the resource the same minor on both nodes, in its resource file and in cluster.toml"
+        return said, advise_decision(
+            "give the resource the same minor on both nodes, in its resource file and in cluster.toml"
+        )
     write = f"minor = {minors.pop()}"
     for node, words in found.items():
         write += f' and disks.{node} = "{words[1]}"' if words[1:] else ""
     section = f"{resource}.volume.{sides[0].volume.number}" if sides[0].volume.number else resource
-    return said, f"write {write} in [resource.{section}] of cluster.toml, then: orchestrate status"
+    return said, advise_edit(f"write {write} in [resource.{section}] of cluster.toml", STATUS)

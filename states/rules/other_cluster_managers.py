@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from states.abilities.recovery.steps import PAUSE_MANAGER
 from states.model.facts import ClusterFacts, OtherManagerFact
 from states.model.goal import Goal, Refused, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction, Role
-from states.model.step_kinds import Action
+from states.model.step_definition import StepKind
 
 RULE = "other-manager"
 
@@ -61,6 +62,16 @@ MANAGER_COMMANDS = {
         "ganeti-noded", "`gnt-instance list`", "`gnt-instance startup INSTANCE`", "`gnt-instance shutdown INSTANCE`"
     ),
     "Proxmox": ManagerCommands("pve-cluster", "`pvesm status`", "`qm start VMID`", "`qm shutdown VMID`"),
+    **{
+        program: ManagerCommands(
+            unit,
+            f"`systemctl status {unit}`",
+            f"`systemctl start {unit}`",
+            f"`systemctl stop {unit}`, first on the standby",
+            page="keepalived",
+        )
+        for program, unit in (("keepalived", "keepalived"), ("Heartbeat", "heartbeat"))
+    },
 }
 
 
@@ -172,16 +183,16 @@ def is_operator_recovery(goal: Goal, resource: str) -> bool:
 
 
 def refuse_step_under_other_manager(
-    facts: ClusterFacts, goal: Goal, resource: str, do: Action
+    facts: ClusterFacts, goal: Goal, resource: str, do: StepKind
 ) -> tuple[str, str] | None:
     """The rule: what was seen and what to type, or None."""
-    if do.kind.leaves_drbd_alone and not goal.unasked:
-        return _refuse_pause_if_victim_primary(facts, goal, resource) if do is Action.PAUSE_MANAGER else None
+    if do.leaves_drbd_alone and not goal.unasked:
+        return _refuse_pause_if_victim_primary(facts, goal, resource) if do is PAUSE_MANAGER else None
     found = [(fact, node.name) for node in facts.nodes for fact in node.managers if fact.resource == resource]
     told = {fact.program for fact, _ in found if can_manager_be_paused(fact) and fact.paused}
     for fact, node in found:
         paused = fact.paused or (fact.program in told and not fact.runs)  # it reads that before it does anything
-        if not (paused and is_operator_recovery(goal, resource) and not do.kind.manager_only):
+        if not (paused and is_operator_recovery(goal, resource) and not do.manager_only):
             return str(DetectedManager(fact, (node,))), DetectedManager(fact, (node,)).operator_instructions()
     return None
 

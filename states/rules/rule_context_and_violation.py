@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import cached_property
+from typing import Any
 
 from attrs import field, frozen
 
+from states.abilities.recovery.rules import DiscardContext
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, as_advice, task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
-from states.model.step_kinds import Action
-from states.rules.split_brain_recovery import DiscardContext
 
-REPAIR = task_then_retry_advice(ManualTask(ManualTaskKind.REPAIR_NODE, "remove the cause that this message names"))
 REPAIR_NODE = "to see the cause: orchestrate status --why. Remove it on {}, then run the same command again"
 """What to type next after a fault on a node."""
 KEEP_DATA = Advice(
@@ -32,12 +31,14 @@ def advise_repair_on_node(node: str) -> Advice:
     """The next step after a fault on a node that `status --why` describes."""
     return task_then_retry_advice(
         ManualTask(
-            ManualTaskKind.REPAIR_NODE, f"on {node}, remove the cause that `orchestrate status --why` shows", node
+            ManualTaskKind.REPAIR_NODE,
+            f"on {node}, correct what was seen. `orchestrate status --why` has the details",
+            node,
         )
     )
 
 
-def advise_install_or_repair(node: NodeFacts, otherwise: str | Advice = REPAIR) -> Advice:
+def advise_install_or_repair(node: NodeFacts, otherwise: str | Advice = "") -> Advice:
     """What to type next if something failed on a node: what installs the missing programs, if it lacks any."""
     if not node.to_install:
         return as_advice(otherwise)
@@ -106,13 +107,17 @@ Check = Callable[[RuleContext], tuple[str, str | Advice] | None]
 
 @frozen
 class SafetyRule:
-    """A named rule and the kinds of steps it judges."""
+    """A rule, and the name by which kinds of steps and rows ask for it."""
 
     name: str
-    judges: frozenset[Action]
     check: Check
 
 
-def make_rule(name: str, check: Check, *judges: Action) -> SafetyRule:
-    """One row of a list of rules: its name, how it is checked, and the steps it judges."""
-    return SafetyRule(name, frozenset(judges), check)
+def first_violation(rules: Iterable[Any], asked: Any) -> RuleViolation | None:
+    """Ask these rules in their order. Raises ValueError if the step bears no row of its kind."""
+    if asked.step.row is None or asked.step.row.step is not asked.step.kind:
+        raise ValueError(f"{asked.step.key} bears no row of a state table")
+    for rule in rules:
+        if (found := rule.check(asked)) is not None:
+            return RuleViolation(rule.name, *found)
+    return None

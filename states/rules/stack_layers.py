@@ -6,27 +6,33 @@ Asked when a step is decided and again right before it is sent; what the node it
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from itertools import product
 
 from attrs import frozen
 
-from states.model.facts import ClusterFacts, LayerFact
+from states.abilities.recovery.rules import LVM_UNDER_DRBD, how_to_free_backing_disk
+from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import Goal, Step
 from states.model.profiles import LayerStack, PlacedLayer
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.model.remedy import (
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_edit,
+    task_then_retry_advice,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, Role
-from states.model.state_table import Row
+from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
-from states.rules.backing_disk_repair import untrusted_disk_message
+from states.rules.backing_disk_repair import untrusted_disk_advice
 from states.rules.config_safety_rules import APPLY_CONFIG_ADVICE
-from states.rules.guarded_machine import GuardedMachines
-from states.rules.node_reachability import advice_for_unreachable_node, fencing_mode
+from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule_context_and_violation import KEEP_DATA, RuleViolation
-from states.rules.split_brain_recovery import LVM_UNDER_DRBD, how_to_free_backing_disk
+from states.rules.rule_context_and_violation import KEEP_DATA, RuleViolation, first_violation
 from states.rules.supervisor_limits import refuse_unattended_step
 
 
@@ -117,7 +123,7 @@ def _refuse_disk_used_outside_drbd(asked: LayerRuleContext) -> Found:
     if not asked.step_layer.spec.data:
         return None
     sides = ((name, asked.facts.node(asked.step.node).side(name)) for name in asked.step_layer.resources)
-    return next((untrusted_disk_message(name, side) for name, side in sides if side.volume.touched), None)
+    return next((untrusted_disk_advice(name, side) for name, side in sides if side.volume.touched), None)
 
 
 def _refuse_disk_that_one_node_lacks(asked: LayerRuleContext) -> Found:
@@ -132,6 +138,36 @@ def _refuse_disk_that_one_node_lacks(asked: LayerRuleContext) -> Found:
     return None
 
 
+def advise_on_existing_data(fact: LayerFact, node: str) -> Advice:
+    """What to do about a volume that holds something else than the layer that is to be made on it."""
+    if not fact.commands:
+        return KEEP_DATA
+    command = ("sh", "-c", " && ".join(fact.commands))
+    return Advice("if these are old bytes of a used disk", command, node, first=KEEP_DATA.first)
+
+
+def _refuse_first_mount_over_files(asked: LayerRuleContext) -> Found:
+    """Asked from the first layer on, so that nothing is made or protected before. A take-over or a move is never
+    refused: a supervisor only leaves such a folder unprotected."""
+    goal, facts = asked.goal, asked.facts
+    if any(one.to for one in goal.resources) or (goal.unasked and asked.step_layer.spec.name != "sealed"):
+        return None
+    for placed in (one for one in asked.stack.layers if one.spec.name == "mount"):
+        nodes = [facts.node(name) for name in placed.nodes]
+        if any(not node.reachable or node.leaving or node.layer(placed.name).state is not Layer.DOWN for node in nodes):
+            continue
+        for node in nodes:
+            files = node.layer(placed.name).would_hide
+            if files is not None and not any(_has_mount_on_record(one, files.mount) for one in nodes):
+                return f"the mount would hide files in {files.mount} on {node.name}: {files}", files.advice(node.name)
+    return None
+
+
+def _has_mount_on_record(node: NodeFacts, mount: str) -> bool:
+    records = node.records.started if node.records is not None else ()
+    return any((part.kind, part.name) == ("mount", mount) for record in records for part in record.parts)
+
+
 def _refuse_create_over_existing(asked: LayerRuleContext) -> Found:
     """What is made once is made where a fresh look saw nothing, and nobody has seen it anywhere."""
     if not asked.step_layer.spec.once:
@@ -139,7 +175,7 @@ def _refuse_create_over_existing(asked: LayerRuleContext) -> Found:
     for node in asked.step_layer.nodes:
         fact = asked.facts.node(node).layer(asked.step_layer.name)
         if fact.state in (Layer.FAILED, Layer.UP):
-            return f"there is something on {node} already: {fact.detail}", KEEP_DATA
+            return f"there is something on {node} already: {fact.detail}", advise_on_existing_data(fact, node)
     if asked.observed_layer_fact.state is not Layer.DOWN:
         return (
             f"it is not known whether {asked.step.node} has one already: {asked.observed_layer_fact.detail}",
@@ -238,8 +274,10 @@ def _refuse_if_upper_layer_hung(asked: LayerRuleContext) -> Found:
             fact = asked.facts.node(asked.step.node).layer(one.name)
             seen = f"{one.name} on {asked.step.node} is Hung: {fact.detail}"
             name = asked.step.node
-            off = f": `orchestrate fence {name}`" if fencing_mode(asked.goal) == "agent" else " by hand"
-            return seen, f"switch {name} off{off}; switch it on again; then run the same command again"
+            off = f": `orchestrate fence {name}`" if asked.goal.arbiter.switches_off else " by hand"
+            return seen, task_then_retry_advice(
+                ManualTask(ManualTaskKind.REPAIR_NODE, f"switch {name} off{off}; switch it on again", name)
+            )
     return None
 
 
@@ -249,13 +287,17 @@ def _refuse_differing_corosync_keys(asked: LayerRuleContext) -> Found:
         return None
     keys = {node: asked.facts.node(node).layer("authkey") for node in asked.stack.nodes}
     # a plan has none
-    seen = {fact.detail for fact in keys.values() if fact.state is Layer.UP and fact.detail.startswith("sha256")}
+    seen = {fact.version for fact in keys.values() if fact.state is Layer.UP and fact.version}
     if len(seen) < 2:
         return None
     return (
         "; ".join(f"the cluster's key on {node} is {fact.detail}" for node, fact in keys.items()),
-        "on the node with the wrong key: rm /etc/corosync/authkey; then run the same command again, which copies the "
-        "right key there",
+        task_then_retry_advice(
+            ManualTask(
+                ManualTaskKind.DECIDE,
+                "remove /etc/corosync/authkey on the node with the wrong key, so that it gets the right one",
+            )
+        ),
     )
 
 
@@ -275,7 +317,7 @@ def _refuse_unless_all_nodes_ready(asked: LayerRuleContext) -> Found:
                 if asked.facts.node(node).reachable
                 else f". {advice_for_unreachable_node(asked.goal, asked.facts, node)}"
             )
-            return seen, f"remove the cause on {node}; then run the same command again{away}"
+            return seen, f"get {node} ready, as `orchestrate check` advises; then run the same command again{away}"
     return _refuse_differing_conf_versions(asked)
 
 
@@ -295,32 +337,27 @@ def _why_node_is_not_ready(asked: LayerRuleContext, node: str) -> str:
 
 def _refuse_differing_conf_versions(asked: LayerRuleContext) -> Found:
     """Two nodes with cluster.conf of two versions do not become one cluster."""
-    seen = {
-        node: parse_cluster_conf_version(asked.facts.node(node).layer("files").detail)
-        for node in asked.step_layer.nodes
-    }
-    if len({version for version in seen.values() if version is not None}) < 2:
+    seen = {node: asked.facts.node(node).layer("files").version for node in asked.step_layer.nodes}
+    if len(set(seen.values()) - {""}) < 2:
         return None
     return (
         "; ".join(f"cluster.conf on {node} has config_version {version}" for node, version in seen.items()),
-        "copy the file with the higher version to the other node; then run the same command again",
+        task_then_retry_advice(
+            ManualTask(ManualTaskKind.REPAIR_NODE, "copy the file with the higher version to the other node")
+        ),
     )
-
-
-def parse_cluster_conf_version(detail: str) -> int | None:
-    """The version of a node's cluster.conf, as the probe of its files says it; None where it says none."""
-    found = re.search(r"\bconfig_version ([0-9]{1,9})\b", detail)
-    return int(found[1]) if found else None
 
 
 def _refuse_start_without_fencing(asked: LayerRuleContext) -> Found:
     """Locks shared by two nodes need a way to make sure that a lost one writes no more."""
-    if asked.step_layer.spec.volume or asked.stack.fencing != "none" or asked.stack.accept_no_fencing:
+    if asked.step_layer.spec.volume or asked.stack.arbiter.has_handler or asked.stack.accept_no_fencing:
         return None  # nothing of the cluster is started, then; so the layers on the data are never asked
     return (
         "no fencing is configured, so both nodes would go on writing if they lost each other",
-        "write a [node.NAME.fence] for each node into cluster.toml. "
-        "To do without fencing, and lose data when the nodes lose each other: accept_no_fencing = true in [cluster]",
+        advise_decision(
+            "write a [node.NAME.fence] for each node into cluster.toml. "
+            "To do without fencing, and lose data when the nodes lose each other: accept_no_fencing = true in [cluster]"
+        ),
     )
 
 
@@ -331,7 +368,7 @@ def _refuse_impossible_resize(asked: LayerRuleContext) -> Found:
         return None
     return (
         asked.observed_layer_fact.detail,
-        f"write a larger `size` in [filesystem.{asked.step_layer.name.partition(' ')[2]}]: GFS2 can only grow",
+        advise_edit(f"write a larger `size` in [filesystem.{asked.step_layer.subject}]: GFS2 can only grow"),
     )
 
 
@@ -362,9 +399,9 @@ def _refuse_config_drift(asked: LayerRuleContext) -> Found:
     ):
         return None
     how = (
-        APPLY_CONFIG_ADVICE
+        advise_decision(APPLY_CONFIG_ADVICE)
         if asked.step_layer.spec.file
-        else f"remove the cause on {asked.step.node}; then run the same command again"
+        else f"on {asked.step.node}, make it as cluster.toml says; then run the same command again"
     )
     return asked.observed_layer_fact.detail, how
 
@@ -417,7 +454,7 @@ def _refuse_beyond_supervisor_limits(asked: LayerRuleContext) -> Found:
 
 def _refuse_under_other_manager(asked: LayerRuleContext) -> Found:
     """What stands on a resource belongs to whom the resource belongs to."""
-    return refuse_step_under_other_manager(asked.facts, asked.goal, asked.step_layer.resource, asked.step.do)
+    return refuse_step_under_other_manager(asked.facts, asked.goal, asked.step_layer.resource, asked.step.kind)
 
 
 @frozen
@@ -425,7 +462,7 @@ class LayerRule:
     """A named rule and the kind of step it judges."""
 
     name: str
-    judges: Action
+    judges: StepKind
     check: Callable[[LayerRuleContext], Found]
 
 
@@ -447,6 +484,7 @@ LAYER_RULES: tuple[LayerRule, ...] = (
     LayerRule("same-key", START, _refuse_differing_corosync_keys),
     LayerRule("start-together", START, _refuse_unless_all_nodes_ready),
     LayerRule("fencing-configured", START, _refuse_start_without_fencing),
+    LayerRule("no-mount-over-files", START, _refuse_first_mount_over_files),
     LayerRule("no-mkfs-over-data", START, _refuse_create_over_existing),
     LayerRule("unknown-is-not-down", START, _refuse_if_node_unreachable),
     LayerRule("one-node-serves", START, _refuse_service_on_two_nodes),
@@ -456,20 +494,9 @@ LAYER_RULES: tuple[LayerRule, ...] = (
 )
 
 
-def _rules_of_layer_row(row: Row) -> list[int]:
-    return [at for at, rule in enumerate(LAYER_RULES) if rule.judges is row.step]
-
-
-def _check_layer_rule(at: int, asked: LayerRuleContext) -> RuleViolation | None:
-    found = LAYER_RULES[at].check(asked)
-    return None if found is None else RuleViolation(LAYER_RULES[at].name, *found)
-
-
-_MACHINES = GuardedMachines(_rules_of_layer_row, _check_layer_rule)
-
-
 def find_layer_step_violation(facts: ClusterFacts, step: Step, goal: Goal) -> RuleViolation | None:
     """The first rule that this step of a layer would break."""
     if goal.stack is None:
         raise ValueError(f"{step.key}: a step of the stack in a cluster without one")
-    return _MACHINES.find_violation(step, LayerRuleContext(facts, step, goal.for_step(step), goal.stack))
+    asked = LayerRuleContext(facts, step, goal.for_step(step), goal.stack)
+    return first_violation((rule for rule in LAYER_RULES if rule.judges is step.kind), asked)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from states.machines.quorum import has_quorum_without_peer
+from states.abilities.rehearsal.problems import old_copy
+from states.arbiters.quorum.voting import has_quorum_without_peer
+from states.arbiters.tickets import has_ticket, may_take_over_by_ticket
 from states.model.connection_settings import discarding_policies
 from states.model.copy_age import (
     attached_since_last_connection,
@@ -15,7 +17,6 @@ from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
-from states.model.tickets import has_ticket, may_take_over_by_ticket
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import RuleContext
 
@@ -29,13 +30,15 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
     side, other = asked.own_side, asked.peer_side.node
     if asked.goal.risks_old_data and not asked.goal.unasked:
         return None
+    if old := old_copy(asked.facts.node(side.node), asked.wanted.name):
+        return old[0], _advise_peer_or_risk(side.node, other, f"Files on {side.node} will be missing or damaged")
     if asked.wanted.is_link or has_quorum_without_peer(side):  # DRBD's quorum vouches for it
         return None
-    if asked.wanted.ticketed:
+    if asked.wanted.needs_ticket:
         node = asked.facts.node(side.node)
         current = may_take_over_by_ticket(node, asked.wanted)
         why = (
-            "it has not won at the witness"
+            asked.wanted.arbiter.why_ticket_is_void(node)
             if has_ticket(node, asked.wanted.name)
             else "it has not been given a ticket since it last started or caught up"
         )
@@ -45,11 +48,15 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
     if current or (side.role is Role.PRIMARY and side.attached) or has_served_alone(side):
         return None
     seen = f"{side.node} cannot know whether {other} wrote later: {why}"
+    return seen, _advise_peer_or_risk(side.node, other, describe_stale_data_risk(side.node, other))
+
+
+def _advise_peer_or_risk(node: str, other: str, cost: str) -> Advice:
     words = f"if you can, switch {other} on and type `orchestrate up`, which loses nothing"
-    return seen, Advice(
-        f"to serve from {side.node} anyway",
+    return Advice(
+        f"to serve from {node} anyway",
         orchestrate_command("up", "--degraded", RISK_FLAG),
-        cost=describe_stale_data_risk(side.node, other),
+        cost=cost,
         first=ManualTask(ManualTaskKind.DECIDE, words, other),
     )
 

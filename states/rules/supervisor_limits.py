@@ -6,7 +6,8 @@ has taken down, or has put into maintenance.
 
 from __future__ import annotations
 
-from states.model.discard_consent import NOTHING_CHANGED
+from states.abilities.recovery.facts import NOTHING_CHANGED
+from states.abilities.recovery.steps import DISCARD
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Step
 from states.model.step_kinds import Action
@@ -23,11 +24,11 @@ def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: t
     if not goal.unasked:
         return None
     if step.destructive and not _is_lossless_discard(step, goal):
-        what = f"making {step.layer}" if step.layer else step.do.value
+        what = f"making {step.layer}" if step.layer else step.kind.value
         return f"{what} cannot be undone, so it is never done automatically", RUN_UP_BY_HAND_ADVICE
-    if step.do.kind.installs:
+    if step.kind.installs:
         return "only `orchestrate up` installs or removes a program on a node", RUN_UP_BY_HAND_ADVICE
-    if step.do is Action.RELEASE:
+    if step.kind is Action.RELEASE:
         return (
             "volumes on the disk below DRBD are active, and only `orchestrate up` deactivates them",
             RUN_UP_BY_HAND_ADVICE,
@@ -38,7 +39,7 @@ def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: t
 def _is_lossless_discard(step: Step, goal: Goal) -> bool:
     """The side provably changed nothing since the two parted: no human has to agree to that (other rules prove it
     again)."""
-    return step.do is Action.DISCARD and any(
+    return step.kind is DISCARD and any(
         one.resource == step.resource and one.by == NOTHING_CHANGED for one in goal.consents
     )
 

@@ -10,7 +10,7 @@ from enum import Enum
 
 from attrs import evolve, frozen
 
-from states.model.alarm import Alarm, Severity
+from states.model.problem import Problem, Severity
 
 CLEAR_DELAY_SECONDS = 5.0
 """Seconds an alarm has to be away before it counts as gone: what comes and goes is one alarm, not twenty."""
@@ -19,7 +19,6 @@ STARTUP_GRACE_SECONDS = 60.0
 CORRECTION_PAUSES_SECONDS = (5.0, 10.0, 30.0, 60.0, 300.0, 900.0)
 """Seconds from an alert to its first correction, to the second, and so on. The last value is repeated."""
 _NUMBER = re.compile(r"(?<![\w./:-])\d{1,18}(?:\.\d+)?(?= (%|[KMGT]iB|s\b|min\b|h\b|blocks|attempts|failed|times))")
-_SEVERITY_ORDER = tuple(Severity)
 
 
 class AlertPhase(Enum):
@@ -37,7 +36,7 @@ class Alert:
     """An alarm as it is told. `since`: when it was raised; `at`: when this came to pass. `corrected`: it is repeated
     because the last one has become untrue."""
 
-    alarm: Alarm
+    alarm: Problem
     phase: AlertPhase
     since: float
     at: float
@@ -49,7 +48,7 @@ class ActiveAlarm:
     """An alarm that was told and has not ended. `told`: when last; `gone`: since when it is not seen any more.
     `outdated`: the gist that was told, if the alarm says something else by now. `corrections`: how many were told."""
 
-    alarm: Alarm
+    alarm: Problem
     since: float
     told: float
     gone: float | None = None
@@ -62,7 +61,7 @@ class ActiveAlarm:
         return self.told + CORRECTION_PAUSES_SECONDS[min(self.corrections, len(CORRECTION_PAUSES_SECONDS) - 1)]
 
 
-def alarm_text_for_comparison(alarm: Alarm) -> str:
+def alarm_text_for_comparison(alarm: Problem) -> str:
     """What an alarm says. A size counts by its power of two, except in a notice. Times, counts and percentages do not
     count."""
 
@@ -75,7 +74,7 @@ def alarm_text_for_comparison(alarm: Alarm) -> str:
 
 def update_alarms_and_alerts(
     standing: tuple[ActiveAlarm, ...],
-    alarms: tuple[Alarm, ...],
+    alarms: tuple[Problem, ...],
     now: float,
     repeat: float = 0.0,
     settle: float = CLEAR_DELAY_SECONDS,
@@ -111,11 +110,11 @@ def _update_vanished_alarm(one: ActiveAlarm, now: float, settle: float) -> tuple
 
 
 def _update_persisting_alarm(
-    one: ActiveAlarm, alarm: Alarm, now: float, repeat: float
+    one: ActiveAlarm, alarm: Problem, now: float, repeat: float
 ) -> tuple[ActiveAlarm, AlertPhase | None]:
     said = one.outdated or alarm_text_for_comparison(one.alarm)
     after = evolve(one, alarm=alarm, gone=None, outdated="" if alarm_text_for_comparison(alarm) == said else said)
-    if _SEVERITY_ORDER.index(alarm.severity) > _SEVERITY_ORDER.index(one.alarm.severity):
+    if alarm.severity.rank > one.alarm.severity.rank:
         return after, AlertPhase.RAISED
     again = (repeat > 0 and now - one.told >= repeat) or (after.outdated and now >= after.next_correction_time)
     return after, AlertPhase.REPEATED if again else None
@@ -124,7 +123,7 @@ def _update_persisting_alarm(
 def next_alert_time(
     standing: tuple[ActiveAlarm, ...], repeat: float = 0.0, settle: float = CLEAR_DELAY_SECONDS
 ) -> float | None:
-    """When `update_alarms_and_alerts` has to be asked again though no new picture came; None: never."""
+    """When `update_alarms_and_alerts` has to be asked again though no new snapshot came; None: never."""
     ends = [one.gone + settle for one in standing if one.gone is not None]
     again = [one.told + repeat for one in standing if one.gone is None and repeat > 0]
     corrections = [one.next_correction_time for one in standing if one.gone is None and one.outdated]

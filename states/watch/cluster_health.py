@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from enum import Enum
 
-from attrs import frozen
+from attrs import Factory, frozen
 
-from states.advice.finding import Finding, FindingSeverity
-from states.advice.serving_summary import ServingState, summarize_serving, why_unreachable
-from states.model.alarm import Alarm, Severity
+from states.abilities.repair.limits import RepairHistory
+from states.abilities.repair.plan import RepairPolicies
+from states.abilities.symptoms.problems import alarming_symptoms
+from states.abilities.verify.rules import blocks_differ_alarm
+from states.health.assessment import Assessment
+from states.health.last_tests import LastTests
+from states.health.serving_summary import ServingState, why_unreachable
+from states.health.take_over_readiness import TakeOver
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
-from states.watch.repair_limits import RepairHistory
-from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
+from states.model.problem import Problem, Severity, worst_first
+from states.watch.supervisor_decision import decide_alarms_and_repair
 
 
 class HealthLevel(Enum):
@@ -26,11 +31,10 @@ class HealthLevel(Enum):
 
 
 SERVED_WORST_FIRST = (ServingState.NO, ServingState.UNKNOWN, ServingState.PARTLY, ServingState.YES, None)
-ALARMS_WORST_FIRST = (Severity.CRITICAL, Severity.WARNING, Severity.NOTICE)
 LEVEL_BY_FINDING = {
-    FindingSeverity.DANGER: HealthLevel.CRITICAL,
-    FindingSeverity.PROBLEM: HealthLevel.WARNING,
-    FindingSeverity.NOTE: HealthLevel.OK,
+    Severity.CRITICAL: HealthLevel.CRITICAL,
+    Severity.WARNING: HealthLevel.WARNING,
+    Severity.NOTICE: HealthLevel.OK,
 }
 
 
@@ -41,7 +45,9 @@ class ClusterHealth:
     level: HealthLevel
     summary: str
     served: ServingState | None = None
-    alarms: tuple[Alarm, ...] = ()
+    alarms: tuple[Problem, ...] = ()
+    take_over: TakeOver | None = None
+    tests: LastTests = Factory(LastTests)
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -49,29 +55,45 @@ class ClusterHealth:
         return list(HealthLevel).index(self.level), SERVED_WORST_FIRST.index(self.served)
 
 
-def judge_health(policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> ClusterHealth:
-    """CRITICAL with a critical alarm. WARNING with any other alarm, and in maintenance, which silences alarms."""
-    serving = summarize_serving(goal, facts)
-    raised = decide_alarms_and_repair(policies, goal, facts, ledger, RepairHistory(), now=0.0).alarms
-    alarms = tuple(sorted(raised, key=lambda one: ALARMS_WORST_FIRST.index(one.severity)))
+def judge_health(
+    policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, symptoms: Iterable[Problem] = ()
+) -> ClusterHealth:
+    """CRITICAL with a critical alarm. WARNING with any other alarm, and in maintenance, which silences alarms.
+    So is a pair that is set up to take over by itself, and would not."""
+    health = Assessment(goal, facts)
+    serving, watched = health.serving, goal.on_nodes or any(node.watcher for node in facts.nodes)
+    readiness = health.take_over(policies if watched else None)
+    alarms = decide_alarms_and_repair(policies, goal, facts, ledger, RepairHistory(), now=0.0).alarms
+    alarms += () if health.excused else alarming_symptoms(symptoms)
+    alarms = worst_first((*alarms, *map(blocks_differ_alarm, health.tests.differing)))
     kept = [f"{node.name} is in maintenance: {node.maintenance}" for node in facts.nodes if node.maintenance]
     problems = [*(one.what for one in alarms), *kept]
+    promised = goal.on_nodes and policies == RepairPolicies() and any(one.needs_ticket for one in goal.resources)
+    if promised and goal.arbiter.is_automatic and readiness is not None and readiness.answer is not TakeOver.AUTOMATIC:
+        problems = problems or [readiness.summary.rstrip(".")]
     if alarms and alarms[0].severity is Severity.CRITICAL:
         level = HealthLevel.CRITICAL
     elif not any(node.reachable for node in facts.nodes):  # they run, and refuse the login
         level, problems = HealthLevel.UNKNOWN, [f"no node can be asked: {why_unreachable(facts.nodes[0])}"]
     else:
         level = HealthLevel.WARNING if problems else HealthLevel.OK
-    return ClusterHealth(level, first_and_count(problems) or serving.summary.rstrip("."), serving.answer, alarms)
+    return ClusterHealth(
+        level,
+        first_and_count(problems) or serving.summary.rstrip("."),
+        serving.answer,
+        alarms,
+        readiness.answer if readiness else None,
+        health.tests,
+    )
 
 
-def judge_findings(found: Sequence[Finding], served: ServingState | None) -> ClusterHealth:
+def judge_findings(found: Sequence[Problem], served: ServingState | None) -> ClusterHealth:
     """The result of `check`, by its worst finding."""
     if not found:
         return ClusterHealth(HealthLevel.OK, "nothing found", served)
-    worst_first = sorted(found, key=lambda one: list(FindingSeverity).index(one.weight))
-    summary = first_and_count([f"{one.weight.value}: {one.where}: {one.what}" for one in worst_first])
-    return ClusterHealth(LEVEL_BY_FINDING[worst_first[0].weight], summary, served)
+    found = worst_first(found)
+    summary = first_and_count([f"{one.severity.weight}: {one.where}: {one.what}" for one in found])
+    return ClusterHealth(LEVEL_BY_FINDING[found[0].severity], summary, served)
 
 
 def first_and_count(sentences: Sequence[str]) -> str:

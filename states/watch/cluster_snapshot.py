@@ -7,15 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum
+from functools import cached_property
 
 from attrs import Factory, field, frozen
 
+from states.abilities.history.records import Pause
+from states.abilities.verify.rules import VerifyResult
+from states.health.assessment import Assessment
 from states.machines.layer_state import stack_with_services_placed
-from states.model.alarm import Alarm
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
-from states.rules.online_verify import VerifyResult
-from states.watch.history_records import Pause
+from states.model.problem import Problem
 from states.watch.resync_progress import ResyncProgress
 
 FIRST_LOOK_SECONDS = 1.0
@@ -80,7 +82,7 @@ class UnseenChange:
     latest: float
 
 
-@frozen
+@frozen(slots=False)
 class ClusterSnapshot:
     """`machines`: every machine, with since when. `moves`: the last ones, the newest at the end. `doing`: what the
     supervisor is about, or whom it leaves alone; "" at rest. `counts`: totals since the start, by the names in
@@ -98,7 +100,7 @@ class ClusterSnapshot:
     facts: ClusterFacts
     machines: tuple[StateMachineStatus, ...] = ()
     moves: tuple[StateTransition, ...] = ()
-    alarms: tuple[Alarm, ...] = ()
+    alarms: tuple[Problem, ...] = ()
     progress: tuple[tuple[str, ResyncProgress], ...] = ()
     loads: tuple[NodeLoad, ...] = ()
     maintenance: frozenset[str] = field(default=frozenset())
@@ -115,6 +117,12 @@ class ClusterSnapshot:
     failing_since: float | None = None
     checks_passed_at: float | None = None
     unseen_changes: tuple[UnseenChange, ...] = ()
+    repairing: bool = False
+
+    @cached_property
+    def health(self) -> Assessment:
+        """Shared by all listeners."""
+        return Assessment(self.goal, self.facts)
 
     def state_of_machine(self, machine: str) -> Enum | None:
         """What a machine is, None if it was never seen."""

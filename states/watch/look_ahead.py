@@ -18,8 +18,8 @@ LOOK_AHEAD_SECONDS = 6.0
 
 
 def may_look_ahead(goal: Goal) -> bool:
-    """DRBD itself keeps each Primary from writing alone, and no witness makes the take-over wait anyway."""
-    return all((one.ticketed or one.on_no_quorum) and not one.witnessed for one in goal.resources)
+    """DRBD itself keeps each Primary from writing alone, and the take-over need not wait for a loser that keeps its power."""
+    return all((one.needs_ticket or one.on_no_quorum) and not one.arbiter.shuts_out for one in goal.resources)
 
 
 def standby_after_loss(goal: Goal, looked: NodeFacts, now: NodeFacts) -> NodeFacts | None:

@@ -7,9 +7,11 @@ from enum import Enum
 
 from attrs import frozen
 
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.size_format import format_size
 
+RESYNC_SLOW = ProblemKind("resync-slow", Severity.NOTICE)
 NEAR = 0.75
 """A rate that reaches this share of a setting is held by that setting."""
 BUSY = 0.9
@@ -85,6 +87,12 @@ class ResyncLimit:
     advice: Advice
     seconds_left: float | None
 
+    @property
+    def problem(self) -> Problem:
+        """For `check` and the alarms."""
+        severity = Severity.WARNING if self.kind is LimitKind.HUNG_DISK else RESYNC_SLOW.severity
+        return Problem(RESYNC_SLOW, self.resource, self.what, self.evidence, self.advice, severity)
+
 
 def find_resync_limit(resource: str, source: ResyncEnd, target: ResyncEnd, *, is_drbd_9: bool) -> ResyncLimit:
     """The settings of the target count, because the target asks for the blocks."""
@@ -107,10 +115,15 @@ def find_resync_limit(resource: str, source: ResyncEnd, target: ResyncEnd, *, is
         command = ("drbdadm", verb, f"--{setting}={faster}K", resource)
         return Advice("to copy faster", command, node, cost="A faster resync leaves less for clients")
 
-    if (hung := next((end for end in (target, source) if end.disk_hangs), None)) is not None:
+    # DRBD also counts a request as waiting while its data is still to arrive, so then the disk's own counter decides
+    in_transit = all(one.unsent for one in source.readings) and not any(one.unread for one in target.readings)
+    suspects = (end for end in (target, source) if not in_transit or end.per_second(lambda one: one.busy))
+    if (hung := next((end for end in suspects if end.disk_hangs), None)) is not None:
         task = ManualTask(ManualTaskKind.REPAIR_NODE, f"on {hung.node}, look for errors of that disk: dmesg", hung.node)
         words = f"waits for {hung.disk} on {hung.node}, which does not answer"
         return limit(LimitKind.HUNG_DISK, words, Advice(first=task))
+    if in_transit and not rate:
+        return limit(LimitKind.NETWORK, f"waits for the network from {source.node}", page)
     if settings.get(cap) and rate >= NEAR * settings[cap]:
         words = f"is limited by {cap}, which is {format_size(settings[cap])}/s"
         return limit(LimitKind.SETTING, words, raising(cap, target.node))

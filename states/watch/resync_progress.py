@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
+from states.model.resync_estimate import ResyncEstimate
+
 RATE_WINDOW_SAMPLES = 8
 """Samples the rate is taken over."""
 
@@ -36,9 +38,14 @@ class ResyncProgress:
         return (first - last) / (last_at - first_at) if last_at > first_at and first > last else None
 
     @property
+    def estimate(self) -> ResyncEstimate:
+        """What is left, at this rate."""
+        return ResyncEstimate(self.left, self.rate)
+
+    @property
     def eta(self) -> float | None:
         """Seconds until nothing is left, at this rate."""
-        return self.left / self.rate if self.rate else None
+        return self.estimate.seconds_left
 
     @property
     def percent(self) -> float:

@@ -23,13 +23,14 @@ from states.diagnosis.stall_symptoms import (
     is_resync_paused,
 )
 from states.machines.resource_pair import Pair
-from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import ReplicationState
 from states.watch.resync_progress import ResyncProgress
 
+RESYNC_STUCK = ProblemKind("resync-stuck", Severity.WARNING)
 R = ReplicationState
 SYMPTOM_GRACE_SECONDS = 10.0
 """Seconds that an odd look of both sides may last before it counts."""
@@ -65,7 +66,7 @@ class StallTracker:
     def with_current_symptoms(
         self, pairs: Iterable[Pair], progress: Mapping[str, ResyncProgress], now: float
     ) -> StallTracker:
-        """With one more picture. A sign that is gone is forgotten."""
+        """With one more snapshot. A sign that is gone is forgotten."""
         before = {(one.resource, one.sign): one.since for one in self.seen}
         found = [
             (pair.wanted.name, sign, since)
@@ -89,7 +90,7 @@ class StallTracker:
             if one.resource == pair.wanted.name and now - one.since >= _tolerated_seconds(one, pair)
         )
 
-    def stuck_resync_alarm(self, pair: Pair, facts: ClusterFacts, now: float) -> Alarm | None:
+    def stuck_resync_alarm(self, pair: Pair, facts: ClusterFacts, now: float) -> Problem | None:
         """What is to be said of one resource's resync, if anything. Counters that stand still, and nothing else odd,
         are its own state SyncStalled: that has an alarm already."""
         found = self.lasting_symptoms(pair, now)
@@ -100,8 +101,13 @@ class StallTracker:
         stuck = evolve(pair, ledger=evolve(pair.ledger, stalled=pair.ledger.stalled | {name}))
         _, summary, type_next = diagnose_without_evidence(stuck, facts)
         lasted = "; ".join(f"{one.sign.value}, for {now - one.since:.0f} s" for one in found)
-        return Alarm(
-            "resync-stuck", name, severity, f"{name}: {summary}", f"{lasted}; {_describe_both_sides(pair)}", type_next
+        return Problem(
+            RESYNC_STUCK,
+            name,
+            f"{name}: {summary}",
+            f"{lasted}; {_describe_both_sides(pair)}",
+            type_next,
+            severity=severity,
         )
 
 

@@ -1,11 +1,12 @@
-"""How a state is to be taken at a glance: every screen colours it by this."""
+"""How a state is to be taken at a glance: every screen colours and names it by this."""
 
 from __future__ import annotations
 
 from enum import Enum
 
 from states.diagnosis import Cause
-from states.model.state_enums import Layer, Node, Resource
+from states.model.resource_on_node import ResourceOnNode
+from states.model.state_enums import Layer, Node, ReplicationState, Resource
 
 GOOD: frozenset[Enum] = frozenset(
     {Resource.DUAL_PRIMARY, Resource.PRIMARY, Resource.SECONDARY, Layer.UP, Node.REACHABLE}
@@ -51,3 +52,9 @@ class HealthColour(Enum):
 def health_colour_of_state(state: Enum) -> HealthColour:
     """How a state of any machine is to be taken."""
     return HealthColour.WELL if state in GOOD else HealthColour.BAD if state in BAD else HealthColour.BETWEEN
+
+
+def connection_state_label(side: ResourceOnNode) -> str:
+    """The state of the replication while that does something, else that of the connection."""
+    copying = side.connected and side.replication not in (ReplicationState.ESTABLISHED, ReplicationState.UNKNOWN)
+    return side.replication.value if copying else side.connection.value

@@ -1,38 +1,26 @@
-"""What a supervisor thinks of one picture: the alarms, and at most one repair. Pure; the tables and rules decide, as
-for `up`.
-
-A repair is a run towards "everything up" that nobody asked for: `decide` says whether there is a step to take, rule
-nobody-asked what is none of a supervisor's business. What may not be repaired is left as it is, and all that stands on
-it; the rest goes on.
-"""
+"""What a supervisor makes of the facts: at most one repair, and the problems with what it knows of their repair."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from attrs import Factory, field, frozen
-
-from states.machines.resource import worst_pair
-from states.machines.split_brain_recovery import find_victim_without_changes
-from states.model.alarm import Alarm, Severity
-from states.model.discard_consent import NOTHING_CHANGED, Consent
+from states.abilities.repair.limits import RepairHistory
+from states.abilities.repair.plan import (
+    OFF,
+    RepairPolicies,
+    SupervisorDecision,
+    decide_repair,
+    resources_and_layers_by_policy,
+)
+from states.health.assessment import Assessment
+from states.health.machine_health import machines_with_unknown_health
+from states.health.outage_alarms import STATUS_ADVICE
+from states.health.problem_kinds import LAYER_FAILED, LAYER_UNSEEN, REFUSED
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import (
-    Decision,
-    FreshFactsNeeded,
-    Goal,
-    GoalReached,
-    ReadySteps,
-    RefusalKind,
-    Refused,
-    RunLedger,
-    RunState,
-    Step,
-    WantedResource,
-)
-from states.model.profiles import NO_STACK, LayerStack
-from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind
+from states.model.goal import Goal, RefusalKind, Refused, RunLedger, RunState
+from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.service_checks import (
     ServiceFault,
     facts_with_failed_checks,
@@ -40,61 +28,10 @@ from states.model.service_checks import (
     why_lost_node_serves_nobody,
 )
 from states.model.state_enums import Layer
-from states.model.step_kinds import Action
-from states.planning.decide import decide
-from states.planning.plan import describe_step
-from states.planning.service_failover import refuse_unfit_move_target
-from states.planning.split_brain_assessment import build_consent, resumable_recovery_record
+from states.model.usual_errors import way_on
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
-from states.watch.alarms import cluster_alarms, healthy_resources_and_layers, machines_with_unknown_health
-from states.watch.repair_limits import RepairHistory, repair_step_keys_and_targets, step_resource_or_layer
-from states.watch.service_repair import RepairGivenUp, ServiceRepairPlanner
-from states.watch.witness_alarms import witness_alarms
 
-REPAIR, OBSERVE, OFF = "repair", "observe", "off"
-
-
-@frozen
-class RepairPolicies:
-    """What may be repaired, only watched, or not even that: `default`, and by name where it differs."""
-
-    default: str = REPAIR
-    resources: Mapping[str, str] = Factory(dict)
-    layers: Mapping[str, str] = Factory(dict)
-
-    def of_resource(self, name: str) -> str:
-        """The policy of one DRBD resource."""
-        return self.resources.get(name, self.default)
-
-    def of_layer(self, name: str) -> str:
-        """The policy of a layer, by its whole name ("mount opt") or its kind ("mount")."""
-        return self.layers.get(name, self.layers.get(name.partition(" ")[0], self.default))
-
-
-@frozen
-class PlannedRepair:
-    """A run to make. `machines`: those its first steps are for; `why` names the steps, for people. `hands_over`:
-    a node is shutting down. People want that, so the steps do not count as attempts at a repair."""
-
-    goal: Goal
-    machines: tuple[str, ...]
-    why: str
-    hands_over: bool = False
-
-
-@frozen
-class SupervisorDecision:
-    """`why`: what holds a repair back, "" where nothing does. `look`: nodes to be looked at first. `history`: what of
-    it still counts. `again`: to be asked again then, seconds since the epoch, though nothing has happened. `unclear`:
-    machines of which nobody can tell now: an alarm about one of them stays, though its cause is not seen."""
-
-    alarms: tuple[Alarm, ...] = ()
-    repair: PlannedRepair | None = None
-    why: str = ""
-    look: tuple[str, ...] = ()
-    history: RepairHistory = field(factory=RepairHistory)
-    again: float | None = None
-    unclear: frozenset[str] = frozenset()
+REPAIR_FAILED = ProblemKind("repair-failed", Severity.WARNING)
 
 
 def decide_alarms_and_repair(
@@ -107,322 +44,91 @@ def decide_alarms_and_repair(
     busy: str = "",
     failing: tuple[ServiceFault, ...] = (),
 ) -> SupervisorDecision:
-    """`goal`: everything up, as a human would ask for it. `busy`: who is at work under the lease, "" if nobody is.
-    `now`: seconds since the epoch. `failing`: services whose checks fail."""
-    kept, run = (
-        frozenset(node.name for node in facts.nodes if node.maintenance),
+    """The decision of `decide_repair`, with all alarms."""
+    decision = decide_repair(policies, goal, facts, ledger, history, now, busy, failing)
+    run, off = (
         RunState(goal, facts_with_failed_checks(goal, facts, failing), ledger),
+        resources_and_layers_by_policy(policies, goal, OFF),
     )
-    history = history.allow_retry_for_healthy(healthy_resources_and_layers(run)) if history.given_up else history
-    mine = _AutoRepairPlanner(policies, goal, facts, ledger, history, now, kept)
-    history = mine.plan_service_repairs(failing)
-    verdict = _decide_whether_to_repair_now(mine, mine.decide_allowed_steps(), history, now, busy)
-    if verdict.repair is not None and any(node.leaving for node in facts.nodes):
-        verdict = evolve(verdict, repair=evolve(verdict.repair, hands_over=True))
-    off = _resources_and_layers_by_policy(policies, goal, OFF)
-    kept |= {node.name for node in facts.nodes if node.leaving}  # if it does not come back, that is an alarm
+    health = Assessment(goal, run.facts, ledger, off)
     alarms = (
-        *_add_refusals_to_alarms(cluster_alarms(run, kept, off), mine.refused),
-        *mine.stopped,
-        *witness_alarms(goal, facts, kept),
-        *_service_check_alarms(run, failing, kept, off),
+        *_add_refusals_to_alarms(health.problems, decision.refused),
+        *decision.alarms,
+        *_service_check_alarms(run, failing, health.excused, off),
     )
     # else there is nothing left to try again
-    if history.failures and alarms and (verdict.repair is not None or verdict.why):
+    if history.failures and alarms and (decision.repair is not None or decision.why):
         alarms = (*alarms, _repair_failed_alarm(history))
-    return evolve(verdict, alarms=alarms, unclear=machines_with_unknown_health(run, kept, off))
-
-
-def _decide_whether_to_repair_now(
-    mine: _AutoRepairPlanner, decision: Decision, history: RepairHistory, now: float, busy: str
-) -> SupervisorDecision:
-    verdict = SupervisorDecision(history=history)
-    if isinstance(decision, FreshFactsNeeded) and not decision.urgent:
-        return evolve(verdict, look=decision.nodes, why=decision.why)
-    if not isinstance(decision, FreshFactsNeeded | ReadySteps):
-        return verdict
-    if busy:
-        return evolve(verdict, why="another `orchestrate` command is running")
-    if now < history.next_try_time:
-        return evolve(
-            verdict, why="the last repair failed; the next one starts after a pause", again=history.next_try_time
-        )
-    if isinstance(decision, FreshFactsNeeded):
-        return evolve(verdict, repair=PlannedRepair(mine.goal, decision.nodes, decision.why))
-    machines = tuple(dict.fromkeys(step_resource_or_layer(step) for step in decision.steps))
-    words = "; ".join(
-        f"{describe_step(step)} ({step.resource or step.layer}) on {step.node}" for step in decision.steps
-    )
-    return evolve(verdict, repair=PlannedRepair(mine.goal, machines, words))
+    return evolve(decision, alarms=alarms, unclear=machines_with_unknown_health(run, health.excused, off))
 
 
 def _service_check_alarms(
     run: RunState, failing: tuple[ServiceFault, ...], kept: frozenset[str], off: frozenset[str]
-) -> Iterator[Alarm]:
+) -> Iterator[Problem]:
     """What no layer of a node that answers shows: checks that cannot be asked, and a silent address of a node without
     SSH."""
     for one in failing:
         service, asker, server = one.route.service, one.route.asker, one.route.server
         if kept & {asker, server} or one.route.resource in off:
             continue
-        machine = f"address {service} on {server}"
+        machine = LayerOnNode(f"address {service}", server)
         if why_lost_node_serves_nobody(run.facts, server, service):
-            yield Alarm(
-                "layer-failed",
+            yield Problem(
+                LAYER_FAILED,
                 machine,
-                Severity.CRITICAL,
                 f"clients do not reach {service} on {server}",
                 one.words,
-                failed_check_advice(run.facts, machine) or Advice(command=STATUS),
+                failed_check_advice(run.facts, str(machine)) or STATUS_ADVICE,
+                severity=Severity.CRITICAL,
             )
         elif one.state is Layer.UNKNOWN:
-            yield Alarm(
-                "layer-unseen",
-                f"checks {service} on {asker}",
-                Severity.WARNING,
+            yield Problem(
+                LAYER_UNSEEN,
+                LayerOnNode(f"checks {service}", asker),
                 f"{asker} cannot check {service}",
                 one.words,
                 Advice(
-                    command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NODE, f"remove the cause on {asker}", asker)
+                    command=STATUS,
+                    first=ManualTask(
+                        ManualTaskKind.REPAIR_NODE,
+                        f"on {asker}, {way_on(one.words, 'install or repair the program of that check')}",
+                        asker,
+                    ),
                 ),
             )
 
 
-def _flapping_alarm(machine: str, evidence: str) -> Alarm:
-    cause = ManualTask(ManualTaskKind.REPAIR_NODE, "find out why, and remove the cause", machine.partition(" on ")[2])
-    return Alarm(
-        "flapping",
-        machine,
-        Severity.CRITICAL,
-        f"{machine} does not stay up, so it is not repaired any more",
-        evidence,
-        Advice("to allow repairs again", UP, first=cause),
-    )
-
-
-def _repair_failed_alarm(history: RepairHistory) -> Alarm:
+def _repair_failed_alarm(history: RepairHistory) -> Problem:
     said = history.failed[1]
     again = f"{history.failures} failed in a row; the next one starts after a pause"
-    return Alarm(
-        "repair-failed",
+    return Problem(
+        REPAIR_FAILED,
         "supervisor",
-        Severity.WARNING,
         "the last automatic repair failed",
         f"{said} ({again})",
-        "remove the cause that it names. To see all steps: orchestrate journal",
+        Advice(
+            "to see all steps",
+            orchestrate_command("journal"),
+            first=ManualTask(ManualTaskKind.REPAIR_NODE, way_on(said, "do what `orchestrate status` advises")),
+        ),
     )
 
 
-def _resources_and_layers_by_policy(policies: RepairPolicies, goal: Goal, *wanted: str) -> frozenset[str]:
-    """Machines with one of these policies, and what stands on them."""
-    found = {one.name for one in goal.resources if policies.of_resource(one.name) in wanted}
-    stack = goal.stack or NO_STACK
-    for placed in stack.layers:
-        if policies.of_layer(placed.name) in wanted or placed.resource in found:
-            found |= _layer_and_its_dependents(stack, placed.name, placed.nodes)
-    return frozenset(found)
-
-
-def _layer_and_its_dependents(stack: LayerStack, layer: str, nodes: tuple[str, ...]) -> set[str]:
-    """A layer on these nodes, and all that stands on it there."""
-    return {
-        f"{one.name} on {node}"
-        for one in (stack.layer_by_name(layer), *stack.layers_above(layer))
-        for node in nodes
-        if node in one.nodes
-    }
-
-
-def _add_refusals_to_alarms(alarms: tuple[Alarm, ...], refused: Mapping[str, Refused]) -> tuple[Alarm, ...]:
+def _add_refusals_to_alarms(alarms: tuple[Problem, ...], refused: Mapping[str, Refused]) -> Iterator[Problem]:
     """Add to each alarm why its machine is not repaired; raise an alarm of its own if there is none."""
-    found = []
     for alarm in alarms:
         no = refused.get(alarm.about)
         if no is None or no.kind is RefusalKind.UNREACHABLE:
-            found.append(alarm)
+            yield (alarm)
             continue
         why = "" if no.evidence in alarm.evidence else f"; not repaired: {no.what}: {no.evidence}"
-        found.append(evolve(alarm, evidence=f"{alarm.evidence}{why} (rule {no.rule})", remedy=no.advice))
+        yield (evolve(alarm, evidence=f"{alarm.evidence}{why} (rule {no.rule})", advice=no.advice))
     about = {alarm.about for alarm in alarms}
     for machine, no in refused.items():
         waits = no.rule == "layer-needs-lower" and bool(no.machine)  # what it waits for has an alarm of its own
         if machine not in about and no.kind is not RefusalKind.UNREACHABLE and no.rule != OTHER_MANAGER and not waits:
-            found.append(
-                Alarm(
-                    "refused",
-                    machine,
-                    Severity.WARNING,
-                    f"a repair is refused: {no.what}",
-                    f"{no.evidence} (rule {no.rule})",
-                    no.advice,
+            yield (
+                Problem(
+                    REFUSED, machine, f"a repair is refused: {no.what}", f"{no.evidence} (rule {no.rule})", no.advice
                 )
             )
-    return tuple(found)
-
-
-class _AutoRepairPlanner:
-    """The way up that nobody asked for. `goal`: with all left out that has to be; `refused`: why, by machine."""
-
-    def __init__(
-        self,
-        policies: RepairPolicies,
-        goal: Goal,
-        facts: ClusterFacts,
-        ledger: RunLedger,
-        history: RepairHistory,
-        now: float,
-        kept: frozenset[str],
-    ) -> None:
-        self._facts, self._ledger, self._history, self._now = facts, ledger, history, now
-        self._stack = goal.stack or NO_STACK
-        self.refused: dict[str, Refused] = {}
-        self.stopped: list[Alarm] = []
-        standing = kept - facts.nodes_known_off
-        leave = set(_resources_and_layers_by_policy(policies, goal, OBSERVE, OFF))
-        for wanted in goal.resources:
-            if standing & set(wanted.nodes):
-                leave.add(wanted.name)
-        for node in facts.nodes:
-            if node.name in standing or node.leaving or (not node.reachable and node.name not in facts.nodes_known_off):
-                leave |= {f"{placed.name} on {node.name}" for placed in self._stack.layers if node.name in placed.nodes}
-        consents = tuple(
-            one
-            for wanted in goal.resources
-            if wanted.name not in leave
-            for one in self._lossless_discard_consents(goal, wanted)
-        )
-        fences = self._stack.profile.fails_over and self._stack.fencing in ("agent", "witness")
-        self.goal = evolve(
-            goal,
-            unasked=True,
-            degraded=bool(facts.nodes_known_off) or fences,
-            fences=fences,
-            leave=frozenset(leave),
-            consents=consents,
-        )
-
-    def _lossless_discard_consents(self, goal: Goal, wanted: WantedResource) -> tuple[Consent, ...]:
-        """A split brain that no human has to decide: one side provably changed nothing, and nothing stands on it; or
-        one that a supervisor has begun to end."""
-        if wanted.node_pair_links or (
-            worst_pair(self._facts, wanted, RunLedger()).is_connected
-            and not any(node.recoveries for node in self._facts.nodes)
-        ):
-            return ()
-        known = resumable_recovery_record(goal, self._facts, wanted.name)
-        if known is not None:
-            return (known.consent,) if known.consent.by == NOTHING_CHANGED else ()
-        victim = find_victim_without_changes(worst_pair(self._facts, wanted, RunLedger()), goal, self._facts)
-        found = build_consent(goal, self._facts, wanted.name, victim, NOTHING_CHANGED) if victim is not None else None
-        return (found,) if found is not None else ()
-
-    def plan_service_repairs(self, failing: tuple[ServiceFault, ...]) -> RepairHistory:
-        """Wish for a restart or a move of each service that serves nobody. Returns the history with what was given
-        up."""
-        history, faults = self._history, {one.route.resource: one for one in failing}
-        for wanted in self.goal.resources if self._stack.profile.fails_over else ():
-            found = ServiceRepairPlanner(
-                RunState(self.goal, self._facts, self._ledger), wanted, history, self._now
-            ).choose_restart_or_move(faults.get(wanted.name))
-            if isinstance(found, RepairGivenUp):
-                history = history.with_step_given_up(found.key, found.machine)
-                self.stopped.append(_flapping_alarm(found.machine, f"{found.why}; earlier repairs have not helped"))
-            elif found != wanted:
-                self.goal = evolve(
-                    self.goal, resources=tuple(found if one is wanted else one for one in self.goal.resources)
-                )
-        return history
-
-    def decide_allowed_steps(self) -> Decision:
-        """What is to be done of what may be done."""
-        answers = [
-            self._decide_resource_alone(wanted) for wanted in self.goal.resources if wanted.name not in self.goal.leave
-        ]
-        # alone it is all there is
-        known = answers[0] if len(answers) == 1 and not self._stack.layers and not self.refused else None
-        while True:  # each round leaves a machine out or moves a service, and there are only so many of them
-            before = self.goal
-            decision, known = known or decide(self.goal, self._facts, self._ledger), None
-            if isinstance(decision, Refused):
-                if not self._exclude_refused_layer(decision):
-                    return decision
-            elif not isinstance(decision, ReadySteps) or not self._exclude_given_up_steps(decision):
-                return decision
-            elif self.goal == before:  # a step of the resource asks for what was left out
-                return self._without_given_up_steps(decision)
-
-    def _without_given_up_steps(self, found: ReadySteps) -> Decision:
-        steps = tuple(step for step in found.steps if not self._history.is_step_given_up(step.key, self._now))
-        return ReadySteps(steps) if steps else GoalReached()
-
-    def _decide_resource_alone(self, wanted: WantedResource) -> Decision:
-        """One resource that is refused must not hold back the others."""
-        others = {one.name for one in self.goal.resources if one is not wanted}
-        # no role moves while the layers stand still
-        staying = tuple(evolve(one, to="") if one.to else one for one in self.goal.resources)
-        decision = decide(
-            evolve(self.goal, resources=staying, leave=self.goal.leave | others, still=True), self._facts, self._ledger
-        )
-        if isinstance(decision, Refused):
-            self.refused[wanted.name] = decision
-            if decision.kind is RefusalKind.UNREACHABLE and self._stack.profile.fails_over:
-                self.goal = evolve(self.goal, leave=self.goal.leave | {wanted.name})  # the node that serves goes on
-            else:
-                self._exclude_with_dependents(wanted.name)
-        return decision
-
-    def _exclude_with_dependents(self, machine: str) -> None:
-        """It, and what is to be started on it."""
-        found = {machine}
-        for placed in self._stack.layers:
-            if placed.resource == machine:
-                found |= _layer_and_its_dependents(self._stack, placed.name, placed.nodes)
-            for node in placed.nodes:
-                if machine == f"{placed.name} on {node}":
-                    found |= _layer_and_its_dependents(self._stack, placed.name, (node,))
-        self.goal = evolve(self.goal, leave=self.goal.leave | found)
-
-    def _exclude_refused_layer(self, refused: Refused) -> bool:
-        """Leave out the layer that is refused. False where the refusal is about none: then nothing can be done."""
-        machine = refused.machine if refused.machine not in self.goal.leave else ""
-        self.refused[machine or "cluster"] = refused
-        if machine:
-            self._exclude_with_dependents(machine)
-        return bool(machine)
-
-    def _try_move_to_other_node(self, key: str, machine: str) -> bool:
-        """Have the other node serve what cannot be started here. False if it is no service, or failed there as well."""
-        layer, _, node = machine.partition(" on ")
-        placed = next((one for one in self._stack.layers if one.name == layer and one.spec.single), None)
-        wanted = None if placed is None else self.goal.resources.find(placed.resource)
-        if wanted is None or wanted.to or key != Step(Action.START_LAYER, node, "", layer).key:
-            return False
-        other = next(name for name in wanted.nodes if name != node)
-        kept = (
-            self._history.is_step_given_up(Step(Action.START_LAYER, other, "", layer).key, self._now)
-            or not self._facts.node(other).reachable
-        )
-        if kept or refuse_unfit_move_target(RunState(self.goal, self._facts, self._ledger), wanted, other) is not None:
-            return False
-        moved = evolve(wanted, nodes=(other, node), to=other)
-        self.goal = evolve(self.goal, resources=tuple(moved if one is wanted else one for one in self.goal.resources))
-        return True
-
-    def _exclude_given_up_steps(self, steps: ReadySteps) -> bool:
-        """Leave out what has been tried too often. False where nothing has."""
-        over = [
-            (key, machine)
-            for key, machine in repair_step_keys_and_targets(steps.steps)
-            if self._history.is_step_given_up(key, self._now)
-        ]
-        for key, machine in over:
-            if self._try_move_to_other_node(key, machine):
-                continue
-            self._exclude_with_dependents(machine)
-            if any(alarm.about == machine for alarm in self.stopped):
-                continue
-            times, window = self._history.recent_attempt_count(key, self._now), self._history.window
-            self.stopped.append(
-                _flapping_alarm(machine, f"the step {key} was sent {times} times within {window:.0f} s")
-            )
-        return bool(over)

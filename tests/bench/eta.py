@@ -29,10 +29,10 @@ class Told:
     half: anyio.Event = field(factory=anyio.Event)
     over: anyio.Event = field(factory=anyio.Event)
 
-    def tell(self, picture: ClusterSnapshot) -> None:
+    def tell(self, snapshot: ClusterSnapshot) -> None:
         """See Observer.run."""
         now = anyio.current_time()
-        progress = dict(picture.progress).get("r0")
+        progress = dict(snapshot.progress).get("r0")
         if progress is None:
             if self.etas and self.ended is None:
                 self.ended = now

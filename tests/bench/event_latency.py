@@ -68,14 +68,14 @@ class Lag:
     last: ClusterSnapshot | None = None
     _stamps: dict[str, str] = field(factory=dict)
 
-    def tell(self, picture: ClusterSnapshot) -> None:
+    def tell(self, snapshot: ClusterSnapshot) -> None:
         """A picture."""
         now = anyio.current_time()
-        for node, stamp in picture.stamps:
+        for node, stamp in snapshot.stamps:
             if self.last is not None and self._stamps.get(node) != stamp:
                 self.seconds.append(now - (datetime.fromisoformat(stamp).timestamp() - EPOCH))
             self._stamps[node] = stamp
-        self.last = picture
+        self.last = snapshot
 
 
 @frozen

@@ -32,11 +32,11 @@ from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal
 from orchestrator.supervisor.daemon import freeze_startup_objects
 from orchestrator.supervisor.listeners.create import create_listeners
-from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 from orchestrator.supervisor.observe.counter_names import GAPS
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
+from states.abilities.repair.plan import OBSERVE
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.supervisor_decision import OBSERVE
 from tests.bench.event_latency import EVENT_SECONDS, FLIP, SETTLED, Lag, brought_up
 from tests.bench.many_clusters import Crowd
 from tests.bench.progress import Progress, table
@@ -90,10 +90,10 @@ class Ear:
     tell: Callable[[ClusterSnapshot], None]
     gaps: int = 0
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        self.gaps = picture.counts[GAPS]
-        self.tell(picture)
+        self.gaps = snapshot.counts[GAPS]
+        self.tell(snapshot)
 
     async def run(self) -> None:
         """See Listener."""
@@ -117,7 +117,7 @@ async def bench(paths: list[Path], events: int) -> tuple[list[float], list[float
         async with anyio.create_task_group() as assembling:
             for remote, path in zip(remotes, paths, strict=True):
                 assembling.start_soon(assemble, remote, path)
-        board, log = PictureBoard(), stack.enter_context(BackgroundLogWriter(StringIO(), LogFormat.JSON)).log
+        board, log = SnapshotBoard(), stack.enter_context(BackgroundLogWriter(StringIO(), LogFormat.JSON)).log
         ears = [Ear(lag.tell), *(Ear(crowd.tell) for _ in remotes[1:])]
         for remote, path, ear in zip(remotes, paths, ears, strict=True):
             journal = stack.enter_context(Journal(path.parent / "supervised.jsonl", clock))

@@ -40,7 +40,9 @@ KILLED, POWER, BACK, CABLE = EVENTS = (
 FOR_PACEMAKER = f"""
 sed -i 's|{FENCE_PATH} --drbd|/usr/lib/drbd/stonith_admin-fence-peer.sh|' /etc/drbd.d/r0.res
 echo enable_fencing=1 >/etc/dlm/dlm.conf
+(cd /usr/lib/*-linux-gnu && ln -s libstonithd.so.56 libstonithd.so.26)
 """
+"""Debian 13's dlm_stonith asks for the library of Pacemaker 2, and without it the locks wait for ever."""
 LOCKS = cib.primitive("p_dlm", 'class="ocf" provider="pacemaker" type="controld"', {}, 30) + cib.primitive(
     "p_lvmlockd", f'{cib.HEARTBEAT}"lvmlockd"', {}, 30
 )
@@ -51,14 +53,18 @@ DATA = (
     + cib.primitive("p_fs", f'{cib.HEARTBEAT}"Filesystem"', MOUNTED, 20)
     + cib.primitive("p_smb", 'class="systemd" type="smbd"', {}, MONITOR_SECONDS)
 )
-RESOURCES = cib.drbd(2) + "".join(
-    cib.clone(name, f'<group id="g_{name}">{inside}</group>', {"interleave": "true"})
-    for name, inside in (("locks", LOCKS), ("data", DATA))
-)
 CONSTRAINTS = (
     cib.on_drbd("data") + '<rsc_colocation id="data-with-locks" rsc="data" with-rsc="locks" score="INFINITY"/>'
     '<rsc_order id="locks-then-data" first="locks" then="data"/>'
 )
+
+
+def on_both_nodes(data: str) -> str:
+    """Pacemaker's resources: two Primaries, the lock manager, and these above them."""
+    return cib.drbd(2) + "".join(
+        cib.clone(name, f'<group id="g_{name}">{inside}</group>', {"interleave": "true"})
+        for name, inside in (("locks", LOCKS), ("data", data))
+    )
 
 
 @frozen
@@ -123,7 +129,9 @@ def measure(lab: Lab, folder: Path, rounds: Rounds) -> None:
             )
             for name, node in config.node.items()
         }
-        pair.both(FOR_PACEMAKER + "systemctl enable pacemaker" + cib.started_with(switches, RESOURCES, CONSTRAINTS))
+        pair.both(
+            FOR_PACEMAKER + "systemctl enable pacemaker" + cib.started_with(switches, on_both_nodes(DATA), CONSTRAINTS)
+        )
         rounds.play(PACEMAKER, Watched(pair, "crm_resource --wait").happen)
 
 

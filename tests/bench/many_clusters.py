@@ -41,9 +41,9 @@ class Crowd:
     late: list[float] = field(factory=list)
     _news: anyio.Event = field(factory=anyio.Event)
 
-    def tell(self, picture: ClusterSnapshot) -> None:
+    def tell(self, snapshot: ClusterSnapshot) -> None:
         """A picture."""
-        self.followed[picture.cluster] = len(picture.followed)
+        self.followed[snapshot.cluster] = len(snapshot.followed)
         self._news.set()
 
     async def until(self, nodes: int) -> None:

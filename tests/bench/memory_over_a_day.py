@@ -41,17 +41,17 @@ class Day:
     """What came of it. `first`, `last`: KiB resident, after one hour and at the end; `cpu`: seconds of this process in
     between."""
 
-    pictures: int = 0
+    snapshots: int = 0
     first: int = 0
     last: int = 0
     cpu: float = 0.0
     lines: int = 0
     looks: int = 0
 
-    def tell(self, picture: ClusterSnapshot) -> None:
+    def tell(self, snapshot: ClusterSnapshot) -> None:
         """A picture; nobody keeps it."""
-        self.pictures += 1
-        self.lines, self.looks = picture.counts["lines"], picture.counts["looks"]
+        self.snapshots += 1
+        self.lines, self.looks = snapshot.counts["lines"], snapshot.counts["looks"]
 
     async def live(self, scene: Scene, hours: int, progress: Progress) -> None:
         """Bring it up, and watch."""
@@ -83,7 +83,7 @@ def main(hours: int) -> None:
             ("memory after an hour", f"{day.first / 1024:.1f} MiB", ""),
             ("memory at the end", f"{day.last / 1024:.1f} MiB", f"{(day.first + GROWTH) / 1024:.1f} MiB"),
             ("CPU, simulator included", f"{day.cpu:.0f} s", ""),
-            ("lines, looks, pictures", f"{day.lines}, {day.looks}, {day.pictures}", ""),
+            ("lines, looks, pictures", f"{day.lines}, {day.looks}, {day.snapshots}", ""),
         )
     )
     raise click.exceptions.Exit(int(day.last - day.first > GROWTH))

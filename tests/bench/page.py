@@ -22,7 +22,7 @@ from attrs import evolve
 from fixtures.web.browser import Browser
 from fixtures.web.scenes import config, fail, seen
 from fixtures.web.serving import Show, serving
-from orchestrator.supervisor.listeners.metrics import PublishedPicture
+from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web import site
 
 TURNS = 3
@@ -48,21 +48,21 @@ class Traced(Browser):
             super()._note(said)
 
 
-def called(shown: PublishedPicture, name: str) -> PublishedPicture:
+def called(shown: PublishedSnapshot, name: str) -> PublishedSnapshot:
     """The same condition of another cluster."""
-    return evolve(shown, picture=evolve(shown.picture, cluster=name))
+    return evolve(shown, snapshot=evolve(shown.snapshot, cluster=name))
 
 
-def change(show: Show, news: Iterator[PublishedPicture], changes: int, seconds: float) -> None:
+def change(show: Show, news: Iterator[PublishedSnapshot], changes: int, seconds: float) -> None:
     """Show the news, one after the other, at an even pace."""
     began = time.monotonic()
     for number in range(int(changes * seconds)):
         time.sleep(max(0.0, began + number / changes - time.monotonic()))  # the pace itself, not a wait for something
         one = next(news)
-        show(one.picture.cluster, one)
+        show(one.snapshot.cluster, one)
 
 
-def measure(files: Path, scenes: list[PublishedPicture], clusters: int, changes: int, seconds: float) -> float:
+def measure(files: Path, scenes: list[PublishedSnapshot], clusters: int, changes: int, seconds: float) -> float:
     """One turn. Tells both times, and returns the processor time, p99."""
     site.FILES = files
     site.static_file_names.cache_clear()
@@ -70,7 +70,7 @@ def measure(files: Path, scenes: list[PublishedPicture], clusters: int, changes:
     names = [f"customer-{number}" for number in range(clusters)]
     news = (called(chance.choice(scenes), chance.choice(names)) for _ in count())
     with (
-        serving({name: called(scenes[0], name) for name in names}, lambda: scenes[-1].picture.at) as (url, show),
+        serving({name: called(scenes[0], name) for name in names}, lambda: scenes[-1].snapshot.at) as (url, show),
         Traced() as browser,
     ):
         browser.open(url)

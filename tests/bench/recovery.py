@@ -20,7 +20,7 @@ from tests.bench.eta import eta_errors
 from tests.bench.progress import Progress, table
 from tests.bench.saving import share_of_dd
 from tests.lab.cluster import N2, Cluster
-from tests.lab.test_recover import LONG, split
+from tests.lab.recover_support import LONG, split
 
 
 def seconds(records: list[dict[str, Any]]) -> dict[str, float]:

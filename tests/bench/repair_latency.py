@@ -38,14 +38,14 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal, Record, read_records
 from orchestrator.supervisor.daemon import freeze_startup_objects
-from orchestrator.supervisor.listeners.protocols import PictureListener
+from orchestrator.supervisor.listeners.protocols import SnapshotListener
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import Supervisor
+from states.abilities.repair.limits import RepairHistory
 from states.model.goal import RunLedger
 from states.model.state_enums import Direction, Role
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.repair_limits import RepairHistory
 from tests.bench.event_latency import EPOCH, brought_up, staged_apart
 from tests.bench.progress import Progress, table
 
@@ -92,17 +92,17 @@ class Answers:
     _happened: float | None = None
     _before: frozenset[tuple[str, str]] = frozenset()
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        primaries = sum(side.role is Role.PRIMARY for node in picture.facts.nodes for _, side in node.sides)
-        repairing = picture.doing.startswith("repairing")
+        primaries = sum(side.role is Role.PRIMARY for node in snapshot.facts.nodes for _, side in node.sides)
+        repairing = snapshot.doing.startswith("repairing")
         fresh = [
             datetime.fromisoformat(stamp).timestamp()
-            for node, stamp in picture.stamps
+            for node, stamp in snapshot.stamps
             if (node, stamp) not in self._before
         ]
         if primaries == 2 and not repairing:
-            self._before, self._happened = frozenset(picture.stamps), None
+            self._before, self._happened = frozenset(snapshot.stamps), None
             if len(self.found) == self.events:
                 self.well.set()
         elif fresh and len(self.found) < self.events:
@@ -175,7 +175,7 @@ async def bench(path: Path, events: int) -> Measured:
 
 
 def supervising(
-    remote: NodeScriptRunner, journal: Journal, *listeners: PictureListener, turns: FairShareScheduler | None = None
+    remote: NodeScriptRunner, journal: Journal, *listeners: SnapshotListener, turns: FairShareScheduler | None = None
 ) -> Supervisor:
     """As `orchestrate supervise` has it. `turns`: those of all who supervise in this process."""
     config = remote.config

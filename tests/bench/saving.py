@@ -7,9 +7,9 @@ import time
 from functools import partial
 from pathlib import Path
 
-from orchestrator.recovery.extents import Extents
-from orchestrator.recovery.manifest import ChangedBlocks
-from orchestrator.recovery.save_blocks import read_victim_extents, save_victim_blocks
+from orchestrator.abilities.recovery.extents import Extents
+from orchestrator.abilities.recovery.manifest import ChangedBlocks
+from orchestrator.abilities.recovery.save_blocks import read_victim_extents, save_victim_blocks
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.watch.resync_progress import ResyncProgress
 from tests.lab.cluster import DISK, N2, Cluster

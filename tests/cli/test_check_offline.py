@@ -72,4 +72,4 @@ def test_mistakes_follow_what_was_understood(tmp_path: Path) -> None:
         ("problem", f"{path}: line {line}"),
         ("note", f"{path}: line {line + 1}"),
     ]
-    assert set(found[0]) == {"weight", "where", "what", "evidence", "remedy", "advice"}
+    assert set(found[0]) == {"code", "weight", "where", "what", "evidence", "remedy", "advice"}

@@ -18,23 +18,8 @@ import pytest
 
 from orchestrator.cli import COMMANDS, TEST_NODE_COMMANDS, cli, main
 from orchestrator.render.progress_screen import ProgressScreen
+from tests.cli.cli_support import UNREACHABLE, typed
 
-UNREACHABLE = """
-[cluster]
-name = "nas"
-journal = "journal.jsonl"
-[node.nas1]
-address = "127.0.0.1"
-port = 1
-replication_address = "198.51.100.11"
-[node.nas2]
-address = "127.0.0.2"
-port = 1
-replication_address = "198.51.100.12"
-[resource.r0]
-disk = "/dev/vg0/r0"
-primaries = 1
-"""
 Capture = pytest.CaptureFixture[str]
 FILE_SYSTEM = '[filesystem.data]\nresource = "r0"\nvg = "vg"\nlv = "lv"\nsize = "900M"\nmount = "/srv/data"\n'
 FENCING = '[node.nas1.fence]\nmethod = "manual"\n[node.nas2.fence]\nmethod = "manual"\n'
@@ -43,14 +28,6 @@ FENCING = '[node.nas1.fence]\nmethod = "manual"\n[node.nas2.fence]\nmethod = "ma
 @pytest.fixture(autouse=True)
 def no_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO())
-
-
-def typed(config: Path, *words: str) -> int:
-    """The exit code of one command."""
-    with pytest.raises(SystemExit) as end:
-        main(["-c", str(config), *words])
-    assert isinstance(end.value.code, int)
-    return end.value.code
 
 
 @pytest.fixture

@@ -13,10 +13,11 @@ from rich.console import Console
 from orchestrator.config import Config
 from orchestrator.render import make_console
 from orchestrator.render.dashboard import format_duration, format_utc_time, render_dashboard
+from states.health.problem_kinds import SPLIT_BRAIN
 from states.machines.resource import classify_pair, worst_pair
-from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import (
     ConnectionState,
     Direction,
@@ -53,21 +54,21 @@ def config(tmp_path_factory: pytest.TempPathFactory) -> Config:
 def seen(config: Config, facts: ClusterFacts | None = None, **more: Any) -> ClusterSnapshot:
     """A picture as an observer makes it."""
     goal = config.build_goal(Direction.UP)
-    picture = evolve(ClusterSnapshot(config.cluster.name, NOW, goal, facts or facts_of(config)), **more)
+    snapshot = evolve(ClusterSnapshot(config.cluster.name, NOW, goal, facts or facts_of(config)), **more)
     machines = [
-        StateMachineStatus(one.name, classify_pair(worst_pair(picture.facts, one, RunLedger())), NOW - 240)
+        StateMachineStatus(one.name, classify_pair(worst_pair(snapshot.facts, one, RunLedger())), NOW - 240)
         for one in goal.resources
     ]
-    machines += [StateMachineStatus(node.name, node.state, NOW - 7200) for node in picture.facts.nodes]
-    machines.append(StateMachineStatus(f"samba on {ONE}", picture.facts.node(ONE).layer("samba").state, NOW - 9000))
-    return evolve(picture, machines=tuple(machines), followed=frozenset(config.node_names))
+    machines += [StateMachineStatus(node.name, node.state, NOW - 7200) for node in snapshot.facts.nodes]
+    machines.append(StateMachineStatus(f"samba on {ONE}", snapshot.facts.node(ONE).layer("samba").state, NOW - 9000))
+    return evolve(snapshot, machines=tuple(machines), followed=frozenset(config.node_names))
 
 
-def drawn(picture: ClusterSnapshot, height: int | None = 24, width: int = 80) -> list[str]:
+def drawn(snapshot: ClusterSnapshot, height: int | None = 24, width: int = 80) -> list[str]:
     out = Console(
         file=io.StringIO(), width=width, height=height or 100, force_terminal=False, highlight=False, markup=False
     )
-    out.print(render_dashboard(picture, NOW, out, height))
+    out.print(render_dashboard(snapshot, NOW, out, height))
     assert isinstance(out.file, io.StringIO)
     return [line.rstrip() for line in out.file.getvalue().splitlines()]
 
@@ -94,28 +95,21 @@ def test_nobody_knows_since_when_it_is_what_it_was_at_first(config: Config) -> N
 
 
 def test_the_moves_get_what_is_left(config: Config) -> None:
-    picture = seen(config, moves=MOVES)
-    fixed = len(drawn(evolve(picture, moves=())))
+    snapshot = seen(config, moves=MOVES)
+    fixed = len(drawn(evolve(snapshot, moves=())))
     for height in (fixed, fixed + 1, fixed + 2, fixed + 5, 60):
-        lines = drawn(picture, height)
+        lines = drawn(snapshot, height)
         assert len(lines) <= max(height, fixed)
         assert sum("samba on" in line for line in lines) == min(max(0, height - fixed - 1), len(MOVES))
-    assert sum("samba on" in line for line in drawn(picture, None)) == len(MOVES)
+    assert sum("samba on" in line for line in drawn(snapshot, None)) == len(MOVES)
 
 
 def test_what_is_wrong_has_room_on_any_screen(config: Config) -> None:
-    alarm = Alarm(
-        "split-brain",
-        "r0",
-        Severity.CRITICAL,
-        "r0: both sides have written",
-        "each has blocks the other has not",
-        "type this",
-    )
-    picture = seen(config, alarms=(alarm,), moves=MOVES)
-    whole = drawn(picture, None, 120)
+    alarm = Problem(SPLIT_BRAIN, "r0", "r0: both sides have written", "each has blocks the other has not", "type this")
+    snapshot = seen(config, alarms=(alarm,), moves=MOVES)
+    whole = drawn(snapshot, None, 120)
     for height in (6, 8):
-        lines = drawn(picture, height, 120)
+        lines = drawn(snapshot, height, 120)
         assert len(lines) == height
         assert lines[: height - 1] == whole[: height - 1]
         assert any("both sides have written" in line for line in lines)
@@ -130,15 +124,11 @@ def test_what_is_wrong_is_said_with_what_to_type(config: Config) -> None:
     assert "StandAlone" in text
     assert "samba=Failed" in text
     assert "type next: " in text
-    alarm = Alarm(
-        "split-brain",
-        "r0",
-        Severity.CRITICAL,
-        "r0: both sides have written",
-        "each has blocks the other has not",
-        "type this",
+    alarm = Problem(SPLIT_BRAIN, "r0", "r0: both sides have written", "each has blocks the other has not", "type this")
+    told = drawn(
+        seen(config, split, alarms=(Problem(ProblemKind("load", Severity.NOTICE), ONE, f"{ONE} is busy"), alarm)),
+        width=120,
     )
-    told = drawn(seen(config, split, alarms=(Alarm("load", ONE, Severity.NOTICE, f"{ONE} is busy"), alarm)), width=120)
     assert told.index("critical: r0: both sides have written: each has blocks the other has not") < told.index(
         f"notice: {ONE} is busy"
     )
@@ -158,8 +148,8 @@ def test_a_node_that_cannot_be_seen_shows_nothing_it_was(config: Config) -> None
 
 def test_who_is_at_work_and_who_is_left_alone(config: Config) -> None:
     marked = seen(config, doing="repairing samba", marks=((ONE, "new fans"),), leases=((OTHER, "m:1:2"),))
-    picture = evolve(marked, followed=frozenset({ONE}))
-    lines = drawn(picture)
+    snapshot = evolve(marked, followed=frozenset({ONE}))
+    lines = drawn(snapshot)
     assert lines[0].endswith("UTC  repairing samba")
     assert f"{ONE}  Reachable 2 h  maintenance: new fans" in lines
     assert any(line.startswith(f"{OTHER}  Reachable 2 h  a run is at work  events do not") for line in lines)
@@ -176,7 +166,7 @@ def test_a_resync_has_a_bar(config: Config) -> None:
     )
     progress = ResyncProgress().with_sample(0.0, 204800).with_sample(10.0, 102400)
     lines = drawn(seen(config, target, progress=(("r0", progress),)))
-    assert any("━━━" in line and "50 %, 100.0 MiB left, 10 MiB/s, ETA 10 s" in line for line in lines)
+    assert any("━━━" in line and "50 %, 100.0 MiB left, 10.0 MiB/s, ETA 10 s" in line for line in lines)
     assert any("Inconsistent" in line and "SyncTarget" in line for line in lines)
 
 
@@ -192,8 +182,8 @@ def test_nothing_is_wider_than_the_screen(tmp_path: Path, text: str, width: int)
 
 
 def test_before_anything_was_seen_it_says_so(config: Config) -> None:
-    picture = evolve(seen(config, away(away(facts_of(config)), ONE)), machines=())
-    lines = drawn(picture, None, 200)
+    snapshot = evolve(seen(config, away(away(facts_of(config)), ONE)), machines=())
+    lines = drawn(snapshot, None, 200)
     assert lines[lines.index("r0  not seen yet") + 1] == f"  {ONE}  Unknown  Unknown  Unknown"
 
 

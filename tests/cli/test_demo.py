@@ -39,7 +39,7 @@ def start(folder: Path, *words: str, path: str | None = None) -> subprocess.Pope
 def stagers(folder: Path) -> list[int]:
     """Processes that simulate nodes for a demo in this folder."""
     found = []
-    for line in Path("/proc").glob("[0-9]*/cmdline"):
+    for line in (process / "cmdline" for process in Path("/proc").glob("[0-9]*")):
         try:
             words = line.read_bytes().split(b"\0")
         except OSError:
@@ -100,7 +100,7 @@ def test_a_service_is_shown_and_moved(tmp_path: Path) -> None:
         stdout, said = demo.communicate(timeout=100)
     assert demo.returncode == 0, said
     assert "files runs on linux-nas01." in stdout
-    assert "files runs on linux-nas02. Clients waited for" in stdout
+    assert "files runs on linux-nas02. The address was away for" in stdout
 
 
 def test_ctrl_c_ends_the_demo_and_its_nodes(tmp_path: Path) -> None:

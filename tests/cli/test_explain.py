@@ -19,14 +19,20 @@ from click.testing import CliRunner
 from fixtures.situations import Situation, situations
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.cli.explain import render_excerpts
-from orchestrator.documentation_search import ManualExcerpt, page_titles, read_manual_pages, search_manual
+from orchestrator.documentation_search import (
+    WORDS_OF_NEWCOMERS,
+    ManualExcerpt,
+    page_titles,
+    read_manual_pages,
+    search_manual,
+)
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.errors import ConfigError
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis.causes import Cause
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Recovery, ReplicationState, Resource, Role
 from states.rules.invariants import RULES
-from tests.supervisor.test_monitoring_docs import names_of_alarms
+from tests.supervisor.monitoring_docs_support import names_of_alarms
 
 HERE = Path(__file__).parents[2]
 POINTS = sorted(
@@ -330,3 +336,8 @@ def test_without_a_topic_the_pages_are_listed() -> None:
     assert result.return_value == 0
     assert result.output.count("\n") == len(page_titles(read_manual_pages())) == len(read_manual_pages())
     assert "explain" in COMMANDS
+
+
+@pytest.mark.parametrize(("page", "words"), WORDS_OF_NEWCOMERS.items())
+def test_the_word_of_a_newcomer_opens_its_page(page, words):
+    assert {search_manual(word.upper(), read_manual_pages())[0].page for word in words} == {page}

@@ -15,17 +15,17 @@ import pytest
 from attrs import define, field
 from click.testing import CliRunner
 
+from orchestrator.abilities.history.file import FULL_BYTES, append_history
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, append_history_on_node, read_history_on_node
 from orchestrator.cli import common
 from orchestrator.cli.history import history
 from orchestrator.cli.journal import journal
 from orchestrator.cli.moments import parse_moment
 from orchestrator.run import journal_places
-from orchestrator.run.history_file import FULL_BYTES, append_history
-from orchestrator.run.history_on_nodes import NodeHistoryError, append_history_on_node, read_history_on_node
 from orchestrator.run.journal import Journal
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
-from states.watch.history_records import Deed, DeedKind
-from tests.states.test_incidents import ALONE, LOST, MOVED, STOPPED, WELL, watch
+from states.abilities.history.records import Deed, DeedKind
+from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
 from tests.support.stack_cluster import ONE, OTHER, loaded
 
 NOW = 1_800_000_000.0  # 2027-01-15 08:00 UTC

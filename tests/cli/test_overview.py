@@ -15,7 +15,7 @@ from attrs import evolve
 from orchestrator.cli import impatient_look
 from orchestrator.cli import overview as overview_module
 from orchestrator.config import load
-from tests.cli.test_cli import UNREACHABLE
+from tests.cli.cli_support import UNREACHABLE
 from tests.support.folder_of_pairs import SERVER, STANDBY, exit_code_of, folder_of_pairs, running
 
 WORST_FIRST = [
@@ -116,7 +116,7 @@ def test_a_bug_in_one_cluster_hides_no_other(folder, typed, monkeypatch, tmp_pat
     )
     code, text = typed(folder, "status")
     (crash,) = tmp_path.glob("orchestrate-crash-*")
-    assert f"simulated-2  -        a bug: ZeroDivisionError. Please report it with {crash}" in text
+    assert f"simulated-2  -        -          a bug: ZeroDivisionError. Please report it with {crash}" in text
     assert (code, "1 critical, 2 unknown, 1 ok" in text) == (1, True)
     assert typed(folder / "pair-2.toml", "status", "--plugin")[0] == 3
 

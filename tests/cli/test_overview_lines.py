@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import io
+import json
 from pathlib import Path
 
 import pytest
-from attrs import evolve
+from attrs import asdict, evolve
 
 from fixtures.situations import HERE, load
 from orchestrator.cli.overview import row_from_facts
@@ -14,7 +15,13 @@ from orchestrator.render import print_cluster_state
 from orchestrator.render.first_answers import first_answer_lines
 from orchestrator.render.overview import ClusterRow, overview_screen, worst_first
 from orchestrator.render.plugin_line import cluster_plugin_line, folder_plugin_line
-from states.advice.serving_summary import ServingState
+from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.abilities.symptoms.problems import WRITES_WAIT
+from states.abilities.verify.record import VerifyRecord
+from states.abilities.verify.rules import VerifyResult
+from states.health.serving_summary import ServingState
+from states.model.problem import Problem
+from states.model.running_config import RecordsOnNode
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 from tests.support.stack_cluster import FENCED, ONE, OTHER, away, facts_of, loaded, with_side
 
@@ -97,3 +104,21 @@ def test_a_proxy_command_is_shown_only_on_demand(tmp_path, why):
     facts = facts.with_node(evolve(facts.node(OTHER), why=f"unreachable: {OTHER}: {reason}"))
     print_cluster_state(config, facts, out, why=why)
     assert f"{OTHER} cannot be reached: {reason if why else 'the proxy says: nc: timed out'}\n" in out.getvalue()
+
+
+@pytest.mark.parametrize(("blocks", "level"), [(0, "OK"), (3, "CRITICAL")])
+def test_the_last_drill_and_verify_are_shown_and_blocks_that_differ_are_not_ok(tmp_path, blocks, level):
+    config = loaded(tmp_path)
+    verified = json.dumps(asdict(VerifyRecord(last=VerifyResult("r0", 1.7e9, ONE, blocks))))
+    records = RecordsOnNode(drill=DrillRecord(10**9, DrillResult.PASSED, ONE, OTHER), verifies=(("r0", verified),))
+    facts = facts_of(config).with_node(evolve(facts_of(config).node(ONE), records=records))
+    found = row_from_facts(config, facts)
+    shown = dict(zip(*(line.plain.split() for line in overview_screen([found], [], 9)[:2]), strict=False))
+    assert (shown["state"], shown["drill"][:7], shown["verify"][:7]) == (level, "2001-09", "2023-11")
+    assert all(f" {label}=" in cluster_plugin_line(found, facts, 1.0) for label in ("drill_age", "verify_age"))
+
+
+def test_writes_that_wait_are_critical_although_drbd_looks_healthy(tmp_path):
+    config = loaded(tmp_path)
+    found = row_from_facts(config, facts_of(config), symptoms=[Problem(WRITES_WAIT, "r0", "clients wait")])
+    assert (found.health.level, found.summary) == (HealthLevel.CRITICAL, "clients wait")

@@ -8,7 +8,7 @@ from pathlib import Path
 from click.testing import CliRunner, Result
 
 from orchestrator.cli import cli
-from tests.recovery.test_archive import ONE, made, split
+from tests.recovery.archive_support import ONE, made, split
 
 
 def run(*words: str) -> Result:

@@ -11,19 +11,19 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import NAMES, WANTED, pair
+from orchestrator.abilities.recovery.archive import SaveFailedError
+from orchestrator.abilities.recovery.extents import Extents
+from orchestrator.abilities.verify.look import VerifyLogResult, kib_left_to_verify, parse_verify_result
+from orchestrator.abilities.verify.run import VerifyOutcome
 from orchestrator.cli.verify import format_verify_result, verify, verify_result_to_json
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.drbd.online_verify import VerifyLogResult, kib_left_to_verify, parse_verify_result
-from orchestrator.recovery.archive import SaveFailedError
-from orchestrator.recovery.extents import Extents
 from orchestrator.run.journal import Journal
-from orchestrator.run.online_verify import VerifyOutcome
+from states.abilities.verify.rules import why_repair_cannot_run
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import Goal, RunLedger
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
-from states.rules.online_verify import why_repair_cannot_run
 
 GOOD, BAD = NAMES
 

@@ -10,28 +10,19 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import load
-from orchestrator.config.drbd_value_limits import AFTER_SPLIT, NUMBERS, RESYNC_NUMBERS, SIZES, drbd_size_in_bytes
+from orchestrator.config.drbd_value_limits import (
+    AFTER_SPLIT,
+    BUFFER_SIZES,
+    NUMBERS,
+    RESYNC_NUMBERS,
+    SIZES,
+    drbd_size_in_bytes,
+)
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
 from states.model.facts import DrbdGeneration
+from tests.config.config_support import GOOD, written
 from tests.support.captures import CAPTURES
-
-GOOD = """
-[cluster]
-name = "c"
-[node.a]
-address = "10.0.0.1"
-[node.b]
-address = "10.0.0.2"
-[resource.r0]
-disk = "/dev/sdb"
-"""
-
-
-def written(folder: Path, text: str) -> Path:
-    path = folder / "cluster.toml"
-    path.write_text(text)
-    return path
 
 
 def test_defaults_are_the_safe_ones(tmp_path: Path) -> None:
@@ -287,12 +278,13 @@ def limits_of(tools: str) -> dict[str, tuple[int, int, str]]:
 
 @pytest.mark.parametrize("tools", ["8.4", "9"])
 def test_the_limits_are_within_those_of_the_tools(tools: str) -> None:
-    theirs, bytes_of = limits_of(tools), {"k": 1024, "s": 512}
-    for key, (_, one, least, most) in SIZES.items():
+    theirs, bytes_of = limits_of(tools), {"k": 1024, "s": 512, "1": 1}
+    for key, (_, one, least, most) in (SIZES | BUFFER_SIZES).items():
         low, high, unit = theirs["resync-rate" if key == "rate" else key.replace("_", "-")]
         assert one == bytes_of[unit], key
         assert low * one <= drbd_size_in_bytes(least, one) <= drbd_size_in_bytes(most, one) <= high * one, key
-    for key, (least, most) in {**RESYNC_NUMBERS, "ping_timeout": NUMBERS["ping_timeout"]}.items():
+    options = {key: NUMBERS[key] for key in ("ping_timeout", "al_extents", "max_epoch_size")}
+    for key, (least, most) in (RESYNC_NUMBERS | options).items():
         low, high, _ = theirs[key.replace("_", "-")]
         assert low <= least <= most <= high, key
 

@@ -14,7 +14,7 @@ import pytest
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.schema import cluster_schema
 from orchestrator.errors import ConfigError
-from tests.config.test_config import GOOD
+from tests.config.config_support import GOOD
 
 ROOT = Path(__file__).parents[2]
 

@@ -145,7 +145,7 @@ def test_a_supervisor_notices_that_the_shared_file_has_changed(tmp_path, monkeyp
     seen = []
 
     async def between_two_looks(_):
-        seen.append([alarm.name for alarm in watcher.alarms])
+        seen.append([alarm.code for alarm in watcher.alarms])
         if len(seen) == 2:
             (tmp_path / "shared.toml").write_text(SHARED.replace("60", "600"))
         if len(seen) == 3:

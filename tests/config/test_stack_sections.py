@@ -64,10 +64,10 @@ ONE_ONLY = FENCED.split(f"[node.{OTHER}.fence]")[0]
 )
 def test_fencing_is_as_good_as_its_weakest_node(tmp_path: Path, text: str, fencing: str) -> None:
     config = loaded(tmp_path, text)
-    assert config.fencing_mode == fencing
+    assert config.arbiter.name == fencing
     stack = config.build_layer_stack()
     assert stack is not None
-    assert stack.fencing == fencing
+    assert stack.arbiter.name == fencing
     assert (config.wanted_resource_state("r0").fencing == "resource-and-stonith") == (fencing != "none")
 
 
@@ -95,7 +95,7 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     ('mount = "/opt"', 'mount = "opt"', "filesystem.opt.mount: an absolute path was expected, found 'opt'"),
     ('mount = "/opt"', 'mount = "/"', "filesystem.opt.mount: an absolute path was expected"),
     ('mount = "/opt"', 'mount = "/srv/../etc"', "filesystem.opt.mount: an absolute path was expected"),
-    ('mount = "/opt"', 'mount = "/srv/a b"', "filesystem.opt.mount: an absolute path was expected"),
+    ('mount = "/opt"', 'mount = "/srv/a b"', "filesystem.opt.mount: it cannot have ' ' (space)"),
     ('vg = "vg0"', 'vg = "a/b"', "filesystem.opt.vg: 'a/b' is no name for LVM"),
     ('vg = "vg0"', 'lv = "-x"', "filesystem.opt.lv: '-x' is no name for LVM"),
     ("[filesystem.opt]", "[filesystem.snapshots]", "filesystem.snapshots.lv: LVM reserves names like 'snapshots'"),

@@ -15,7 +15,7 @@ from states.model.goal import Goal, Step
 from states.model.resource_on_node import join_volumes
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
-from tests.config.test_config import GOOD, written
+from tests.config.config_support import GOOD, written
 
 SECOND = """
 meta_disk = "/dev/sdd[0]"

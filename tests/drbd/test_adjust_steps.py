@@ -7,31 +7,32 @@ from pathlib import Path
 import pytest
 
 from fixtures.situations import situations
+from orchestrator.abilities.growth.device_growth import device_growth_from_log
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
-from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_service_record, parse_node_records
 from orchestrator.node.steps import step_argv
 from orchestrator.text.output_sections import OutputSections
 from states import handshake
-from states.advice.drift_findings import config_drift_findings
-from states.advice.finding import FindingSeverity
-from states.advice.quorum_messages import quorum_warnings
-from states.advice.serving_summary import ServingState, summarize_serving
+from states.abilities.drift.problems import drift_problems, why_takeover_is_disabled
+from states.abilities.drift.steps import NOTE_GUARDS
+from states.arbiters.quorum.messages import quorum_warnings
+from states.health.cluster_findings import collect_findings
+from states.health.serving_summary import ServingState, summarize_serving
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import parse_handshake_settings
 from states.model.facts import DrbdGeneration
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Refused, RunLedger
+from states.model.problem import Severity
 from states.model.running_config import RecordsOnNode, ServicePart, ServiceRecord
 from states.model.state_enums import Direction, DiskState, Resource, Role
 from states.model.step_kinds import Action
-from states.planning.drift_remarks import why_takeover_is_disabled
 from states.planning.plan import build_plan
-from tests.states.test_tie_breaker import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
+from tests.states.tie_breaker_support import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
 
 __all__ = ["config"]
 CASES = {one.name: one for one in situations()}
@@ -94,13 +95,13 @@ def test_a_quorum_that_is_off_withdraws_the_promise_and_is_noted_on_the_other_no
     goal, facts = config.build_goal(Direction.UP), seen(config, "02-healthy")
     assert not why_takeover_is_disabled(goal, facts)
     facts = shown(facts, ONE, NINE.replace("majority", "off"))
-    facts = facts.with_node(evolve(facts.node(OTHER), kept=RecordsOnNode()))
+    facts = facts.with_node(evolve(facts.node(OTHER), records=RecordsOnNode()))
     assert (
         why_takeover_is_disabled(goal, facts)
         == f"Nothing is taken over while r0 on {ONE} runs with quorum off in place of majority."
     )
-    assert [one.weight for one in config_drift_findings(goal, facts)] == [FindingSeverity.DANGER]
-    assert steps(says(config, facts)) == [(Action.NOTE_GUARDS, OTHER)]
+    assert [one.severity for one in drift_problems(goal, facts)] == [Severity.CRITICAL]
+    assert steps(says(config, facts)) == [(NOTE_GUARDS, OTHER)]
 
 
 def test_the_note_holds_back_a_take_over_by_quorum(config):
@@ -109,7 +110,9 @@ def test_the_note_holds_back_a_take_over_by_quorum(config):
     said = says(
         config,
         facts.with_node(
-            evolve(facts.node(OTHER), kept=RecordsOnNode(unguarded=(("r0", ONE, "quorum off in place of majority"),)))
+            evolve(
+                facts.node(OTHER), records=RecordsOnNode(unguarded=(("r0", ONE, "quorum off in place of majority"),))
+            )
         ),
     )
     assert (said.rule, said.advice.command) == ("guards-in-force", ("orchestrate", "fence-ack", ONE))
@@ -134,9 +137,9 @@ def test_a_primary_on_the_tie_breaker_is_seen_and_nobody_is_promoted(config):
     )
     assert (summarize_serving(goal, facts).answer, summarize_serving(goal, facts).nodes) == (ServingState.YES, (THIRD,))
     for version, notes in (("9.2.18", 1), ("9.2.19", 0), ("9.3.2", 1), ("9.3.3", 0), ("9.1.23", 1), ("9.4.0", 0)):
-        assert (
-            len(list(config_drift_findings(goal, facts.with_node(evolve(facts.node(THIRD), version=version))))) == notes
-        )
+        assert [
+            one.code for one in collect_findings(goal, facts.with_node(evolve(facts.node(THIRD), version=version)))
+        ].count("diskless-primary") == notes
 
 
 def test_a_tie_breaker_with_drbd_8_has_a_definition_to_refuse(config):
@@ -198,14 +201,15 @@ def marked(log, kib):
     return facts
 
 
-def test_the_new_part_of_enlarged_disks_is_copied_before_a_side_is_promoted():
+def test_the_copy_of_the_new_part_of_enlarged_disks_begins_before_a_side_is_promoted():
     found = build_plan(CASES["one-primary-from-secondary"].goal, marked(GROWN, 122876))
     assert found.refused is None
-    assert [item.key.split(":")[0] for item in found.items][:4] == [
+    assert [item.key.split(":")[0] for item in found.items][:5] == [
         "copy-new-part",
         "connect",
         "peer_found_behind",
-        "synced",
+        "promote",
+        "synced_serving",
     ]
 
 
@@ -241,7 +245,8 @@ def test_the_service_of_a_resource_that_was_taken_out_is_stopped_and_its_drbd_is
     goal, facts = config.build_goal(Direction.UP), seen(config, "02-healthy")
     facts = facts.with_node(
         evolve(
-            facts.node(ONE), kept=RecordsOnNode((ServiceRecord("r9", "nas", "old", 9, parts, (), parts, device=True),))
+            facts.node(ONE),
+            records=RecordsOnNode((ServiceRecord("r9", "nas", "old", 9, parts, (), parts, device=True),)),
         )
     )
     found = build_plan(goal, facts)

@@ -141,7 +141,7 @@ def test_a_disk_that_was_mounted_in_several_places_is_noted(
     mark.write_text(f"{before}\n")
     held = "".join(f"holder mount:{one}\\n" for one in mounts)
     done = sh(
-        f"{STEPS}\nSTATE={tmp_path}; sync() {{ :; }}; look_disk() {{ printf 'disk /dev/vdb\\n{held}'; }}; note_use r0 "
+        f"{STEPS}\nTOUCHED_DIR={mark.parent}; sync() {{ :; }}; look_disk() {{ printf 'disk /dev/vdb\\n{held}'; }}; note_use r0 "
         "0 /dev/vdb"
     )
     assert (done.returncode, mark.read_text()) == (0, f"{after}\n")

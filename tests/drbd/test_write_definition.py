@@ -11,27 +11,11 @@ import pytest
 
 from orchestrator.drbd.definitions.definition_problems import unreadable_config_obstacle
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
-from orchestrator.node import look, steps
+from orchestrator.node import look
 from orchestrator.text.output_sections import OutputSections
+from tests.drbd.write_definition_support import define
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "captures" / "dump"
-DRBDADM = """#!/bin/sh
-echo "$*" >>$0.calls
-case $* in *"{bad}"*) echo "r0.res:3: Parse error"; exit 10 ;; esac >&2
-"""
-
-
-def define(folder: Path, bad: str, *words: str) -> subprocess.CompletedProcess[str]:
-    """One `define` on a machine whose /etc/drbd.d is `folder`, and whose drbdadm refuses what has `bad` in its
-    words."""
-    tool = folder / "drbdadm"
-    tool.write_text(DRBDADM.replace("{bad}", bad))
-    tool.chmod(0o755)
-    script = f'{look.SCRIPT}\n{steps.SCRIPT}\nold=no adm={tool}\ndefine "$@"'.replace(
-        "/etc/drbd.d", str(folder / "drbd.d")
-    )
-    call = ["sh", "-c", script, "sh", f"{folder}/drbd.d/{words[0]}.res", *words]
-    return subprocess.run(call, capture_output=True, text=True, timeout=20, check=False)
 
 
 @pytest.mark.parametrize("domain", ["", ".example.com"])

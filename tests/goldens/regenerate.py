@@ -1,5 +1,5 @@
-"""`python -m tests.goldens.regenerate`: write every situation's plan, the facts after it, its diagnosis, and what the
-page shows of it.
+"""`python -m tests.goldens.regenerate`: write every situation's plan, the facts after it, its diagnosis, its outputs,
+and what the page shows of it.
 
 Read the diff before you commit.
 """
@@ -7,15 +7,17 @@ Read the diff before you commit.
 from __future__ import annotations
 
 from fixtures.situations import HERE, situations
+from fixtures.situations.outputs import outputs_text
 from fixtures.situations.write import diagnoses_text, facts_text, plan_text
 from states.planning.plan import build_plan
-from tests.web import test_document
+from tests.web import document_support
 
 
 def main() -> None:
     """Write plan.txt and after.toml of every case."""
-    test_document.write()
+    document_support.write()
     (HERE / "diagnoses.txt").write_text(diagnoses_text(situations()))
+    (HERE / "outputs.txt").write_text(outputs_text(situations()))
     for situation in situations():
         planned = build_plan(situation.goal, situation.facts, situation.ledger)
         (HERE / situation.name / "plan.txt").write_text(plan_text(situation, planned))

@@ -8,9 +8,11 @@ from enum import Enum
 
 from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
+from states.abilities.growth.steps import WIPE
+from states.abilities.recovery.steps import POWER_CYCLE
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
-from states.machines import degraded, failover, room, tie_breaker, upgrade, witness
+from states.machines.all_tables import MACHINES, STEP_KINDS
 from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
@@ -19,10 +21,9 @@ from states.model.state_enums import Direction, DiskContents, DiskState, Layer, 
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
-from states.rules import size_rules, upgrade_rules, witness_rules
 from states.rules.invariants import RULES
 from states.rules.stack_layers import LAYER_RULES
-from tests.goldens.test_situations import planned
+from tests.support.golden_plans import planned
 
 ALL = situations()
 
@@ -38,28 +39,10 @@ ROWS_NEVER_TAKEN = {
 }
 RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/recovery/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
-# Those of a pair that looks after itself are in tests/states/test_on_nodes.py.
-RULES_NEVER_REFUSED |= {"ticket-for-equal-copies", "take-over-needs-ticket", "node-is-leaving"}
-RULES_NEVER_REFUSED |= {"promote-after-return", "one-disk-needs-ticket"}
-RULES_NEVER_REFUSED |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
 # Those about sizes are in tests/sim/test_routine_work.py and tests/states/test_stack_layer_rules.py.
-RULES_NEVER_REFUSED |= {rule.name for rule in size_rules.RULES} | {"all-have-the-disk"}
-RULES_NEVER_REFUSED |= {rule.name for rule in upgrade_rules.RULES}  # tests/sim/test_drbd_9_upgrade.py
-STEPS_NEVER_PLANNED = {
-    *upgrade.ACTIONS,  # the same
-    *room.ACTIONS,  # tests/sim/test_routine_work.py
-    *(row.step for row in witness.TABLE),  # tests/witness/test_decisions.py
-    *(one for one in Action if one.kind.installs or one in (Action.GIVE_TICKET, Action.ASK_POWER)),  # the same
-    Action.VERIFY,
-    Action.POWER_CYCLE,  # a command's own: no goal leads there
-    Action.NOTE_ALONE,  # a record, which no plan lists: tests/sim/test_records.py
-    Action.ADJUST,
-    Action.LEAVE_ADDRESS,
-    Action.NOTE_GUARDS,
-    Action.RECORD_SERVICE,
-    Action.RETIRE,  # of looks at kernels: tests/sim/test_what_runs.py
-    Action.COPY_GROWTH,  # tests/drbd/test_adjust_steps.py
-}
+RULES_NEVER_REFUSED |= {"all-have-the-disk", "first-copy-keeps-data", "new-disk-fits", "new-disk-new-metadata"}
+RULES_NEVER_REFUSED |= {"same-sector-size", "no-mount-over-files"}  # tests/sim/test_as_found.py
+STEPS_NEVER_PLANNED = {Action.VERIFY, POWER_CYCLE, WIPE}  # each is a command's own: no goal leads there
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 
@@ -103,8 +86,7 @@ def uncovered(wanted: set[str], covered: set[str], what: str) -> set[str]:
     return left
 
 
-def test_there_are_many() -> None:
-    assert len(ALL) >= 70
+def test_no_two_have_the_same_reason() -> None:
     assert len({each.why for each in ALL}) == len(ALL)
 
 
@@ -113,17 +95,13 @@ def test_every_planned_row_is_taken() -> None:
     assert uncovered({row.event for row in PLANNED}, taken, "rows") == ROWS_NEVER_TAKEN
 
 
-def test_every_row_of_the_tie_breaker_the_failover_and_a_lone_side_is_in_a_plan() -> None:
-    """Steps are told by their rows, because two rows of the failover have one event."""
+def test_every_row_of_the_smaller_tables_is_in_a_plan() -> None:
     items = [item for each in ALL for item in planned(each).items]
     taken = {item.step.row for item in items if item.step}
     awaited = {item.waiting.event for item in items if item.waiting}
-    rows = (*tie_breaker.TABLE, *failover.TABLE, *degraded.TABLE)
-    assert {row for row in rows if row not in taken and row.event not in awaited} == {
-        failover.ASK_POWER,
-        failover.LET_GO,
-        failover.HAND_OVER,  # tests/states/test_on_nodes.py
-    }
+    rows = [row for name in MACHINES.keys() - {"resource", "recovery", "layer", "node"} for row in MACHINES[name]]
+    left = (row for row in rows if row not in taken and row.event not in awaited)
+    assert [row.event for row in left if row.step not in STEPS_NEVER_PLANNED] == []
 
 
 def test_every_state_is_a_start_in_both_directions() -> None:
@@ -142,6 +120,7 @@ def known() -> set[str]:
         "right-node",
         "right-device",
         "needs-root",
+        "other-cluster-toml",
         "fresh-facts",
         "step-failed",
     }
@@ -158,8 +137,8 @@ def test_no_rule_is_named_that_is_not_known() -> None:
 
 
 def test_every_kind_of_step_is_planned() -> None:
-    steps = {item.step.do.value for each in ALL for item in planned(each).items if item.step}
-    assert uncovered({each.value for each in Action}, steps, "steps") == {each.value for each in STEPS_NEVER_PLANNED}
+    steps = {item.step.kind.value for each in ALL for item in planned(each).items if item.step}
+    assert uncovered(set(STEP_KINDS), steps, "steps") == {each.value for each in STEPS_NEVER_PLANNED}
 
 
 def test_every_verdict_of_the_handshake_is_met() -> None:

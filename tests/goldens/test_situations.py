@@ -5,26 +5,23 @@ from __future__ import annotations
 
 import tomllib
 from collections.abc import Iterator
-from functools import cache
 
 import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, Situation, read_facts, situations
+from fixtures.situations.outputs import outputs_text
 from fixtures.situations.write import diagnoses_text, facts_text, plan_text
+from states.abilities.recovery.steps import RECORD_ARCHIVE, SAVE
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, FreshFactsNeeded, GoalReached, Refused, Waiting
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import Plan, PlanItem, build_plan
+from tests.support.golden_plans import planned
 
 ALL = situations()
-
-
-@cache
-def planned(situation: Situation) -> Plan:
-    return build_plan(situation.goal, situation.facts, situation.ledger)
 
 
 @pytest.mark.parametrize("situation", ALL, ids=[each.name for each in ALL])
@@ -45,16 +42,15 @@ def test_the_diagnoses_are_those_that_were_read() -> None:
     assert (HERE / "diagnoses.txt").read_text() == diagnoses_text(ALL)
 
 
+def test_the_outputs_are_those_that_were_read() -> None:
+    assert outputs_text(ALL).split("\n\n") == (HERE / "outputs.txt").read_text().split("\n\n")
+
+
 def expect(facts: ClusterFacts, item: PlanItem, situation: Situation) -> ClusterFacts:
     """The facts after one item of a plan."""
     wanted = None if item.resource in ("", "stack") else situation.wanted(item.resource)
     if item.step is not None:
         return facts_after_step(facts, item.step, wanted, situation.goal.stack)
-    if wanted is None:  # of a layer; its words are "corosync on linux-nas01 is Starting: ..."
-        layer, _, rest = item.because.partition(" on ")
-        return facts_after_event(
-            facts, Waiting(item.key.split(":")[0], "", None, "", (rest.split(" is ")[0],), layer), None
-        )
     assert item.waiting is not None
     return facts_after_event(facts, item.waiting, wanted)
 
@@ -64,12 +60,20 @@ LONG = 60
 shows."""
 
 
+def stops_before_demotion(item: PlanItem, earlier: tuple[PlanItem, ...]) -> list[str]:
+    """DRBD demotes no device that is in use, although a plan does not list the stops among the needs."""
+    if item.step is None or item.step.kind is not Action.DEMOTE:
+        return []
+    return [one.key for one in earlier if one.node == item.node and one.step.kind is Action.STOP_LAYER]
+
+
 def interruptions(items: tuple[PlanItem, ...]) -> Iterator[frozenset[str]]:
     """What may be done when a run dies: each beginning of the plan, each item with no more than it needs, and all that
     goes on while one item hangs."""
     before: dict[str, frozenset[str]] = {}
-    for item in items:
-        before[item.key] = frozenset({item.key}).union(*(before[need] for need in item.needs))
+    for at, item in enumerate(items):
+        needs = [*item.needs, *stops_before_demotion(item, items[:at])]
+        before[item.key] = frozenset({item.key}).union(*(before[need] for need in needs))
     if len(items) > LONG:
         yield from list(before.values())[::5]
         return
@@ -92,7 +96,10 @@ def ends(situation: Situation, items: tuple[PlanItem, ...]) -> dict[ClusterFacts
 def bare(facts: ClusterFacts) -> ClusterFacts:
     """Without the words: a layer that was never stopped is as Up as one that was started again."""
     return ClusterFacts(
-        tuple(evolve(node, layers=tuple(evolve(fact, detail="") for fact in node.layers)) for node in facts.nodes)
+        tuple(
+            evolve(node, layers=tuple(evolve(fact, detail="", version="") for fact in node.layers))
+            for node in facts.nodes
+        )
     )
 
 
@@ -101,7 +108,7 @@ def end_of(decision: Decision) -> tuple[object, ...]:
     return (type(decision), decision.rule, decision.kind) if isinstance(decision, Refused) else (type(decision),)
 
 
-ANEW = (Action.SAVE, Action.TAKE_DOWN, Action.ATTACH, Action.RECORD_ARCHIVE)
+ANEW = (SAVE, Action.TAKE_DOWN, Action.ATTACH, RECORD_ARCHIVE)
 """What is done again where an archive of an earlier run is compared with its disk."""
 
 
@@ -115,7 +122,7 @@ def check_interruptions(situation: Situation, whole: Plan) -> None:
         assert bare(rest.after) == bare(whole.after), f"after {sorted(done)}"
         again = {item.key for item in rest.items if item.step is not None} & done
         if any(
-            key.startswith(Action.SAVE.value) for key in again
+            key.startswith(SAVE.value) for key in again
         ):  # it is compared with the disk anew, and for that the side goes down
             again = {key for key in again if not key.startswith(tuple(do.value for do in ANEW))}
         assert not again, f"done twice: {again}"

@@ -14,75 +14,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from orchestrator.abilities.installation.hand_over import hand_over_files
+from orchestrator.abilities.installation.program import packed_program, program_digest
+from orchestrator.abilities.installation.settings import _toml_value, settings_files
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
-from orchestrator.installation.hand_over import hand_over_files
-from orchestrator.installation.program import packed_program, program_digest
-from orchestrator.installation.settings import _toml_value, settings_files
 from orchestrator.layers.profiles import profile_of
 from orchestrator.supervisor import config_change_alarm
+from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
 
-NODES = """
-[cluster]
-name = "nas"
-journal = "here.jsonl"
-[ssh]
-proxy_command = "ssh -W %h:%p bastion"
-[node."fs1.example.org"]
-address = "fs1"
-address_on_nodes = "192.0.2.11"
-replication_address = "198.51.100.11"
-fence = {agent = "fence_ipmilan", options = {ip = "192.0.2.21", password = "a \\"b\\" \\\\ ü"}}
-[node.fs2]
-address = "192.0.2.12"
-replication_address = "198.51.100.12"
-[node.fs2.fence.device.left]
-agent = "fence_apc_snmp"
-options = {ip = "192.0.2.31", plug = "4"}
-[supervise]
-on_nodes = true
-alerts = {command = ["./bin/tell", "a b"], webhook = "https://example.org/hook", webhook_secret_file = "secret"}
-"""
-SERVICE = """
-[resource.r0]
-disk = "/dev/vg0/r0"
-ping_timeout = 5
-resync = {rate = "100M"}
-volume.1 = {minor = 7, disk = "/dev/vg0/r1"}
-[service.files]
-resource = "r0"
-mount = "/srv/my-files"
-address = "192.0.2.50/24"
-units = ["smbd", "nfs-server"]
-check = {ports = [445]}
-"""
 ADOPTED = "[resource.r0]\n"
-GFS2 = """
-[resource.r0]
-disk = "/dev/vg0/r0"
-[filesystem.data]
-resource = "r0"
-mount = "/srv/data"
-[share."our files"]
-filesystem = "data"
-options = {"guest ok" = "yes"}
-"""
-
-
-def written(folder, text):
-    (folder / "bin").mkdir(parents=True)
-    (folder / "bin/tell").write_text("#!/bin/sh\n")
-    (folder / "secret").write_text("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
-    (folder / "cluster.toml").write_text(NODES + text)
-    return load(folder / "cluster.toml")
-
-
-def on_a_node(folder, config):
-    for file in settings_files(config):
-        (folder / file.name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / file.name).write_bytes(file.content)
-    return load(folder / "cluster.toml")
 
 
 @pytest.mark.parametrize("text", [SERVICE, GFS2, ADOPTED], ids=["service", "gfs2", "adopted"])
@@ -127,7 +69,7 @@ def test_a_nodes_file_that_up_replaces_is_no_alarm(tmp_path, monkeypatch):
 
     async def between_two_looks(_):
         seen.append([alarm.remedy for alarm in watcher.alarms])
-        watcher.on_picture(Mock(leases=(("fs2", holders.pop(0)),)))
+        watcher.on_snapshot(Mock(leases=(("fs2", holders.pop(0)),)))
 
     monkeypatch.setattr(config_change_alarm.anyio, "sleep", between_two_looks)
     with pytest.raises(IndexError):
@@ -173,7 +115,7 @@ def test_a_file_that_cannot_be_copied_is_named(tmp_path):
     ids=["service", "gfs2"],
 )
 def test_the_hand_over_stops_from_the_top(tmp_path, text, calls):
-    script, unit = (file.content.decode() for file in hand_over_files(written(tmp_path, text), "fs2"))
+    script, unit, _ = (file.content.decode() for file in hand_over_files(written(tmp_path, text), "fs2"))
     assert script.partition("stop_layers() {\n")[2].partition("\t:\n")[0].replace("\t", "").splitlines() == calls
     assert ("srv-my\\x2dfiles.mount" if text == SERVICE else "lvmlockd.service") in unit
     subprocess.run(["sh", "-n"], input=script, text=True, check=True)
@@ -204,7 +146,7 @@ def test_the_packed_program_runs_with_nothing_else_but_cffi(tmp_path):
     (tmp_path / os.path.basename(_cffi_backend.__file__)).symlink_to(_cffi_backend.__file__)  # noqa: PTH119
     code = (
         "import orchestrator.cli.supervise, orchestrator.names.dns_update, orchestrator.web, asyncssh, httpx;"
-        "from orchestrator.installation.program import packed_program, program_digest;"
+        "from orchestrator.abilities.installation.program import packed_program, program_digest;"
         "print(program_digest(), len(packed_program()) // 2**20)"
     )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=tmp_path, capture_output=True, text=True)

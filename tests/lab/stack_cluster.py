@@ -138,8 +138,8 @@ class StackCluster(Cluster):
     # -- what is served ------------------------------------------------------------------------------------------------
 
     def smb(self, node: str, command: str) -> str:
-        """smbclient on a node, at its own smbd."""
-        return self.sh(node, f"smbclient -N //localhost/{NAME} -c '{command}'")
+        """smbclient on a node, at its own smbd. By default it would give up after 20 s, and fencing can take longer."""
+        return self.sh(node, f"smbclient -N -t 120 //localhost/{NAME} -c '{command}'")
 
     def put(self, node: str, name: str, seed: int, size: int = 500_000) -> str:
         """Put a file through SMB; its checksum."""

@@ -7,8 +7,8 @@ from attrs import evolve
 
 from tests.lab.cluster import DISK, N1, N2, booted
 from tests.lab.stack_cluster import DEVICE, MOUNT, SPEC, StackCluster
+from tests.lab.stack_grow_support import WRITER, WRONG, seen
 from tests.lab.task_page import following
-from tests.lab.test_stack_grow import WRITER, WRONG, seen
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab import Lab, LabSpec
-from tests.lab import test_recover, test_up
+from tests.lab import recover_support, up_support
 from tests.lab.cluster import Cluster, booted
 
-pytestmark = test_recover.pytestmark
+pytestmark = recover_support.pytestmark
 
 
 @pytest.fixture(scope="module")
@@ -22,11 +22,14 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
         yield made
 
 
-torn = test_recover.torn
-test_blank_disks_to_two_primaries = test_up.test_blank_to_dual_primary_and_then_silence
+torn = recover_support.torn
+
+
+def test_blank_disks_to_two_primaries(cluster):
+    up_support.check_first_up(cluster)
 
 
 def test_a_split_brain_is_recovered(torn: Cluster, tmp_path: Path) -> None:
     """On every run; the same on the default release is marked long, where a pair that was made by hand is recovered on
     every run."""
-    test_recover.test_evidence_consent_archive_and_the_pair_whole_again(torn, tmp_path)
+    recover_support.check_recovery(torn, tmp_path)

@@ -9,9 +9,9 @@ import pytest
 
 from fixtures.lab.config import _fence
 from tests.lab.cluster import N1, N2
+from tests.lab.drama_support import ONE_AGENT, UNFENCED, Files, recover
 from tests.lab.stack_cluster import NAME, SPEC, StackCluster
 from tests.lab.survivor import until, writing
-from tests.lab.test_drama import ONE_AGENT, UNFENCED, Files, recover
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 

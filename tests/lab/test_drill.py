@@ -10,8 +10,8 @@ import pytest
 
 from fixtures.lab import LabSpec, notes
 from tests.lab.cluster import N1, N2, booted
+from tests.lab.on_nodes_support import OwnPair
 from tests.lab.service_events import other
-from tests.lab.test_on_nodes import OwnPair
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -62,7 +62,7 @@ def test_a_drill_crashes_the_node_that_serves_and_ends_where_it_began(pair):
     assert pair.both(HOLD) == {N1: "", N2: ""}
     assert len(set(pair.both(RECORD).values())) == 1
     shown = pair.lab.run(first, "cd /; orchestrate status --json", timeout=200).stdout
-    assert {**json.loads(shown)["drill"], "services": ["notes"]} == result
+    assert {**json.loads(shown)["drill"], "services": ["notes"], "findings": []} == result
 
 
 def test_it_is_refused_on_the_node_that_serves(pair):

@@ -81,7 +81,7 @@ def replace_the_disk(pair: ServicePair) -> None:
         assert "new-disk-fits" in pair.up(code=3).err
         pair.sh(N1, f"lvremove -y {VOLUME}")
         page.type("lvcreate")
-        page.type("blkdiscard")
+        page.type("orchestrate wipe")
         print(pair.run("status").out)
         page.type("orchestrate up")
 

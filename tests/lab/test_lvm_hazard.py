@@ -131,7 +131,7 @@ def test_what_nobody_mounted_is_taken_away_and_copied_anew(down: StackCluster, w
 
     found = checked(down)
     assert [(one["weight"], one["evidence"]) for one in found] == [("danger", "dm-0")]
-    assert "`orchestrate up` takes the volumes away" in found[0]["remedy"]
+    assert (found[0]["code"], found[0]["advice"]["argv"][3]) == ("disk-in-use", "up")
     assert down.sh(N2, "ls /var/lib/orchestrate/touched 2>/dev/null") == "", "check changes nothing"
 
     before = len(intents(down))

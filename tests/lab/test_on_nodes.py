@@ -3,63 +3,27 @@ while. The longest pause of each event is printed: `pytest -s`."""
 
 from __future__ import annotations
 
-import json
-import shutil
-import sys
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
-from attrs import define
 
 from fixtures.lab import LabSpec, notes
 from tests.lab.cluster import N1, N2, booted
+from tests.lab.on_nodes_support import ALERTS, MARK, OwnPair, later_version
 from tests.lab.service_events import other
-from tests.lab.service_pair import ServicePair
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 
-ALERTS = "/var/lib/alerts"
-MARK = "cat /var/lib/orchestrate/alone/r0 2>/dev/null; sync -f /var/lib"  # what it prints survives a power cut
 PAGE = "python3 -c 'import urllib.request as r; print(r.urlopen(\"http://localhost:9943/metrics\").read().decode())'"
+REMOVE_KEYS = "sed -i /orchestrate-node/d /root/.ssh/authorized_keys"
+BREAK_SYSTEM_DISK = "sync; mount -o remount,errors=remount-ro /; echo test >/sys/fs/ext4/ubda/trigger_fs_error"
 LEFT_BEHIND = (
     "ls -d /etc/orchestrate/node /usr/local/lib/orchestrate /usr/local/bin/orchestrate "
-    "/etc/systemd/system/orchestrate-* 2>/dev/null; grep orchestrate-node /root/.ssh/authorized_keys; "
+    "/etc/systemd/system/orchestrate-* /etc/systemd/system/session-* 2>/dev/null; "
+    "grep orchestrate-node /root/.ssh/authorized_keys; "
     "drbdsetup show | grep fencing"
 )
-
-
-@define
-class OwnPair(ServicePair):
-    on_nodes: bool = False
-
-    def config(self):
-        text = (
-            notes.cluster_toml(self.lab).partition("[supervise]")[0].replace("ping_timeout = 50", "ping_timeout = 30")
-        )
-        if self.on_nodes:
-            text += '[supervise]\non_nodes = true\nalerts = {command = ["./note-alert"]}\n'
-        path = self.lab.config_path.with_name("test.toml")
-        path.write_text(text)
-        path.with_name("note-alert").write_text(f"#!/bin/sh\n{{ tr -d '\\n'; echo; }} >>{ALERTS}; sync {ALERTS}\n")
-        return path
-
-    def settle(self):
-        self.until(self.looks_after_itself, "the pair is at rest", 240)
-
-    def alerts(self):
-        lines = "".join(self.both(f"cat {ALERTS} 2>/dev/null").values()).splitlines()
-        messages = sorted((json.loads(line) for line in lines), key=lambda message: message["sent"])
-        return [alert for message in messages for alert in message["alerts"]]
-
-    @contextmanager
-    def losing_nothing(self, event):
-        with notes.writing(self.lab, 180) as writer:
-            yield writer
-        (node,) = self.serves()
-        assert writer.answered.keys() <= self.written(node)
-        print(f"\n{event}: the client waited for {writer.longest:.1f} s at most")
 
 
 @pytest.fixture(scope="module")
@@ -117,11 +81,57 @@ def test_a_power_cut_is_taken_over_and_told_once(pair):
 def test_a_reboot_is_a_hand_over(pair):
     first = pair.serving()
     pair.sh(other(first), "dmesg --clear")
+    before = pair.raised()
     with pair.losing_nothing("reboot"):
         pair.lab.reboot(first)
     pair.settle()
+    assert pair.raised() == before
     assert pair.serves() == [other(first)]
     assert "orchestrate-fence" not in pair.sh(other(first), "dmesg")
+
+
+@pytest.mark.long
+def test_a_sandboxed_supervisor_takes_over_without_a_login_to_its_own_node(pair):
+    first = pair.serving()
+    standby, drop_in = other(first), "/run/systemd/system/orchestrate-node.service.d"
+    pair.sh(standby, f"mkdir {drop_in}; printf '[Service]\\nPrivateMounts=yes\\n' >{drop_in}/sandbox.conf")
+    pair.sh(standby, f"{REMOVE_KEYS}; systemctl daemon-reload; systemctl restart orchestrate-node", timeout=200)
+    pair.until(lambda: "keys-removed" in str(pair.raised()), "the missing lines are an alarm", 120)
+    with pair.losing_nothing("power cut, no keys"):
+        pair.lab.power_off(first)
+    follower = pair.sh(standby, "read -r _ pid _ </run/orchestrate/watching; cat /proc/$pid/cgroup")
+    assert "/orchestrate-steps.service" in follower
+    pair.lab.power_on(first)
+    pair.up(timeout=600)
+    assert pair.sh(standby, "grep -c orchestrate-node /root/.ssh/authorized_keys").strip() == "2"
+
+
+@pytest.mark.long
+def test_a_node_to_which_the_leader_has_no_login_hands_over_by_itself(pair):
+    first = pair.serving()
+    pair.sh(first, REMOVE_KEYS)
+    pair.sh(other(first), "dmesg --clear")
+    pair.sh(other(first), "systemctl restart orchestrate-node", timeout=200)
+    # the serving node has taken the lead meanwhile, and gives it up with its restart
+    pair.sh(first, "systemctl stop orchestrate-node")
+    pair.until(lambda: f"@{other(first)} " in pair.sh(other(first), "cat /run/orchestrate/watching"), "it leads", 120)
+    pair.sh(first, "systemctl start orchestrate-node", timeout=200)
+    pair.until(lambda: "standing_by" in pair.sh(first, "journalctl -n 3 -u orchestrate-node"), "it stands by", 120)
+    with pair.losing_nothing("reboot, no login"):
+        pair.lab.reboot(first)
+        assert pair.serves_alone(other(first)), "the move has ended before the node went down"
+    assert pair.serves() == [other(first)]
+    assert "orchestrate-fence" not in pair.sh(other(first), "dmesg")
+    pair.up(timeout=600)
+
+
+@pytest.mark.long
+def test_each_node_sends_a_test_alert(pair):
+    pair.sh(N2, "chmod -x /etc/orchestrate/node/note-alert")
+    rows = pair.run("test-alert", "--json").json()
+    pair.sh(N2, "chmod +x /etc/orchestrate/node/note-alert")
+    assert {row["node"]: row["delivered"] for row in rows if "node" in row} == {N1: True, N2: False}
+    assert f"test-alert ran on {N1}" in pair.sh(N1, f"cat {ALERTS}")
 
 
 @pytest.mark.long
@@ -165,15 +175,6 @@ def test_both_shut_down_and_both_come_back(pair):
     assert "recovery complete" not in "".join(pair.both("dmesg | grep drbd1").values())
 
 
-def later_version(folder):
-    """The words that start a copy of this program, which differs in a comment."""
-    for package in ("orchestrator", "states"):
-        shutil.copytree(Path(__file__).parents[2] / package, folder / package)
-    with (folder / "orchestrator/__init__.py").open("a") as newer:
-        newer.write("# a later version\n")
-    return "env", f"PYTHONPATH={folder}", sys.executable, "-P", "-m", "orchestrator"
-
-
 @pytest.mark.long
 def test_an_upgrade_and_a_restart_of_the_units_stop_nothing(pair, tmp_path):
     serving = pair.serving()
@@ -188,6 +189,56 @@ def test_an_upgrade_and_a_restart_of_the_units_stop_nothing(pair, tmp_path):
     assert pair.sh(serving, "cat /usr/local/lib/orchestrate/*/orchestrator/__init__.py").count("__version__ =") == 1
     assert "a later version" in pair.sh(serving, "cat /usr/local/lib/orchestrate/*/orchestrator/__init__.py")
     pair.up(timeout=600)
+
+
+@pytest.mark.long
+def test_a_restored_standby_does_not_serve_until_it_is_copied_anew(pair):
+    serving = pair.serving()
+    standby, marker = (
+        other(serving),
+        f"mkdir -p {notes.WHERE}/.orchestrate; cksum {notes.WHERE}/.orchestrate/marker 2>&1",
+    )
+    disk, before = pair.lab.layout.node(standby) / "disk1.img", pair.sh(serving, marker)
+    snapshot = disk.read_bytes()
+    pair.until(lambda: pair.sh(serving, f"sleep 5; {marker}") != before, "a round has passed", 120)
+    pair.lab.power_off(standby)
+    disk.write_bytes(snapshot)
+    pair.lab.power_on(standby)
+    pair.until(lambda: "drbdadm invalidate r0" in pair.run("status", "--json").out, "the old copy is found", 180)
+    assert pair.run("move", "notes").code == 3
+    assert pair.serves() == [serving]
+    pair.sh(standby, "drbdadm invalidate r0")
+    pair.up()
+    pair.until(lambda: not pair.run("status", "--json").json()["what_if"]["needs_person"], "it is ready", 120)
+
+
+@pytest.mark.long
+def test_a_standby_with_a_read_only_system_disk_takes_over(pair):
+    first = pair.serving()
+    said = pair.sh(other(first), f"{BREAK_SYSTEM_DISK}; touch /var/lib/file 2>&1")
+    assert "Read-only" in said
+    with pair.losing_nothing("power cut beside a read-only disk"):
+        pair.lab.power_off(first)
+    assert pair.serves() == [other(first)]
+    pair.lab.power_on(first)
+    pair.until(lambda: "only in memory" in pair.run("status").out, "the disk is named", 240)
+    with pair.losing_nothing("its reboot"):
+        pair.lab.reboot(other(first))
+
+
+@pytest.mark.long
+def test_writes_that_wait_for_a_port_with_a_small_mtu_are_named(pair):
+    serving, set_mtu = pair.serving(), [*pair.lab.network.enter(), "ip", "link", "set", "repl2", "mtu"]
+    subprocess.run([*set_mtu, "1200"], check=True)
+    try:
+        pair.sh(
+            serving,
+            f"dd if=/dev/urandom of={notes.WHERE}/large bs=1M count=2 oflag=direct >/dev/null 2>&1 </dev/null &",
+        )
+        wanted = ('"writes-wait"', '"large-packets-lost"')
+        pair.until(lambda: all(map(pair.run("status", "--json").out.count, wanted)), "both are named", 40)
+    finally:
+        subprocess.run([*set_mtu, "1500"], check=True)
 
 
 def test_without_the_key_all_of_it_is_removed(pair):

@@ -11,9 +11,9 @@ from attrs import evolve
 from fixtures.lab import Lab, notes
 from fixtures.lab.config import cluster_toml
 from tests.lab.cluster import N1, N2, booted, drbd_9_spec
+from tests.lab.on_nodes_support import later_version
 from tests.lab.service_events import no_network, other
 from tests.lab.service_pair import ServicePair
-from tests.lab.test_on_nodes import later_version
 from tests.lab.three_nodes import ALL, N3, Three
 
 pytestmark = [pytest.mark.long, pytest.mark.full, pytest.mark.timeout(1800)]

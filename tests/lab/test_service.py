@@ -13,26 +13,12 @@ import pytest
 from fixtures.lab.notes import writing
 from tests.lab.cluster import N1, N2
 from tests.lab.service_events import EVENTS, happen, other, supervised
-from tests.lab.service_pair import MEND_DISK, RESET, ServicePair
+from tests.lab.service_pair import MEND_DISK
+from tests.lab.service_support import pair
+
+__all__ = ["pair"]  # fixtures
 
 pytestmark = pytest.mark.timeout(1200)  # a busy machine takes minutes for the first copy alone
-
-
-@pytest.fixture
-def pair(lab, tmp_path):
-    """The service runs on the first node."""
-    made = ServicePair(lab, tmp_path)
-    lab.heal()
-    for node in (N1, N2):
-        lab.power_on(node)
-    made.install()
-    made.up()
-    assert made.serves() == [N1]
-    yield made
-    lab.heal()
-    for node in (N1, N2):
-        lab.power_on(node)
-    made.both(RESET)  # the next test of this lab takes DRBD down
 
 
 def nothing_lost(pair, writer, node, event):

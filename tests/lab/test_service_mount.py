@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab.notes import WHERE
-from tests.lab import test_service
+from tests.lab import service_support
 from tests.lab.cluster import N1, N2
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
-pair = test_service.pair
+pair = service_support.pair
 GIVE_UP = f"mount -o remount,errors=remount-ro {WHERE}; echo test >/sys/fs/ext4/drbd1/trigger_fs_error"
 
 

@@ -1,4 +1,4 @@
-"""An NFS server on logical volumes above DRBD, made by hand as docs/services.md says: `init` finds it, and it moves
+"""An NFS server on logical volumes above DRBD, made by hand: `init` finds it, and it moves
 with its locks."""
 
 from __future__ import annotations

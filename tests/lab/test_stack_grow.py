@@ -9,26 +9,9 @@ import pytest
 
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.stack_cluster import DEVICE, MOUNT, NAME, ONCE, SPEC, VG, StackCluster
+from tests.lab.stack_grow_support import WRITER, WRONG, seen
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
-MIB = 2**20
-
-WRITER = f"""
-cat >/usr/local/sbin/writer <<'END'
-#!/bin/bash
-# One file after the other, each with its sum beside it; the count is of those that were synced.
-count=0
-while [ ! -e /run/writer.stop ]; do
-    count=$((count + 1)); file={MOUNT}/$1.$((count % 40))
-    head -c 100000 /dev/urandom >$file && sync $file && sha256sum $file >/run/writer.sum.$((count % 40)) ||
-        echo failed $count >>/run/writer.failed
-    echo $count >/run/writer.count
-done
-END
-chmod 755 /usr/local/sbin/writer; rm -f /run/writer.*
-setsid writer $(uname -n) >/dev/null 2>&1 </dev/null &
-"""
-WRONG = "cat /run/writer.failed 2>/dev/null; sha256sum -c /run/writer.sum.* | grep -v ': OK$'"
 
 
 @pytest.fixture(scope="module")
@@ -46,13 +29,6 @@ def size(nodes: StackCluster, text: str) -> None:
     """What cluster.toml wants from now on."""
     line = f'mount = "{MOUNT}"\n'
     nodes.changes[line] = f'{line}size = "{text}"\n'
-
-
-def seen(nodes: StackCluster, node: str) -> tuple[int, int]:
-    """MiB of the volume as that kernel has it, and of the file system as that node counts it."""
-    text = nodes.sh(node, f"cat /sys/class/block/$(basename $(readlink -f {DEVICE}))/size; stat -f -c '%b %S' {MOUNT}")
-    sectors, blocks, block = map(int, text.split())
-    return sectors * 512 // MIB, blocks * block // MIB
 
 
 def steps(nodes: StackCluster) -> list[str]:

@@ -13,7 +13,7 @@ import pytest
 from fixtures.lab.notes import WHERE, writing
 from tests.lab.cluster import N1, N2
 from tests.lab.power_switch import FENCE, INSTALL, power_switch
-from tests.lab.test_service import pair  # noqa: F401 - a fixture
+from tests.lab.service_support import pair  # noqa: F401 - a fixture
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 

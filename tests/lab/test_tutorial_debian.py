@@ -1,17 +1,24 @@
-"""The tutorial for Debian, typed on real kernels. Only addresses, the disk and the BMCs are those of the lab."""
+"""The tutorial for Debian, typed in the lab's office. Only addresses, the disk and the BMCs are those of the lab, and
+passwords are given without a prompt."""
 
 from __future__ import annotations
 
 import re
+import subprocess
+import time
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import pytest
 
 from fixtures.lab import LabSpec
-from tests.lab.cluster import DISK, N1, N2, Cluster, booted
+from fixtures.lab.layout import CLIENT, parse_size
+from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted
+from tests.lab.office import Writer, keep_logs, reboot, until
 from tests.lab.task_pages import DOCS, toml_of, type_here, type_well
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 
 PAGE = "tutorial-debian.md"
 IN_THE_LAB = {
@@ -19,9 +26,19 @@ IN_THE_LAB = {
     "198.51.100.": "10.98.0.",
     "/dev/sdb": DISK,
     '"secret"': '"lab"',
+    "orchestrate user add": "echo her-word | orchestrate user add --password-stdin",
+    "user=anna": "user=anna,password=her-word",
     "apt-get install -y": "dpkg -s",  # the nodes have no internet, so their image has to have these packages
 }
 SOMETHING_TO_DO = 10
+LINK_MBIT = 300
+"""With more, the copy takes all of a node's one processor."""
+HELD_MBIT = 50
+EAGER_CLIENT = (
+    "until ping -c 1 -W 3 10.99.0.50 && mount --mkdir -t cifs -o user=anna,password=her-word "
+    "//10.99.0.50/Office /eager; do sleep 1; done; "
+    "dd if=/etc/os-release of=/eager/first conv=fsync && touch /run/written; umount /eager"
+)
 
 
 def in_the_lab(text):
@@ -38,64 +55,118 @@ def cluster_toml(lab):
         text = text.replace(f'ip = "10.99.0.{number}"', f'ip = "{bmc["ip"]}", ipport = "{bmc["ipport"]}"')
     folder = lab.config_path.parent
     ssh = f'key = "{folder}/key"\nknown_hosts = "{folder}/known_hosts"\nproxy_command = "{folder}/proxy %h %p"'
-    return f"{text}\n[ssh]\n{ssh}\n".replace("[resource.r0]\n", "[resource.r0]\nping_timeout = 100\n")
+    return text.replace("[ssh]\n", f"[ssh]\n{ssh}\n")
+
+
+def type_as_user(lab, machine, line):
+    done = subprocess.run([*lab.ssh_argv(machine), line], input="", capture_output=True, text=True, timeout=400)
+    return Said(done.returncode, done.stdout, done.stderr)
+
+
+def type_line(pair, place, line):
+    if not place:
+        return [type_here(pair, line, 900)]
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(lambda one: type_as_user(pair.lab, one, line), (N1, N2) if place == "both" else (place,)))
 
 
 def type_step(pair, text, *, patiently):
-    """`patiently`: the pair is at work by itself, so a command is repeated until it shows the page's words."""
+    """Returns the time at which each line was typed.
+
+    `patiently`: the pair is at work by itself, so a command is repeated until it shows the page's words."""
+    typed_at = {}
     for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text), re.MULTILINE | re.DOTALL):
-        for prompt, line, shown in re.findall(r"^(\$|\S+#) (.*)\n((?:(?!\$|\S+#).*\n)*)", block, re.MULTILINE):
-            said = []
-
-            def shows(prompt=prompt, line=line, shown=shown, said=said):
-                if prompt == "$":
-                    done = type_here(pair, line, 900)
-                    said.append(f"{done.out}{done.err}exit {done.code}")
-                    return shown.strip() in done.out + done.err if shown else done.code in (0, SOMETHING_TO_DO)
-                nodes = (N1, N2) if prompt == "both#" else (prompt.removesuffix("#"),)
-                said.extend(pair.sh(node, f"exec 2>&1; {line} </dev/null; echo exit $?") for node in nodes)
-                return all(shown.strip() in one and one.endswith("exit 0\n") for one in said[-len(nodes) :])
-
-            if patiently:
-                pair.until(shows, line, 400)
-            else:
-                assert shows(), (line, said)
+        for place, line, shown in re.findall(r"^(\w*)\$ (.*)\n((?:(?!\w*\$).*\n)*)", block, re.MULTILINE):
+            start, good = time.time(), (0, SOMETHING_TO_DO)
+            while True:
+                said = type_line(pair, place, line)
+                if all(shown.strip() in one.out + one.err if shown else one.code in good for one in said):
+                    break
+                assert patiently, (line, said)
+                assert time.time() < start + 400, (line, said)
+                time.sleep(10)
+            typed_at[line] = start
+            print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said[0].err + said[0].out}")
+    return typed_at
 
 
 def steps():
     return re.split(r"^## ", (DOCS / PAGE).read_text(), flags=re.MULTILINE)[1:]
 
 
-@pytest.fixture(scope="module")
-def pair(tmp_path_factory):
-    """As it is after `up`."""
-    folder = tmp_path_factory.mktemp("tutorial")
-    with booted(folder / "lab", LabSpec(nodes=2, disk=96, memory=400, flavour="full")) as lab:
+@contextmanager
+def blank_office(folder, disk):
+    with booted(folder / "lab", LabSpec(flavour="office", disk=parse_size(disk), used=True, client=True)) as lab:
         made = Cluster(lab, folder, at=folder / "cluster.toml")
         made.at.write_text(cluster_toml(lab))
-        for step in steps()[:3]:
-            type_step(made, step, patiently=False)
+        lab.limit(LINK_MBIT)
+        try:
+            yield made
+        finally:
+            keep_logs(made)
+
+
+def test_with_15_tb_the_client_is_served_during_the_first_copy(tmp_path):
+    with blank_office(tmp_path, "15T") as pair:
+        lab = pair.lab
+        lab.run(CLIENT, f"systemd-run sh -c '{EAGER_CLIENT}'", check=True)
+        typed_at = type_step(pair, "".join(steps()[:4]), patiently=False)
+        until(lambda: "written" in pair.sh(CLIENT, "ls /run"), "the eager client has written")
+        to_write = int(pair.sh(CLIENT, "stat -c %Y /run/written")) - typed_at["orchestrate up --no-wait"]
+        print(f"from the start of `up` to the client's first file: {to_write:.0f} s")
+        writer = Writer(pair, "/mnt")
+        writer.start()
+        lab.limit(HELD_MBIT)
+        events = {
+            "reboot of the target": lambda: reboot(pair, N2, "reboot"),
+            "reboot of the source": lambda: reboot(pair, N1, "reboot"),
+            "blackout": lambda: blackout(lab),
+        }
+        for name, happen in events.items():
+            happen()
+            until(lambda: "cs:SyncSource ro:Primary" in pair.sh(N1, "cat /proc/drbd"), "the copy goes on")
+            print(f"{name}: the client waited for {writer.longest_pause():.1f} s")
+            writer.assert_nothing_is_lost(N1)
+        assert [lab.boots(node) for node in (N1, N2)] == [3, 3]
+
+
+def blackout(lab):
+    for node in (N1, N2):
+        lab.power_off(node, with_bmc=True)
+    lab.up()
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory):
+    """With disks that are soon copied, after the client's first file."""
+    with blank_office(tmp_path_factory.mktemp("tutorial"), "256M") as made:
+        type_step(made, "".join(steps()[:4]), patiently=False)
         yield made
 
 
 def until_status_says(pair, words):
-    pair.until(lambda: words in type_here(pair, "orchestrate status").out, words, 400)
+    until(lambda: words in type_here(pair, "orchestrate status").out, words, pause_seconds=10)
 
 
 def test_from_two_blank_servers_to_a_take_over(pair):
-    type_step(pair, steps()[3], patiently=False)
+    for node in (N1, N2):
+        assert pair.sh(node, "systemctl is-active winbind; systemctl is-enabled winbind; :").split() == [
+            "inactive",
+            "disabled",
+        ]
+    type_step(pair, steps()[4], patiently=False)
     until_status_says(pair, f"{N1} serves after")
     pair.lab.power_off(N2)
-    type_step(pair, steps()[4], patiently=True)
-    pair.lab.power_on(N2)
     type_step(pair, steps()[5], patiently=True)
+    pair.lab.power_on(N2)
+    type_step(pair, steps()[6], patiently=True)
 
 
 def test_neither_a_verify_nor_a_backup_holds_up_a_move_or_a_take_over(pair, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(pair.folder))
     until_status_says(pair, f"{N2} serves after")
     record = "cat /var/lib/orchestrate/verified/r0"
-    pair.until(lambda: '"blocks": 0' in pair.sh(N1, record), "a supervisor on the nodes has verified", 400)
+    until(lambda: '"blocks": 0' in pair.sh(N1, record), "a supervisor on the nodes has verified")
     pair.sh(N1, "echo kept >/srv/files/letter")
     pair.sh(N2, "drbdadm disk-options --c-plan-ahead=0 --resync-rate=50K r0; drbdadm verify r0")
     for node in (N2, N1):
@@ -104,7 +175,7 @@ def test_neither_a_verify_nor_a_backup_holds_up_a_move_or_a_take_over(pair, monk
     waits = ": >/run/began; until [ -e /run/go ]; do sleep 1; done; cat letter"
     with pair.start("backup", "r0", "--freeze", "120", "--", "sh", "-c", waits) as backup:
         try:
-            pair.until(lambda: "began" in pair.sh(N2, "ls /run"), "the backup runs", 400)
+            until(lambda: "began" in pair.sh(N2, "ls /run"), "the backup runs")
             assert "cs:VerifyS" in pair.sh(N2, "cat /proc/drbd")
             pair.lab.power_off(N1)
             until_status_says(pair, f"files runs on {N2}")

@@ -3,82 +3,29 @@ all the while. The longest pause of each event is printed: `pytest -s`."""
 
 from __future__ import annotations
 
-import re
+import shlex
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from attrs import define
 
 from fixtures.lab import LabSpec, notes
+from fixtures.lab.system import wait_until
 from fixtures.torture.events import heavy_load_script
 from tests.lab.cluster import N1, N2, booted
+from tests.lab.on_nodes_support import ALERTS, MARK, later_version
 from tests.lab.service_events import other
-from tests.lab.test_on_nodes import ALERTS, MARK, OwnPair, later_version
+from tests.lab.witness_support import ROUND, WITNESS, WitnessedPair
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 
-WITNESS = "witness"
-SECTION = '[witness]\naddress = "10.99.0.5"\nuser = "witness"\ninterval = 10\nwatchdog = "/dev/watchdog"\n'
 HEAVY_LOAD_SECONDS = 3600
-ROUND = "cat /run/orchestrate/round 2>/dev/null"
+PATIENT_SECONDS = 30
+"""On a busy node each answer takes over a second. A client that gives up sooner takes a slow service for a dead one."""
+LONGEST_WAIT_SECONDS = 180
+HAS_WATCHDOG = "ls -l /proc/$(systemctl show -P MainPID orchestrate-guard)/fd | grep -c /dev/watchdog"
 LEFT_BEHIND = "ls /etc/systemd/system/orchestrate-[gw]* /etc/orchestrate/node/[gw]* /run/orchestrate/round 2>/dev/null"
-
-
-@define
-class WitnessedPair(OwnPair):
-    witnessed: bool = False
-
-    def config(self):
-        path = super().config()
-        without_agents = re.sub(r"(?ms)^\[node\.[^]]*\.fence[^]]*\].*?(?=^\[|\Z)", "", path.read_text())
-        path.write_text(without_agents + (SECTION if self.witnessed else ""))
-        return path
-
-    def rounds(self):
-        return {node: said.split()[:2] for node, said in self.both(ROUND).items()}
-
-    def has_open_round(self):
-        one, two = self.rounds().values()
-        return one == two and one[1:] == ["open"]
-
-    def settle(self):
-        self.until(self.has_open_round, "both have one open round", 300)
-        super().settle()
-
-    def until_written(self, writer):
-        count = len(writer.answered)
-        self.until(lambda: len(writer.answered) > count + 5, "the client is answered", 120)
-
-    def until_taken_over_and_reset(self, loser):
-        """The loser learns that it has lost when its cables are back."""
-        boots = self.lab.boots(loser)
-        self.until(lambda: self.serves_alone(other(loser)), "the other one serves", 180)
-        self.lab.heal()
-        self.until(lambda: self.lab.boots(loser) > boots, "it resets itself", 120)
-        self.lab.wait_ready(loser)
-
-    def is_frozen(self, node):
-        return " s---" in self.proc(node)
-
-    def has_withdrawn(self, node):
-        frozen = self.sh(node, "cat /sys/fs/cgroup/system.slice/notes.service/cgroup.freeze")
-        return frozen.strip() == "1" and not self.serves_alone(node)
-
-    @contextmanager
-    def resetting(self, *nodes):
-        """Only these nodes boot, and afterwards no node has seen a split brain."""
-        before = {node: self.lab.boots(node) for node in (N1, N2)}
-        yield
-        self.mend()
-        assert [node for node in (N1, N2) if self.lab.boots(node) != before[node]] == sorted(nodes)
-        assert "Split-Brain" not in "".join(self.both("dmesg").values())
-
-    def mend(self):
-        self.lab.heal()
-        for name in (WITNESS, N1, N2):
-            self.lab.power_on(name)
-        self.settle()
 
 
 @pytest.fixture(scope="module")
@@ -191,6 +138,37 @@ def test_a_kernel_that_hangs_is_reset_by_its_watchdog(pair):
 
 
 @pytest.mark.long
+def test_a_standby_that_stalls_is_not_reset(pair):
+    first = pair.serving()
+    assert pair.both(HAS_WATCHDOG) == {first: "1\n", other(first): "0\n"}
+    with pair.resetting(), pair.losing_nothing("the standby stalls") as writer:
+        pair.lab.hang(other(first))
+        pair.until(lambda: "/Outdated" in pair.proc(first), "the Primary goes on", 90)
+        count = len(writer.answered) + 10 / notes.PACE
+        pair.until(lambda: len(writer.answered) > count, "twice the watchdog's time has passed", 300)
+        pair.lab.resume(other(first))
+
+
+@pytest.mark.long
+def test_the_watchdog_moves_with_the_service_even_to_a_stuck_guard(pair):
+    first = pair.serving()
+    with pair.resetting(), pair.losing_nothing("move to a stuck guard"):
+        pair.sh(other(first), "systemctl kill -s STOP orchestrate-guard")
+        assert pair.run("move", "notes").code == 0
+        assert pair.both(HAS_WATCHDOG) == {first: "0\n", other(first): "1\n"}
+
+
+@pytest.mark.long
+def test_a_witness_that_cannot_write_counts_as_lost(pair):
+    first = pair.serving()
+    with pair.resetting(), pair.losing_nothing("the witness cannot write"):
+        pair.lab.run(WITNESS, "chmod 500 /tmp/orchestrate-*", check=True)
+        pair.until(lambda: pair.rounds() == {first: ["given", "won"], other(first): []}, "it has the round", 120)
+        assert "the witness cannot record" in pair.run("check").out
+        pair.lab.run(WITNESS, "chmod 700 /tmp/orchestrate-*", check=True)
+
+
+@pytest.mark.long
 def test_a_restart_of_the_switch_resets_nobody(pair):
     first = pair.serving()
     with pair.resetting(), pair.losing_nothing("all are apart"):
@@ -292,10 +270,43 @@ def test_an_hour_of_heavy_load_resets_nobody(pair):
         script = f"{heavy_load_script(HEAVY_LOAD_SECONDS)}; cat /proc/loadavg"
         return pair.lab.run(node, script, timeout=HEAVY_LOAD_SECONDS + 600, check=True).stdout
 
-    with pair.resetting(), pair.losing_nothing("heavy load"), ThreadPoolExecutor() as pool:
+    with pair.resetting(), pair.losing_nothing("heavy load") as writer, ThreadPoolExecutor() as pool:
+        writer.patience = writer.connect_seconds = PATIENT_SECONDS
         loads = [float(said.split()[2]) for said in pool.map(load, (N1, N2))]
         print(f"\nthe nodes' load over the last 15 minutes: {loads}")
     assert min(loads) > 10
+    assert writer.longest < LONGEST_WAIT_SECONDS
+
+
+@contextmanager
+def fifth_of_a_core(lab, node):
+    kernel, over = lab._node(node).process(), threading.Event()
+
+    def throttle():
+        while not over.wait(0.04):
+            kernel.hold()
+            over.wait(0.16)
+            kernel.resume()
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(throttle)
+        try:
+            yield
+        finally:
+            over.set()
+
+
+@pytest.mark.long
+def test_a_slow_and_busy_primary_ends_its_freeze(pair):
+    first = pair.serving()
+    with pair.resetting(other(first)), pair.losing_nothing("the standby dies beside a busy Primary") as writer:
+        writer.patience = writer.connect_seconds = PATIENT_SECONDS
+        pair.sh(first, f"systemd-run -u load sh -c {shlex.quote(heavy_load_script(2 * LONGEST_WAIT_SECONDS))}")
+        with fifth_of_a_core(pair.lab, first):
+            pair.lab.power_off(other(first), with_bmc=True)
+            count = len(writer.answered)
+            assert wait_until(lambda: len(writer.answered) > count + 2, LONGEST_WAIT_SECONDS)
+        pair.sh(first, "systemctl stop load; rm -f /var/tmp/load")
 
 
 @pytest.mark.long

@@ -25,7 +25,7 @@ def test_sizes(text: str, mib: int) -> None:
     assert parse_size(text) == mib
 
 
-@pytest.mark.parametrize("text", ["", "256", "0M", "-1G", "1T", "M", "1.5G"])
+@pytest.mark.parametrize("text", ["", "256", "0M", "-1G", "1P", "M", "1.5G"])
 def test_what_is_no_size_is_refused(text: str) -> None:
     with pytest.raises(LabError, match="write it like"):
         parse_size(text)
@@ -259,9 +259,10 @@ def test_without_a_mirror_the_public_servers_are_used(tmp_path: Path, lines: str
 
 def test_every_flavour_can_boot_and_run_drbd() -> None:
     for flavour in image.flavours().values():
-        assert {"udev", "openssh-server", "iproute2", "drbd-utils", "lvm2"} <= set(flavour.packages)
-        assert {"systemd-sysv", "sysvinit-core"} & set(flavour.packages)  # /sbin/init is one of the two
-        assert flavour.size.endswith("M")
+        standard = ("udev", "iproute2", "systemd", "systemd-sysv") if flavour.name == "office" else ()
+        assert {"udev", "openssh-server", "iproute2", "drbd-utils", "lvm2"} <= {*flavour.packages, *standard}
+        assert {"systemd-sysv", "sysvinit-core"} & {*flavour.packages, *standard}  # /sbin/init is one of the two
+        assert flavour.size.endswith(("M", "G"))
     with pytest.raises(LabError, match="there are drbd, full"):
         image.flavour("none")
 

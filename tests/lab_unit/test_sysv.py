@@ -14,7 +14,7 @@ from fixtures.lab.layout import LabSpec, Layout
 from fixtures.lab.seed import hosts
 from orchestrator.config import load
 from orchestrator.layers.rhcs.files import PROGRAMS
-from states.advice.sysv_order import CORRECT_NUMBERS
+from states.health.sysv_order import CORRECT_NUMBERS
 
 SPEC = LabSpec(flavour="sysv")
 STAND_INS = dict(sysv.stand_ins())
@@ -53,7 +53,7 @@ def test_every_program_that_is_asked_for_is_there() -> None:
 def test_its_cluster_toml_is_good(tmp_path: Path) -> None:
     (tmp_path / "cluster.toml").write_text(cluster_toml(Layout(tmp_path), SPEC))
     config = load(tmp_path / "cluster.toml")
-    assert (config.cluster.profile, config.lvm_group_and_volume("opt"), config.fencing_mode) == (
+    assert (config.cluster.profile, config.lvm_group_and_volume("opt"), config.arbiter.name) == (
         "rhcs",
         ("drbd_vg", "drbd_lv"),
         "agent",

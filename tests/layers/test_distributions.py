@@ -16,10 +16,10 @@ from orchestrator.node import boot_facts_parser as boot_probe
 from orchestrator.node import look
 from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.client_access import ClientEndpoint, client_endpoints, mounts_served_by_samba
-from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts
-from states.advice.boot_order import boot_order_findings
-from states.advice.client_access import client_access_findings
-from states.advice.cluster_findings import collect_findings
+from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts
+from states.health.boot_order import boot_order_findings
+from states.health.client_access import client_access_findings
+from states.health.cluster_findings import collect_findings
 from states.model.distributions import (
     DEBIAN,
     PACKAGES,
@@ -118,7 +118,8 @@ def test_up_and_check_give_the_command_for_what_is_missing(tmp_path: Path) -> No
     assert isinstance(refused, Refused)
     assert refused.remedy == f"on {ONE}, type `dnf install dlm fence-agents-all`. Then run the same command again"
     (one,) = (one for one in collect_findings(goal_of(config), seen) if "dlm" in one.evidence and one.where == ONE)
-    assert (one.what, one.remedy) == ("programs are missing", f"on {ONE}: dnf install dlm fence-agents-all")
+    assert one.code == "programs-missing"
+    assert "dnf install dlm fence-agents-all" in one.advice.first.words
 
 
 def test_an_unknown_distribution_gets_the_names_of_debian(tmp_path: Path) -> None:
@@ -172,7 +173,10 @@ def test_firewalld_that_keeps_clients_out_is_noted_with_its_zone(tmp_path: Path)
     rules = f"==firewall\nactive firewalld\n{ROUTES}active nft\n{(CAPTURES / 'firewalld/fresh.txt').read_text()}"
     samba, nfs = client_access_findings((boot(rules, found),))
     assert samba.what == "firewalld does not let clients in to Samba"
-    assert samba.remedy == "firewall-cmd --permanent --zone=public --add-service=samba && firewall-cmd --reload"
+    assert (
+        samba.advice.command[-1]
+        == "firewall-cmd --permanent --zone=public --add-service=samba && firewall-cmd --reload"
+    )
     assert "--add-service=nfs" in nfs.remedy
     opened = rules.replace("\t\ttcp dport 22 accept\n", "\t\ttcp dport 22 accept\n\t\ttcp dport 445 accept\n")
     assert [one.service for one in boot(opened, found).closed] == ["nfs"]
@@ -184,7 +188,10 @@ def test_selinux_that_keeps_samba_out_is_noted(tmp_path: Path) -> None:
     assert mounts_served_by_samba(loaded(tmp_path, CTDB)) == ["/opt"]
     (one,) = client_access_findings((boot(ENFORCED),))
     assert one.what == "SELinux may keep Samba out of /srv/files"
-    assert one.remedy == "semanage fcontext -a -t samba_share_t '/srv/files(/.*)?' && restorecon -R /srv/files"
+    assert (
+        one.advice.command[-1]
+        == 'semanage fcontext -a -t samba_share_t "/srv/files(/.*)?" && restorecon -R "/srv/files"'
+    )
     for fine in ("unlabeled_t", "samba_share_t"), ("enforce 1", "enforce 0"), ("rw 0 0", "rw 1 1"):
         assert boot(ENFORCED.replace(*fine)).labels == ()
 
@@ -195,9 +202,9 @@ def test_a_disk_in_lvm_s_devices_file_is_taken_out_of_it(tmp_path: Path) -> None
         ONE, read=True, init="systemd", backing=(BackingDiskSeenByLvm("r0", "/dev/vdb", "", "none", devices_file=True),)
     )
     (one,) = boot_order_findings(goal_of(loaded(tmp_path, SERVICE)), (seen,))
-    assert one.remedy == "lvmdevices --deldev /dev/vdb"
+    assert one.advice.command == ("lvmdevices", "--deldev", "/dev/vdb")
     (one,) = boot_order_findings(goal_of(loaded(tmp_path, CTDB)), (seen,))
-    assert "`orchestrate up` writes" in one.remedy
+    assert one.advice.command == ("orchestrate", "up")
 
 
 def test_the_look_at_selinux(tmp_path: Path) -> None:

@@ -13,18 +13,13 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from orchestrator.config import Config
 from orchestrator.layers.fencing.parse import parse_fencing_records
-from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
+from orchestrator.layers.profiles import read_stack_layer_facts
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact
 from states.model.state_enums import Layer
+from tests.layers.look_support import CASES, GROUP, LVM, L, expected, facts, seen
 from tests.support.stack_cluster import CTDB, ONE, OTHER, PLAIN, SIZED, loaded
-from tests.support.stack_world import World
 
-L = Layer
-KEY = b"k" * 256
-LVM = b"\0" * 512 + b"LABELONE" + b"\0" * 4096
-GROUP = LVM + b"vg0 {\nseqno = 4\n"
 FILES_AND_KEY = ("packages", "files", "authkey")
 
 
@@ -33,106 +28,8 @@ def config(tmp_path: Path) -> Config:
     return loaded(tmp_path, CTDB)
 
 
-def expected(config: Config, node: str = ONE) -> ExpectedStack:
-    found = expected_stack(config, node)
-    assert found is not None
-    return found
-
-
-def seen(
-    tmp_path: Path, config: Config, case: str, node: str = ONE, head: bytes = b""
-) -> tuple[World, dict[str, tuple[Layer, str]]]:
-    """The captured node with our files on it, and what is said of each layer."""
-    root = tmp_path / "root"
-    root.mkdir()
-    world = World(root, case, node)
-    world.device("drbd1", head)
-    world.device("ubdb", head)
-    for file in expected(config, node).files:
-        world.write(file.path, file.text)
-    world.write("/etc/corosync/authkey", KEY.decode())
-    return world, facts(world, expected(config, node))
-
-
-def facts(world: World, stack: ExpectedStack) -> dict[str, tuple[Layer, str]]:
-    return {fact.name: (fact.state, fact.detail) for fact in read_stack_layer_facts(world.sections(stack), stack)}
-
-
 def states(found: dict[str, tuple[Layer, str]]) -> dict[str, Layer]:
     return {name: state for name, (state, _) in found.items()}
-
-
-UPPER = (
-    "corosync",
-    "dlm",
-    "lvmlockd",
-    "vg opt",
-    "lockspace opt",
-    "lv opt",
-    "active opt",
-    "gfs2 opt",
-    "mount opt",
-    "ctdb",
-    "samba",
-)
-ALL_DOWN = dict.fromkeys(UPPER, L.DOWN)
-
-CASES: tuple[tuple[str, str, bytes, dict[str, Layer]], ...] = (
-    # captured           node   device   what is said of the layers above the files
-    ("nothing", OTHER, b"", ALL_DOWN),
-    ("drbd-only", ONE, b"", ALL_DOWN),
-    (
-        "drbd-only",
-        OTHER,
-        GROUP,
-        {**ALL_DOWN, "vg opt": L.UNKNOWN, "gfs2 opt": L.UNKNOWN},
-    ),  # LVM's tools show nothing of a shared group
-    ("corosync-alone", ONE, b"", {**ALL_DOWN, "corosync": L.STARTING}),
-    ("corosync-alone", OTHER, b"", ALL_DOWN),
-    ("up", ONE, b"", {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN}),
-    ("up", OTHER, b"", {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN}),
-    ("ctdb-up", ONE, b"", dict.fromkeys(UPPER, L.UP)),
-    ("ctdb-up", OTHER, b"", dict.fromkeys(UPPER, L.UP)),
-    (
-        "fencing",
-        ONE,
-        b"",
-        {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN, "dlm": L.HUNG, "lockspace opt": L.HUNG, "mount opt": L.HUNG},
-    ),
-    (
-        "fencing",
-        OTHER,
-        b"",
-        {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN, "dlm": L.HUNG, "lockspace opt": L.HUNG, "mount opt": L.HUNG},
-    ),
-    (
-        "healed-unfenced",
-        ONE,
-        b"",
-        {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN, "dlm": L.HUNG, "lockspace opt": L.HUNG, "mount opt": L.HUNG},
-    ),
-    ("partner-off", ONE, b"", {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN}),
-    (
-        "victim",
-        ONE,
-        b"",
-        {
-            **dict.fromkeys(UPPER, L.UP),
-            "ctdb": L.DOWN,
-            "corosync": L.DOWN,
-            "dlm": L.HUNG,
-            "lockspace opt": L.HUNG,
-            "mount opt": L.HUNG,
-        },
-    ),
-    ("victim", OTHER, b"", {**dict.fromkeys(UPPER, L.UP), "ctdb": L.DOWN}),
-    (
-        "vg-on-backing",
-        ONE,
-        GROUP,
-        {**ALL_DOWN, "vg opt": L.UP, "lv opt": L.UP, "active opt": L.FAILED, "gfs2 opt": L.UNKNOWN},
-    ),
-)
 
 
 @pytest.mark.parametrize(("case", "node", "head", "wanted"), CASES, ids=[f"{case}-{node}" for case, node, *_ in CASES])
@@ -423,6 +320,15 @@ def test_corosync_that_runs_with_older_files_is_failed_where_nobody_holds_a_lock
     assert "older" not in facts(world, expected(config))["corosync"][1]
 
 
+@pytest.mark.parametrize(("process", "state"), [("corosync", L.STARTING), ("cron", L.DOWN)])
+def test_corosync_is_found_outside_its_unit(tmp_path, config, process, state):
+    world, _ = seen(tmp_path, config, "corosync-alone")
+    world.write("/sys/fs/cgroup/system.slice/corosync.service/cgroup.procs", "")
+    world.write("/run/corosync.pid", "1204\n")
+    world.write("/proc/1204/comm", f"{process}\n")
+    assert facts(world, expected(config))["corosync"][0] is state
+
+
 def test_a_file_of_a_clock_that_was_ahead_is_not_newer_for_ever(tmp_path: Path, config: Config) -> None:
     """Else corosync is started anew again and again, until that time has come."""
     world, _ = seen(tmp_path, config, "corosync-alone")
@@ -502,3 +408,11 @@ def test_a_section_that_is_missing_leaves_its_layers_unknown(
         for fact in found:
             assert fact.state is not L.DOWN or whole[fact.name][0] is L.DOWN, (name, fact)
     assert {fact.state for fact in read_stack_layer_facts(OutputSections(), stack)} == {L.UNKNOWN}
+
+
+@pytest.mark.parametrize(("case", "waiting"), [("up", []), ("fencing", ["dlm"])])
+def test_what_decisions_need_is_read_as_values(tmp_path: Path, config: Config, case: str, waiting: list[str]) -> None:
+    world, _ = seen(tmp_path, config, case)
+    found = read_stack_layer_facts(world.sections(expected(config)), expected(config))
+    assert [fact.name for fact in found if fact.awaits_fencing] == waiting
+    assert [fact.name for fact in found if fact.version] == ["authkey"]

@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.config import Config
 from states.model.state_enums import Layer
-from tests.layers.test_look import GROUP, expected, facts, seen
+from tests.layers.look_support import GROUP, expected, facts, seen
 from tests.support.stack_cluster import CTDB, OTHER, loaded
 
 L = Layer

@@ -10,6 +10,7 @@ import pytest
 from orchestrator.layers.profiles import MODERN_PROFILE, RHCS_PROFILE, SERVICE_PROFILE, layer_step_argv
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import steps
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines import layer
 from states.model.goal import Step
 from states.model.profiles import (
@@ -35,7 +36,7 @@ NODES = ("a", "b", "c")
 VOLUMES = (FileSystemSpec("x", "r0", ("a", "b")), FileSystemSpec("y", "r1", ("b", "c")))
 COMPLETE = (*MODERN, *SAMBA_LAYERS["ctdb"], NFS)
 FUNCTIONS = set(re.findall(r"^(\w+)\(\)", "".join((steps.SCRIPT, *MODERN_PROFILE.act_scripts)), re.MULTILINE))
-EVERY = [*MODERN, *SAMBA_LAYERS["ctdb"], NFS]
+EVERY = PROFILES["modern"]
 """Every layer above DRBD, whatever serves the shares."""
 OLD = [*RHCS, *SAMBA_LAYERS["plain"]]
 """Those of Fedora 14 and RHEL 6."""
@@ -172,7 +173,7 @@ def test_every_layer_that_can_be_started_or_stopped_has_its_function_on_the_node
     for do, wanted in ((Action.START_LAYER, bool(one.start)), (Action.STOP_LAYER, bool(one.stop))):
         if wanted:
             words = layer_step_argv(Step(do, ONE, "", name), sender)
-            assert words[0] in FUNCTIONS
+            assert words[0] in FUNCTIONS or f"\n{words[0]}()" in read_scripts(*MODERN_PROFILE.drivers[one.name].scripts)
             assert all(isinstance(word, str) for word in words)
 
 

@@ -17,7 +17,7 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import evidence_victim_runs
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
-from states.advice.cluster_findings import collect_findings
+from states.health.cluster_findings import collect_findings
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
 from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step
 from states.model.state_enums import Direction, Layer, Node
@@ -93,7 +93,7 @@ def test_it_has_the_cluster_layers_and_nothing_of_the_data(config: Config) -> No
     assert (stack.nodes, stack.voters) == ((ONE, OTHER, THIRD), (THIRD,))
     assert tuple(placed.name for placed in stack.layers if THIRD in placed.nodes) == VOTES
     assert config.wanted_resource_state("r0").nodes == (ONE, OTHER)
-    assert config.fencing_mode == "agent"
+    assert config.arbiter.name == "agent"
     assert MODERN_PROFILE.programs(config, THIRD) == ("corosync",)
     assert [file.path for file in MODERN_PROFILE.files(config, THIRD)] == ["/etc/corosync/corosync.conf"]
     assert THIRD not in render_resource_file(config, "r0", DrbdGeneration.V84)

@@ -12,8 +12,8 @@ from orchestrator.node.look import node_facts_from_sections
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact, NodeFacts
 from states.model.state_enums import DiskState, Layer
-from tests.layers.test_look import CASES, expected, seen
-from tests.node.test_look import ABSENT, EXPECTED, HEALTHY, LOST
+from tests.layers.look_support import CASES, expected, seen
+from tests.node.look_support import ABSENT, EXPECTED, HEALTHY, LOST
 from tests.support.stack_cluster import CTDB, loaded
 
 COMPLAINTS = (

@@ -31,7 +31,7 @@ def configured(folder: Path, *lines: str) -> Config:
     return loaded(folder, FENCED + SECTION.format(more="\n".join(lines)))
 
 
-def picture(config: Config, facts: ClusterFacts | None = None, **more: Any) -> ClusterSnapshot:
+def snapshot(config: Config, facts: ClusterFacts | None = None, **more: Any) -> ClusterSnapshot:
     """The cluster, healthy if nothing else is said."""
     return evolve(
         ClusterSnapshot(config.cluster.name, 0.0, config.build_goal(Direction.UP), facts or facts_of(config)), **more
@@ -40,4 +40,4 @@ def picture(config: Config, facts: ClusterFacts | None = None, **more: Any) -> C
 
 def without(config: Config, *nodes: str, layer: str = "samba") -> ClusterSnapshot:
     """The same with a layer that has ended on some nodes."""
-    return picture(config, with_layer(facts_of(config), layer, Layer.DOWN, nodes=nodes))
+    return snapshot(config, with_layer(facts_of(config), layer, Layer.DOWN, nodes=nodes))

@@ -10,11 +10,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orchestrator.config import Config
-from states.model.facts import ClusterFacts
-from states.model.state_enums import Direction, DiskState, Layer, Role
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.state_enums import DiskState, Layer, Node, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
-from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish, nodes_meant_to_serve
-from tests.names.pictures import configured, picture, without
+from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
+from tests.names.pictures import configured, snapshot, without
 from tests.support.stack_cluster import (
     CTDB,
     FENCED,
@@ -50,7 +50,7 @@ def chosen(
 
 
 def test_healthy_nodes_are_published(config: Config) -> None:
-    assert chosen(picture(config)) == BOTH
+    assert chosen(snapshot(config)) == BOTH
 
 
 @pytest.mark.parametrize("layer", ["corosync", "dlm", "lvmlockd", "lockspace opt", "active opt", "mount opt", "samba"])
@@ -59,37 +59,38 @@ def test_a_node_whose_shares_rest_on_something_that_is_not_up_is_left_out(
     config: Config, layer: str, state: Layer
 ) -> None:
     choice = choose_nodes_to_publish(
-        picture(config, with_layer(facts_of(config), layer, state, nodes=(OTHER,))), LIMITS, None
+        snapshot(config, with_layer(facts_of(config), layer, state, nodes=(OTHER,))), LIMITS, None
     )
     assert choice is not None
     older_files = layer == "corosync" and state is Layer.FAILED  # it runs, and serves
     assert choice.nodes == (BOTH if older_files else (ONE,))
-    assert choice.out == (() if older_files else ((OTHER, f"{layer} is {state.value}"),))
+    why = "could not be seen" if state is Layer.UNKNOWN else f"is {state.value}"
+    assert choice.out == (() if older_files else ((OTHER, f"{layer} {why}"),))
 
 
 @pytest.mark.parametrize("layer", ["packages", "files", "authkey", "vg opt", "lv opt", "gfs2 opt"])
 def test_what_is_only_a_file_or_was_made_once_takes_nobody_away(config: Config, layer: str) -> None:
-    assert chosen(picture(config, with_layer(facts_of(config), layer, Layer.UNKNOWN, nodes=(OTHER,)))) == BOTH
+    assert chosen(snapshot(config, with_layer(facts_of(config), layer, Layer.UNKNOWN, nodes=(OTHER,)))) == BOTH
 
 
 def test_who_waits_for_its_peer_to_be_off_stays_and_not_the_peer_alone(config: Config) -> None:
     """After a power cut the dead node looks well for some seconds, and the one that lives stands still."""
-    still = picture(
+    still = snapshot(
         config, with_layer(with_side(facts_of(config), ONE, suspended=True), "dlm", Layer.HUNG, nodes=(ONE,))
     )
     assert chosen(still, PublishedNodesChoice(BOTH)) == BOTH
     assert chosen(still, PublishedNodesChoice((OTHER,))) == (OTHER,), "nobody is sent to it anew"
-    assert chosen(picture(config, away(still.facts, OTHER)), PublishedNodesChoice(BOTH)) == (ONE,)
+    assert chosen(snapshot(config, away(still.facts, OTHER)), PublishedNodesChoice(BOTH)) == (ONE,)
 
 
 @pytest.mark.parametrize("suspended", [False, True])
 def test_a_primary_without_quorum_is_left_out_while_another_serves(config: Config, suspended: bool) -> None:
     """It was cut off from the majority: its writes fail or wait until its network is back."""
     cut = with_side(facts_of(config), ONE, quorum=False, suspended=suspended)
-    choice = choose_nodes_to_publish(picture(config, cut), LIMITS, PublishedNodesChoice(BOTH))
+    choice = choose_nodes_to_publish(snapshot(config, cut), LIMITS, PublishedNodesChoice(BOTH))
     assert choice is not None
-    assert (choice.nodes, choice.out) == ((OTHER,), ((ONE, "its side of r0 has no quorum"),))
-    assert chosen(picture(config, with_side(cut, OTHER, quorum=False)), PublishedNodesChoice((ONE,))) == (ONE,), (
+    assert (choice.nodes, choice.out) == ((OTHER,), ((ONE, "IO is frozen" if suspended else "r0 has no quorum"),))
+    assert chosen(snapshot(config, with_side(cut, OTHER, quorum=False)), PublishedNodesChoice((ONE,))) == (ONE,), (
         "the last one stays"
     )
 
@@ -99,29 +100,33 @@ def test_a_primary_without_quorum_is_left_out_while_another_serves(config: Confi
     [
         {"role": Role.SECONDARY},
         {"role": Role.UNKNOWN},
-        {"disk": DiskState.INCONSISTENT},
+        {"disk": DiskState.INCONSISTENT, "peer_disk": DiskState.UNKNOWN},
         {"suspended": True},
     ],
 )
 def test_a_side_of_drbd_that_cannot_serve_takes_its_node_out(config: Config, values: dict[str, object]) -> None:
-    assert chosen(picture(config, with_side(facts_of(config), OTHER, **values))) == (ONE,)
+    assert chosen(snapshot(config, with_side(facts_of(config), OTHER, **values))) == (ONE,)
 
 
 def test_a_node_that_cannot_be_seen_is_left_out_while_another_serves(config: Config) -> None:
-    choice = choose_nodes_to_publish(picture(config, away(facts_of(config))), LIMITS, PublishedNodesChoice(BOTH))
+    choice = choose_nodes_to_publish(snapshot(config, away(facts_of(config))), LIMITS, PublishedNodesChoice(BOTH))
     assert choice is not None
     assert (choice.nodes, choice.out) == ((ONE,), ((OTHER, "it cannot be seen: no route"),))
 
 
 def test_a_supervisor_that_sees_nobody_changes_nothing(config: Config) -> None:
-    blind = picture(config, away(away(facts_of(config)), ONE))
+    blind = snapshot(config, away(away(facts_of(config)), ONE))
     assert chosen(blind, PublishedNodesChoice(BOTH)) == BOTH
     assert chosen(blind, PublishedNodesChoice((OTHER,))) == (OTHER,)
     assert chosen(blind, PublishedNodesChoice(BOTH), keep_last=False) == BOTH
 
 
+def before_the_first_look(config: Config) -> ClusterSnapshot:
+    return snapshot(config, ClusterFacts(tuple(NodeFacts(name, Node.UNREACHABLE) for name in config.node_names)))
+
+
 def test_before_the_first_look_nothing_is_said_of_anybody(config: Config) -> None:
-    assert chosen(evolve(picture(config), facts=ClusterFacts())) is None
+    assert chosen(before_the_first_look(config)) is None
 
 
 def test_the_last_one_stays_unless_told(config: Config) -> None:
@@ -133,7 +138,7 @@ def test_the_last_one_stays_unless_told(config: Config) -> None:
 
 def test_of_two_last_ones_the_one_that_can_be_seen_stays(config: Config) -> None:
     facts = away(with_layer(facts_of(config), "samba", Layer.DOWN), ONE)
-    assert chosen(picture(config, facts), PublishedNodesChoice(BOTH)) == (OTHER,)
+    assert chosen(snapshot(config, facts), PublishedNodesChoice(BOTH)) == (OTHER,)
 
 
 def test_what_is_published_has_to_be_known_before_the_last_one_can_stay(config: Config) -> None:
@@ -141,8 +146,8 @@ def test_what_is_published_has_to_be_known_before_the_last_one_can_stay(config: 
 
 
 def test_a_node_in_maintenance_is_sent_nobody_while_another_serves(config: Config) -> None:
-    assert chosen(picture(config, maintenance=frozenset({ONE}))) == (OTHER,)
-    assert chosen(picture(config, maintenance=frozenset(BOTH))) == BOTH
+    assert chosen(snapshot(config, maintenance=frozenset({ONE}))) == (OTHER,)
+    assert chosen(snapshot(config, maintenance=frozenset(BOTH))) == BOTH
     choice = choose_nodes_to_publish(evolve(without(config, OTHER), maintenance=frozenset({ONE})), LIMITS, None)
     assert choice is not None
     assert (choice.nodes, choice.but) == ((ONE,), f"there is no other: {ONE}: it is in maintenance")
@@ -157,7 +162,7 @@ def test_one_that_is_only_busy_goes_before_one_in_maintenance(config: Config) ->
 
 def loaded_by(config: Config, per_core: float, sessions: int | None = 0) -> ClusterSnapshot:
     """The second node has two cores and so much to do; the first has none."""
-    return picture(
+    return snapshot(
         config, loads=(NodeLoad(ONE, (0.0, 0.0, 0.0), 2, 0), NodeLoad(OTHER, (2 * per_core, 0.0, 0.0), 2, sessions))
     )
 
@@ -190,13 +195,13 @@ def test_sessions_have_one_too_and_both_have_to_be_low(config: Config) -> None:
 
 
 def test_a_load_that_is_not_known_changes_nothing(config: Config) -> None:
-    assert chosen(picture(config), PublishedNodesChoice((ONE,), frozenset({OTHER}))) == (ONE,)
-    assert chosen(picture(config), PublishedNodesChoice(BOTH)) == BOTH
+    assert chosen(snapshot(config), PublishedNodesChoice((ONE,), frozenset({OTHER}))) == (ONE,)
+    assert chosen(snapshot(config), PublishedNodesChoice(BOTH)) == BOTH
     assert chosen(loaded_by(config, 0.0, None), PublishedNodesChoice((ONE,), frozenset({OTHER}))) == (ONE,)
 
 
 def test_where_all_are_too_loaded_all_are_published(config: Config) -> None:
-    busy = picture(config, loads=tuple(NodeLoad(node, (9.0, 9.0, 9.0), 1, 0) for node in BOTH))
+    busy = snapshot(config, loads=tuple(NodeLoad(node, (9.0, 9.0, 9.0), 1, 0) for node in BOTH))
     assert chosen(busy) == BOTH
 
 
@@ -205,7 +210,8 @@ def test_who_is_meant_to_serve(tmp_path: Path) -> None:
     nobody = FENCED + '\n[samba]\nclustering = "none"\n'
     asked = {"one smbd": one_smbd, "ctdb": CTDB, "no Samba": nobody, "a voter": VOTED}
     found = {
-        words: nodes_meant_to_serve(loaded(tmp_path, text).build_goal(Direction.UP)) for words, text in asked.items()
+        words: tuple(before_the_first_look(loaded(tmp_path, text)).health.serving.obstacles)
+        for words, text in asked.items()
     }
     assert found == {"one smbd": (OTHER,), "ctdb": BOTH, "no Samba": BOTH, "a voter": BOTH}
 
@@ -215,8 +221,8 @@ def test_without_a_stack_the_sides_of_drbd_decide(tmp_path: Path) -> None:
         tmp_path, PLAIN.partition("[filesystem")[0].replace("[cluster]", "[cluster]\naccept_no_fencing = true")
     )
     facts = facts_of(configured(tmp_path))
-    assert chosen(picture(config, facts)) == BOTH
-    assert chosen(picture(config, with_side(facts, ONE, role=Role.SECONDARY))) == (OTHER,)
+    assert chosen(snapshot(config, facts)) == BOTH
+    assert chosen(snapshot(config, with_side(facts, ONE, role=Role.SECONDARY))) == (OTHER,)
 
 
 LAYERS = st.sampled_from([Layer.UP, Layer.UP, Layer.DOWN, Layer.UNKNOWN])
@@ -242,7 +248,7 @@ def test_the_last_one_is_never_withdrawn_and_nobody_is_published_for_nothing(
             NodeLoad(node, (load, 0.0, 0.0), 1, 0) for node, (_, _, load, _) in zip(BOTH, conditions, strict=True)
         )
         resting = frozenset(node for node, (_, _, _, rests) in zip(BOTH, conditions, strict=True) if rests)
-        now = choose_nodes_to_publish(picture(config, facts, loads=loads, maintenance=resting), LIMITS, before)
+        now = choose_nodes_to_publish(snapshot(config, facts, loads=loads, maintenance=resting), LIMITS, before)
         assert now is None or now.nodes
         assert now is not None or before is None
         if now is not None:

@@ -3,7 +3,6 @@ said."""
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -16,8 +15,9 @@ from fixtures.bind import KEY_NAME, SECRET, ZONE, Bind
 from fixtures.sshd import LOCALHOST, free_port
 from orchestrator.cli.check import stray_dns_address_findings
 from orchestrator.config.supervise import ALGORITHMS, NamesSection
-from orchestrator.names import Address, AddressRecordUpdate, NamePublishError
+from orchestrator.names import AddressRecordUpdate, NamePublishError
 from orchestrator.names.dns_update import DnsUpdateBackEnd, parse_tsig_secret
+from tests.names.dns_support import ips, records
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured
 from tests.support.stack_cluster import PLAIN, loaded
 
@@ -25,20 +25,9 @@ pytestmark = pytest.mark.anyio
 FOREIGN = "198.51.100.7"
 
 
-def ips(*texts: str) -> frozenset[Address]:
-    return frozenset(ipaddress.ip_address(text) for text in texts)
-
-
-ALL = ips(FIRST, SECOND, SECOND6)
-
-
 def at(bind: Bind, **changes: Any) -> DnsUpdateBackEnd:
     section = NamesSection("dns", NAME, ZONE, LOCALHOST, bind.port, KEY_NAME, str(bind.key_file), ttl=7)
     return DnsUpdateBackEnd(evolve(section, **changes), bind.key_file)
-
-
-def records(*wanted: str) -> AddressRecordUpdate:
-    return AddressRecordUpdate(NAME, 7, ips(*wanted), ALL - ips(*wanted))
 
 
 async def test_what_is_wanted_is_there_and_what_is_not_is_gone(bind: Bind) -> None:

@@ -13,8 +13,8 @@ from orchestrator.names import AddressRecordUpdate, NamePublishError
 from orchestrator.names.create import create_back_end
 from orchestrator.names.external_program import ExternalProgramBackEnd
 from orchestrator.names.hosts_file import HostsFileBackEnd
+from tests.names.dns_support import records
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured
-from tests.names.test_dns import records
 
 pytestmark = pytest.mark.anyio
 

@@ -17,7 +17,7 @@ from orchestrator.config import Config
 from orchestrator.names.dns_update import DnsUpdateBackEnd
 from orchestrator.supervisor.listeners.dns_updater import DnsUpdater
 from tests.names.lines import Lines
-from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured, picture, without
+from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured, snapshot, without
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of
 
 pytestmark = pytest.mark.anyio
@@ -75,14 +75,14 @@ async def running(folder: Path, bind: Bind, *lines: str) -> AsyncIterator[Runnin
 
 async def test_a_node_is_gone_within_a_second_and_back_after(tmp_path: Path, bind: Bind) -> None:
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(picture(run.config))
+        run.names.on_snapshot(snapshot(run.config))
         await run.until(*EVERY)
         for _ in range(3):
-            run.names.on_picture(without(run.config, OTHER))
+            run.names.on_snapshot(without(run.config, OTHER))
             assert await run.until(FIRST) < AT_ONCE
-            run.names.on_picture(picture(run.config))
+            run.names.on_snapshot(snapshot(run.config))
             assert await run.until(*EVERY) < AT_ONCE
-        run.names.on_picture(picture(run.config, away(facts_of(run.config), ONE)))
+        run.names.on_snapshot(snapshot(run.config, away(facts_of(run.config), ONE)))
         await run.until(SECOND, SECOND6)
         await run.logged("names_published", 8)
         assert run.names.counts == {"names_updates": 8, "names_failures": 0}
@@ -92,7 +92,7 @@ async def test_a_node_is_gone_within_a_second_and_back_after(tmp_path: Path, bin
 async def test_the_same_again_asks_the_server_nothing(tmp_path: Path, bind: Bind) -> None:
     async with running(tmp_path, bind) as run:
         for _ in range(100):
-            run.names.on_picture(picture(run.config))
+            run.names.on_snapshot(snapshot(run.config))
             await anyio.lowlevel.checkpoint()
         await run.until(*EVERY)
         await run.logged("names_published")
@@ -104,29 +104,31 @@ async def test_after_a_restart_what_is_there_is_recognised_and_the_last_one_stay
 ) -> None:
     bind = new_bind(f"nas 10 A {SECOND}", f"nas 10 AAAA {SECOND6}", "nas 10 A 198.51.100.7")
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(without(run.config, ONE, OTHER))  # nobody serves, and who was the last is to be read there
+        run.names.on_snapshot(
+            without(run.config, ONE, OTHER)
+        )  # nobody serves, and who was the last is to be read there
         await run.logged("names_found")
         await run.logged("names_published")
         assert bind.addresses(NAME) == {SECOND, SECOND6, "198.51.100.7"}
-        run.names.on_picture(without(run.config, OTHER))
+        run.names.on_snapshot(without(run.config, OTHER))
         await run.until(FIRST, "198.51.100.7")
 
 
 async def test_told_so_the_last_one_is_withdrawn_too(tmp_path: Path, bind: Bind) -> None:
     async with running(tmp_path, bind, "keep_last = false") as run:
-        run.names.on_picture(picture(run.config))
+        run.names.on_snapshot(snapshot(run.config))
         await run.until(*EVERY)
-        run.names.on_picture(without(run.config, ONE, OTHER))
+        run.names.on_snapshot(without(run.config, ONE, OTHER))
         await run.until()
 
 
 async def test_a_wrong_key_is_reported_retried_and_over_once_it_is_mended(tmp_path: Path, bind: Bind) -> None:
     bind.key_file.write_text("d3Jvbmc=")
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(picture(run.config))
+        run.names.on_snapshot(snapshot(run.config))
         await run.logged("names_failed", 2)
         (alarm,) = run.names.alarms
-        assert (alarm.name, alarm.about) == ("names-not-published", NAME)
+        assert (alarm.code, alarm.about) == ("names-not-published", NAME)
         assert "the signature by orchestrate is wrong" in alarm.evidence
         assert "key_file" in alarm.remedy
         assert run.names.counts["names_failures"] >= 2
@@ -141,7 +143,7 @@ async def test_a_back_end_that_breaks_is_an_alarm_and_is_tried_again(tmp_path: P
     config, log = cluster(tmp_path, bind), Lines()
     broken = DnsUpdateBackEnd(evolve(config.supervise.names, key_algorithm="hmac-none"), bind.key_file)
     names = DnsUpdater(config, log, broken)
-    names.on_picture(picture(config))
+    names.on_snapshot(snapshot(config))
     async with anyio.create_task_group() as group:
         group.start_soon(names.run)
         with anyio.fail_after(10.0):
@@ -149,18 +151,18 @@ async def test_a_back_end_that_breaks_is_an_alarm_and_is_tried_again(tmp_path: P
                 await anyio.sleep(0.01)
         group.cancel_scope.cancel()
     (alarm,) = names.alarms
-    assert (alarm.name, alarm.about) == ("names-not-published", NAME)
+    assert (alarm.code, alarm.about) == ("names-not-published", NAME)
     assert "the back end dns ended with KeyError" in alarm.evidence
 
 
 async def test_a_server_that_was_down_gets_the_newest_when_it_is_back(tmp_path: Path, bind: Bind) -> None:
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(picture(run.config))
+        run.names.on_snapshot(snapshot(run.config))
         await run.until(*EVERY)
         bind.down()
-        run.names.on_picture(without(run.config, ONE))
+        run.names.on_snapshot(without(run.config, ONE))
         await run.logged("names_failed")
-        run.names.on_picture(without(run.config, OTHER))
+        run.names.on_snapshot(without(run.config, OTHER))
         await run.logged("names_failed", 2)
         await anyio.to_thread.run_sync(bind.up)
         await run.until(FIRST, within=10.0)
@@ -168,15 +170,15 @@ async def test_a_server_that_was_down_gets_the_newest_when_it_is_back(tmp_path: 
 
 async def test_a_server_that_hangs_holds_nobody_up(tmp_path: Path, bind: Bind) -> None:
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(picture(run.config))
+        run.names.on_snapshot(snapshot(run.config))
         await run.until(*EVERY)
         bind.hang()
-        run.names.on_picture(without(run.config, OTHER))
+        run.names.on_snapshot(without(run.config, OTHER))
         await anyio.lowlevel.checkpoint()  # the attempt is under way
-        storm = (picture(run.config), without(run.config, ONE)) * 500
+        storm = (snapshot(run.config), without(run.config, ONE)) * 500
         began = anyio.current_time()
         for seen in storm:
-            run.names.on_picture(seen)
+            run.names.on_snapshot(seen)
         assert anyio.current_time() - began < 50  # if each picture waited for the server, it would be 500 s
         await run.logged("names_failed")
         assert "did not answer within 0.5 s" in run.names.alarms[0].evidence
@@ -189,7 +191,7 @@ async def test_before_anything_was_seen_nothing_is_touched(tmp_path: Path, new_b
     bind = new_bind(f"nas 10 A {FIRST}", f"nas 10 A {SECOND}", f"nas 10 AAAA {SECOND6}")
     before = bind.serial()
     async with running(tmp_path, bind) as run:
-        run.names.on_picture(picture(run.config, away(away(facts_of(run.config)), ONE)))
+        run.names.on_snapshot(snapshot(run.config, away(away(facts_of(run.config)), ONE)))
         await run.logged("names_found")
         await run.logged("names_published")
         assert bind.serial() == before

@@ -6,7 +6,6 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 from attrs import field, frozen
@@ -14,8 +13,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from fixtures.looks import parse_node_facts
+from orchestrator.abilities.recovery import dump_md, lvm_metadata
+from orchestrator.abilities.recovery.manifest import Manifest
+from orchestrator.abilities.recovery.node_disk import (
+    CannotInspectError,
+    parse_inspection_mount_results,
+    parse_linear_table,
+    parse_mount_list,
+)
+from orchestrator.abilities.verify import look as online_verify
 from orchestrator.config import load
-from orchestrator.drbd import connection_log, events2, kernel_log, lost_bitmap, online_verify, proc_drbd
+from orchestrator.drbd import connection_log, events2, kernel_log, lost_bitmap, proc_drbd
 from orchestrator.drbd.adopt.node_survey import parse_node_survey
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
@@ -28,26 +36,17 @@ from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.follow import classify_log_lines
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
-from orchestrator.recovery import dump_md, lvm_metadata
-from orchestrator.recovery.manifest import Manifest
-from orchestrator.recovery.node_disk import (
-    CannotInspectError,
-    parse_inspection_mount_results,
-    parse_linear_table,
-    parse_mount_list,
-)
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
-from states.model.discard_consent import RecoveryRecord
+from states.abilities.recovery.facts import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.resource_on_node import ResourceOnNode
-from tests.node.test_look import EXPECTED
-from tests.recovery.test_file_tree_parser import TEXT, head
+from tests.node.damaged_answers_support import STORED
+from tests.node.look_support import EXPECTED
+from tests.recovery.file_tree_parser_support import TEXT, head
 from tests.support.captures import CAPTURES
 from tests.support.damage import damaged
 from tests.support.strategies import STEADY
-
-STORED = Path(__file__).parents[1] / "recovery/released"
 
 
 def texts(*patterns: str) -> tuple[str, ...]:

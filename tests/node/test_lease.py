@@ -17,7 +17,7 @@ import anyio
 import pytest
 
 from fixtures.sim.clock import on_virtual_clock
-from orchestrator.errors import StepFailedError
+from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node import look
 from orchestrator.node.lease import (
@@ -48,7 +48,7 @@ SHELLS = [found for name in ("sh", "dash", "bash") if (found := shutil.which(nam
 
 def far_side(state: Path, script: str, shell: str = "sh") -> subprocess.CompletedProcess[str]:
     """Run the far-side script as a node would, with its state in `state`."""
-    text = "\n".join((look.SCRIPT, SCRIPT, f"STATE={state}", script))
+    text = "\n".join((look.SCRIPT, SCRIPT, script)).replace("/var/lib/orchestrate", str(state))
     return subprocess.run([shell, "-c", text], capture_output=True, text=True, check=False, timeout=60)
 
 
@@ -142,6 +142,12 @@ def test_a_lease_is_renewed_while_the_other_node_hangs_and_while_a_long_step_run
         on_virtual_clock(1, hold)
     assert max(after - before for before, after in pairwise([0.0, *nodes.renewed, 212.0])) < LEASE_TTL_SECONDS * 3 / 4
     assert sorted(nodes.released) == ["a", "b"]
+
+
+def test_a_user_who_is_not_root_is_refused_with_the_line_for_sudo() -> None:
+    holder = LeaseHolder(cast(NodeScriptRunner, Hangs()), "one", SilentProgressListener())
+    with pytest.raises(RefusedError, match=r"admin ALL=\(root\)"):
+        holder.check_still_held(NodeReply(NodeFacts("a", Node.REACHABLE), forbidden="admin"))
 
 
 def test_a_run_that_is_interrupted_during_its_first_look_gives_back_what_it_has() -> None:

@@ -9,17 +9,11 @@ from hypothesis import strategies as st
 from fixtures.looks import parse_node_facts
 from fixtures.situations import NET
 from orchestrator.drbd.definitions.connection_settings import parse_running_net_settings
-from orchestrator.drbd.look import ExpectedResource
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, ReplicationState, Role
-from tests.support.captures import captured
+from tests.node.look_support import ABSENT, EXPECTED, HEALTHY, LOST
 from tests.support.strategies import STEADY
-
-EXPECTED = (ExpectedResource("r0", 1, "/dev/ubdb", None, "10.98.0.12", 7789),)
-HEALTHY = captured("drbd-8.4.11/look-healthy.nas01.txt")
-ABSENT = captured("drbd-8.4.11/look-module-absent.txt")
-LOST = captured("drbd-8.4.11/look-peer-lost.txt")
 
 
 def look(text: str) -> NodeFacts:
@@ -63,9 +57,9 @@ def test_a_node_without_the_module_has_a_version_and_identifiers() -> None:
 def test_a_record_that_cannot_be_read_is_not_no_record() -> None:
     good = "linux-nas02 root - linux-nas01=A0:B0:B2:B4 linux-nas02=C0:B0:B2:B4"
     node = look(HEALTHY.replace("==lease", f"==recovery\nr0 linux-nas02 ro\nr1 \nr2 {good}\n==lease"))
-    assert node.unread == ("r0", "r1")
+    assert node.unreadable_recoveries == ("r0", "r1")
     assert [(one.consent.resource, one.consent.victim) for one in node.recoveries] == [("r2", "linux-nas02")]
-    assert (look(HEALTHY).unread, look(HEALTHY).recoveries) == ((), ())
+    assert (look(HEALTHY).unreadable_recoveries, look(HEALTHY).recoveries) == ((), ())
 
 
 def test_a_node_whose_peer_is_lost() -> None:

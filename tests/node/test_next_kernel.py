@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.node import look
 from orchestrator.node.next_kernel import SCRIPT, parse_next_kernel
-from states.advice.next_kernel import NextKernel, next_kernel_finding
+from states.health.next_kernel import NextKernel, next_kernel_finding
 
 OLD, NOW, NEW = "6.1.0-9-amd64", "6.1.0-18-amd64", "6.12.3+deb13-amd64"
 MENU = """\

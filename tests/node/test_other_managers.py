@@ -11,11 +11,11 @@ from fixtures.situations import HERE, NAMES, WANTED, load, pair
 from orchestrator.node.look import SCRIPT
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.text.output_sections import OutputSections
-from states.advice.boot_facts import BootFacts, BootUnit
-from states.advice.cluster_findings import collect_findings, exit_code_for_findings
-from states.advice.finding import FindingSeverity
+from states.health.boot_facts import BootFacts, BootUnit
+from states.health.cluster_findings import collect_findings, exit_code_for_findings
 from states.model.facts import ClusterFacts, OtherManagerFact
 from states.model.goal import Goal, Refused, RunLedger
+from states.model.problem import Severity
 from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.planning.plan import build_plan
@@ -36,6 +36,12 @@ BY_UUID = (
 )
 MODE = '<nvpair id="cib-bootstrap-options-maintenance-mode"'
 AT_NIGHT = '<rule id="night" score="0"><date_expression id="d" operation="lt" end="2020-01-01"/></rule>'
+KEEPALIVED = OtherManagerFact("keepalived", "r0")
+VRRP, HARESOURCES = "/etc/keepalived/keepalived.conf", "/etc/ha.d/haresources"
+
+
+def notifying(script):
+    return {VRRP: 'vrrp_instance v {\n notify_master "/opt/up.sh master"\n}\n', "/opt/up.sh": f"#!/bin/sh\n{script}\n"}
 
 
 async def seen_by(
@@ -98,6 +104,20 @@ async def seen_by(
         ("linstor-satellite", {"/var/lib/linstor.d/r0.res": "resource r0 {}"}, OtherManagerFact("LINSTOR", "r0", "r0")),
         ("linstor-satellite", {"/var/lib/linstor.d/r01.res": ""}, None),
         ("linstor-satellite", {}, OtherManagerFact("LINSTOR", "r0", sure=False)),
+        ("keepalived", notifying("drbdadm primary r0 && mount /dev/drbd1 /srv"), KEEPALIVED),
+        ("keepalived", notifying('if ! /sbin/drbdadm -- --force primary "all"; then exit; fi'), KEEPALIVED),
+        ("keepalived", notifying("mount -o noatime /dev/drbd/by-res/r0/0 /srv"), KEEPALIVED),
+        ("keepalived", notifying("$DRBDADM primary $RES"), evolve(KEEPALIVED, sure=False)),
+        ("keepalived", {VRRP: 'notify_master "/sbin/drbdadm primary r0"'}, KEEPALIVED),
+        ("keepalived", {VRRP: '  ! notify_master "/sbin/drbdadm primary r0"'}, None),
+        ("keepalived", notifying("drbdadm primary r01; mount /dev/drbd10 /srv"), None),
+        ("keepalived", notifying("# drbdadm primary r0\ndrbdadm role r0 | grep -i primary"), None),
+        ("keepalived", notifying('[ "$(drbdadm role r0)" = primary ]'), None),
+        ("keepalived", {VRRP: "", "/etc/keepalived/unused.sh": "drbdadm primary r0"}, None),
+        ("heartbeat", {HARESOURCES: "nas01 192.0.2.5 drbddisk::r0\tsmbd"}, OtherManagerFact("Heartbeat", "r0")),
+        ("heartbeat", {HARESOURCES: "nas01 Filesystem::/dev/drbd1::/srv"}, OtherManagerFact("Heartbeat", "r0")),
+        ("heartbeat", {HARESOURCES: "#nas01 drbddisk::r0\nnas01 drbddisk::r1"}, None),
+        ("heartbeat", {}, None),
         ("ganeti-noded", {}, None),
         ("pve-cluster", {"/etc/pve/storage.cfg": "dir: local\n\tpath /var/lib/vz\n"}, None),
         ("pve-cluster", {"/etc/pve/storage.cfg": "drbd: linstor\n\tcontent images\n"}, None),
@@ -151,7 +171,7 @@ def test_check_says_who_is_in_charge_and_finds_nothing_wrong_with_it() -> None:
         for name in NAMES
     )
     found = collect_findings(Goal(Direction.UP, (wanted,)), facts, boots)
-    assert [(one.weight, one.where) for one in found] == [(FindingSeverity.NOTE, "r0")]
+    assert [(one.severity, one.where) for one in found] == [(Severity.NOTICE, "r0")]
     assert (
         "Pacemaker is in charge" in found[0].what,
         "crm_mon -1" in found[0].remedy,

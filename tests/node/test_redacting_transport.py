@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -13,7 +14,10 @@ from click.testing import CliRunner
 
 from orchestrator.cli.journal import journal
 from orchestrator.config import load
+from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
+from orchestrator.layers.service.health_checks import health_check_script
+from orchestrator.node import look
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
@@ -176,3 +180,26 @@ def test_json_of_a_look_and_reprs_have_none(config_file: Path) -> None:
 def test_only_what_can_be_kept_secret_costs_a_session_of_its_own(word: str, by_stdin: bool) -> None:
     command = Command("nas01", ("sh", "-c", f"write_files /x 0600 password={word}"))
     assert (SecretRedactor((word,)).move_secrets_to_stdin(command).stdin is not None) is by_stdin
+
+
+@pytest.mark.parametrize("password", ["it's mine", "'a'b'", 'say "no"', "back\\slash'", "admin", "x", "$(id) `id`"])
+def test_a_fence_password_is_in_no_argument_however_it_is_quoted(config_file: Path, password: str) -> None:
+    config_file.write_text(TEXT.replace('"hush hush"', json.dumps(password)))
+    secrets, script = SecretRedactor.from_config(load(config_file)), f"ip=192.0.2.11\npassword={password}\n"
+    for _ in range(3):
+        script = shlex.join(("write_files", script))
+        assert secrets.move_secrets_to_stdin(Command("nas01", ("sh", "-c", script))).stdin == script.encode()
+    assert secrets.move_secrets_to_stdin(Command("nas01", ("sh", "-c", look.SCRIPT))).stdin is None
+
+
+@pytest.mark.parametrize(
+    "check", ["""commands = ["PGPASSWORD='s3same' psql"]""", 'urls = ["https://files.example/a?auth=s3same&sig=1#top"]']
+)
+def test_a_check_s_secret_is_in_no_argument_and_no_bundle(config_file: Path, check: str) -> None:
+    service = '[service.db]\nresource = "r0"\nmount = "/srv"\naddress = "192.0.2.50/24"\n[service.db.check]\n'
+    config_file.write_text(TEXT + service + check)
+    config = load(config_file)
+    command = Command("nas01", ("sh", "-c", health_check_script(config.service["db"])))
+    assert "s3same" in command.shell_command_line()
+    assert "s3same" not in SecretRedactor.from_config(config).move_secrets_to_stdin(command).shell_command_line()
+    assert "s3same" not in json.dumps(config_without_secrets(config))

@@ -62,6 +62,8 @@ def end(node: str, rate: int, *, busy=0.1, requests=50, clients=0, **same) -> Re
     [
         (0, {"unsent": 900}, {"waiting": 4, "requests": 0}, LimitKind.HUNG_DISK, "/dev/sdb on b"),
         (0, {"waiting": 4, "requests": 0}, {"requests": 0}, LimitKind.HUNG_DISK, "/dev/sdb on a"),
+        (0, {"unsent": 9}, {"waiting": 4, "requests": 0, "busy": 0}, LimitKind.NETWORK, "from a"),
+        (0, {"unsent": 9}, {"waiting": 4, "requests": 0, "busy": 0, "unread": 9}, LimitKind.HUNG_DISK, "on b"),
         (99000, {"busy": 1}, {}, LimitKind.SETTING, "c-max-rate"),
         (240, {}, {"settings": SETTINGS | {"c-plan-ahead": 0}}, LimitKind.SETTING, "resync-rate"),
         (9000, {"unsent": 900}, {"busy": 0.99, "waiting": 9}, LimitKind.DISK, "/dev/sdb on b"),

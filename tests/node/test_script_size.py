@@ -9,11 +9,14 @@ import pytest
 from orchestrator.layers.profiles import RHCS_PROFILE, SERVICE_PROFILE
 from orchestrator.node import look, steps
 from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.text.read_shell_scripts import PACKAGE
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
 SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))
-MOST_BYTES = 100 * 1024
-"""Of 128 KiB. The rest is for the steps, with the files that they write."""
+HANDLER = sorted((*PACKAGE.glob("layers/fencing/handler/*.sh"), *PACKAGE.glob("arbiters/*/*.sh")))
+SCRIPTS += tuple(path.read_text() for path in HANDLER)
+MOST_BYTES = 112 * 1024
+"""Of 128 KiB. The rest is for the steps, with the files that they write. A longer script is sent in pieces."""
 
 
 def parsed(script):

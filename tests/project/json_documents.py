@@ -17,6 +17,11 @@ from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
 from fixtures.web.month import NOW, month_of_records
+from orchestrator.abilities.recovery.assessment_json import assessment_as_json as assessment_document
+from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
+from orchestrator.abilities.recovery.file_tree import FileEntry
+from orchestrator.abilities.verify.look import VerifyLogResult
+from orchestrator.abilities.verify.run import VerifyOutcome
 from orchestrator.advice_output import finding_to_json
 from orchestrator.cli import fence, maintenance, move
 from orchestrator.cli.error_report import ErrorReport
@@ -31,25 +36,21 @@ from orchestrator.cli.supervise import dry_run_result_to_json as verdict_documen
 from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config
-from orchestrator.drbd.online_verify import VerifyLogResult
-from orchestrator.recovery.assessment_json import assessment_as_json as assessment_document
-from orchestrator.recovery.file_changes import FileChange, FileChangeKind, FileReport
-from orchestrator.recovery.file_tree import FileEntry
-from orchestrator.run.online_verify import VerifyOutcome
+from orchestrator.layers.connections.open_files import OpenFiles
 from orchestrator.supervisor.listeners.alerts import AlertMessage
 from orchestrator.web.history_json import history_to_json
-from states.advice.finding import Finding, FindingSeverity
-from states.model.alarm import Alarm, Severity
+from states.abilities.history.incidents import history_from_records
+from states.abilities.recovery.assessment import assess_split_brain
+from states.abilities.repair.plan import SupervisorDecision
+from states.abilities.verify.rules import VerifyResult
+from states.health.problem_kinds import SPLIT_BRAIN
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.goal import GoalReached
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import Layer
 from states.planning.plan import build_plan
-from states.planning.split_brain_assessment import assess_split_brain
-from states.rules.online_verify import VerifyResult
 from states.watch.alert_schedule import Alert, AlertPhase
 from states.watch.cluster_snapshot import StateTransition
-from states.watch.incidents import history_from_records
-from states.watch.supervisor_decision import SupervisorDecision
 from tests.support.stack_cluster import FENCED, OLD_STACK, ONE, OTHER, SERVICE, facts_of, loaded
 
 ARCHIVE = Path(__file__).parents[1] / "recovery/released/archives/r0-linux-nas02-cfe0d2b3b1"
@@ -66,7 +67,7 @@ def documents(folder: Path) -> dict[str, Any]:
         "status": _status(loaded(folder, FENCED)) | _status(loaded(folder, SERVICE)),
         "plan": plan_document(build_plan(planned.goal, planned.facts, planned.ledger), planned.facts),
         "plan --to": _printed(lambda out: show_migration(loaded(folder, OLD_STACK), None, as_json=True, stream=out)),
-        "check": [finding_to_json(Finding(FindingSeverity.NOTE, "r0", "", "", ""), None)],
+        "check": [finding_to_json(Problem(ProblemKind("any", Severity.NOTICE), "r0", "", "", ""), None)],
         "up": _outcome(loaded(folder)),
         "verify": verify_document(VerifyOutcome("r0", ONE, seven, 28, 1.0, ((0, seven), (1, seven)))),
         "recover-splitbrain --plan": [{**_assessed(name), "files": _files()} for name in SPLIT],
@@ -124,12 +125,13 @@ def _outcome(config: Config) -> Any:
 def _moved(config: Config) -> Any:
     """Without nodes: what is seen of them is given, and the run does nothing."""
 
-    async def look(_: Config) -> ClusterFacts:
-        return facts_of(config)
+    async def look(*_: object) -> tuple[ClusterFacts, OpenFiles]:
+        return facts_of(config), OpenFiles()
 
     with (
-        mock.patch.object(move, "connect_and_look_at_nodes", look),
-        mock.patch.object(move, "run_to_goal", return_value=(GoalReached(), None, 0)),
+        mock.patch.object(move, "_look_before_move", look),
+        mock.patch.object(move, "run_to_goal", return_value=(GoalReached(), facts_of(config), 0)),
+        mock.patch.object(move, "warn_of_differences", return_value=[]),
     ):
         return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
 
@@ -151,4 +153,4 @@ def _answered(module: ModuleType, command: click.Command, config: Config, answer
 
 
 def _alert() -> Alert:
-    return Alert(Alarm("split-brain", "r0", Severity.CRITICAL, ""), AlertPhase.RAISED, 0.0, 0.0)
+    return Alert(Problem(SPLIT_BRAIN, "r0", ""), AlertPhase.RAISED, 0.0, 0.0)

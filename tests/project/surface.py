@@ -19,13 +19,13 @@ import click
 
 import fixtures.lab
 from orchestrator import errors
+from orchestrator.abilities.recovery.manifest import DamagedArchiveError
 from orchestrator.cli import cli
 from orchestrator.config import Config
 from orchestrator.documentation_search import read_manual_pages
-from orchestrator.recovery.manifest import DamagedArchiveError
 from orchestrator.run.journal import JournalError
 from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpResponse, HttpServer
-from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, PictureBoard
+from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, SnapshotBoard
 from orchestrator.supervisor.listeners.prometheus_format import process_metrics
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from states.model.goal import RefusalKind
@@ -102,7 +102,7 @@ def metrics() -> Iterator[str]:
 
 async def routes() -> list[str]:
     """What the supervisor's address answers to."""
-    board = PictureBoard()
+    board = SnapshotBoard()
     pages = HttpServer("127.0.0.1:0", board, float, None, StatusWebSite(board, float, PageAccessGuard()))
     asked = {
         path: await pages.route_request(HttpRequest(b"GET", path, headers={b"host": b"localhost"})) for path in ROUTES

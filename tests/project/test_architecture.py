@@ -85,9 +85,7 @@ def test_states_are_pure() -> None:
 
     def wrong(path: Path) -> Iterator[str]:
         yield from (
-            roots(path)
-            - allowed
-            - ({"transitions"} if path.name in ("state_tracker.py", "guarded_machine.py") else set())
+            roots(path) - allowed - ({"transitions"} if path.name in ("state_tracker.py", "state_table.py") else set())
         )
         for node in ast.walk(tree_of(path)):
             if isinstance(node, ast.Await | ast.AsyncFunctionDef):
@@ -139,3 +137,9 @@ def test_the_oldest_anyio_that_pip_may_keep_has_what_is_used() -> None:
 def numbers(version: str) -> list[int]:
     """The first two, for a comparison."""
     return [int(one) for one in version.split(".")[:2]]
+
+
+def test_no_file_imports_a_test_file():
+    """What tests share stands in `tests/support`, or in a file `*_support.py` beside them."""
+    imports_test = re.compile(r"^ *(from|import) tests\b.*\btest_", re.MULTILINE)
+    assert not [path for path in Path(__file__).parents[1].rglob("*.py") if imports_test.search(path.read_text())]

@@ -18,8 +18,11 @@ from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
 from orchestrator.config import supervise as supervise_config
+from orchestrator.config.domain import DomainSection
+from orchestrator.config.export import ExportSection
 from orchestrator.config.key_descriptions import describe_section
 from orchestrator.config.section_introspection import section_classes_by_heading
+from orchestrator.config.share import ShareSection
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.model import distributions
 from states.model.goal import RefusalKind
@@ -46,8 +49,10 @@ SECTIONS = {
     supervise_config.NamesSection: "[supervise.names]",
     supervise_config.PageSection: "[supervise.page]",
     stack_config.FilesystemSection: "[filesystem.NAME]",
-    stack_config.ShareSection: "[share.NAME]",
+    ShareSection: "[share.NAME]",
     stack_config.SambaSection: "[samba]",
+    DomainSection: "[domain]",
+    ExportSection: "[export.NAME]",
     stack_config.NfsSection: "[nfs]",
     service_config.ServiceSection: "[service.NAME]",
 }
@@ -249,18 +254,6 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)
     assert len(snippets) == 4
     assert [one for one in snippets if not any(one in path.read_text() for path in paths)] == []
-
-
-def test_the_files_for_a_kind_of_step_are_those_that_name_the_example() -> None:
-    walk = section("architecture.md", "Adding a kind of step")
-    listed = re.findall(r"^\d\. `([\w/.]+)`", walk, re.MULTILINE)
-    files = [
-        path for top in ("states", "orchestrator") for end in ("py", "sh") for path in (ROOT / top).rglob(f"*.{end}")
-    ]
-    naming = [path.relative_to(ROOT).as_posix() for path in files if "note_alone" in path.read_text().lower()]
-    assert sorted(listed) == sorted(naming)
-    assert len(listed) == 6
-    assert "**six files**" in walk
 
 
 def names_table() -> str:

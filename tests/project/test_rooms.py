@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import ast
 from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
+
+from tests.project.rooms_support import named
 
 HERE = Path(__file__).parents[2]
 ROOMS = {
@@ -18,7 +19,7 @@ ROOMS = {
     "states.rules": "what may refuse a step",
     "states.diagnosis": "why it does not go on, and what to type",
     "states.planning": "what to do next",
-    "states.advice": "what people are told before they ask",
+    "states.health": "what is served, and what is wrong",
     "states.watch": "what a supervisor makes of it",
     "orchestrator.text": "text made fit to print",
     "orchestrator": "errors, commands, transport, durable files",
@@ -28,20 +29,19 @@ ROOMS = {
     "orchestrator.layers": "the layers around DRBD: looks, files and steps",
     "orchestrator.drbd.definitions": "DRBD's own files: read, compared, changed",
     "orchestrator.drbd": "DRBD: looks, files and steps",
-    "orchestrator.installation": "this program on the nodes, and their hand-over before a shutdown",
-    "orchestrator.witness": "the witness: rounds, the nodes' logins there, and the guard",
     "orchestrator.node": "round trips to one node, its lease and its records",
     "orchestrator.node.follow": "streams that report a node's changes",
     "orchestrator.drbd.adopt": "what nodes say of a cluster that exists already",
     "orchestrator.run": "one run towards one goal",
     "orchestrator.render": "what people see",
-    "orchestrator.recovery": "split brain: save, discard, restore",
     "orchestrator.supervisor.observe": "what nodes say, as one picture",
     "orchestrator.supervisor.listeners": "log, metrics, alerts, names",
     "orchestrator.web": "the page that shows clusters as they move",
     "orchestrator.supervisor": "watches and repairs for as long as it runs",
     "orchestrator.cli": "the commands",
 }
+WINGS = ("states.arbiters", "states.abilities", "orchestrator.arbiters", "orchestrator.abilities")
+"""Each folder in these has a part for several rooms, such as its facts, its rules and its plan."""
 STARTS = {"orchestrator.__main__", "orchestrator.graph"}
 """Modules that people start: they stand above everything."""
 
@@ -55,15 +55,6 @@ def modules():
 def room_of(module):
     """The innermost room that a module lies in."""
     return max((room for room in ROOMS if module == room or module.startswith(f"{room}.")), key=len)
-
-
-def named(path):
-    """The full names that a file imports, also for type checkers only."""
-    for node in ast.walk(ast.parse(path.read_text())):
-        if isinstance(node, ast.ImportFrom):
-            yield from (f"{node.module}.{alias.name}" for alias in node.names)
-        elif isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
 
 
 def imports():
@@ -83,7 +74,10 @@ def test_imports_point_one_way():
     wrong = [
         f"{one} imports {other}"
         for one, other in imports()
-        if one not in STARTS and order.index(room_of(one)) < order.index(room_of(other))
+        if one not in STARTS
+        and not one.startswith(WINGS)
+        and not other.startswith(WINGS)
+        and order.index(room_of(one)) < order.index(room_of(other))
     ]
     assert not wrong
 

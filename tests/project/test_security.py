@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
+from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
 from orchestrator.cli.check import world_readable_findings
 from orchestrator.cli.up_down import open_journal_and_screen
 from orchestrator.logs import write_traceback_file
 from orchestrator.node.script_runner import parse_node_reply
-from orchestrator.recovery.saved_files import SavedFiles, extract_all_files
 from orchestrator.ssh.line_splitter import LineSplitter
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
-from tests.drbd.test_write_definition import define
-from tests.node.test_damaged_answers import STORED
+from tests.drbd.write_definition_support import define
+from tests.node.damaged_answers_support import STORED
 from tests.support.stack_cluster import PLAIN, loaded
 
 ROOT = Path(__file__).parents[2]
@@ -81,7 +81,7 @@ def test_check_names_files_with_passwords_that_all_may_read(tmp_path: Path) -> N
     config.path.chmod(0o640)
     assert list(world_readable_findings(config)) == []
     config.path.chmod(0o644)
-    assert [one.remedy for one in world_readable_findings(config)] == [f"chmod o= {config.path}"]
+    assert [one.advice.command for one in world_readable_findings(config)] == [("chmod", "o=", str(config.path))]
     plain = loaded(tmp_path, PLAIN)
     assert list(world_readable_findings(plain)) == [], "it has no password"
     (tmp_path / "key").touch(0o644)

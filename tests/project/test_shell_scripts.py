@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.text.node_records import RECORD_PATHS
+
 HERE = Path(__file__).parents[2]
 EXCUSED = {
     1091: "a file of the node that is not on this machine",
@@ -18,16 +20,16 @@ EXCUSED = {
     2148: "a part of a script has no first line of its own",
     2154: "set by another part of the same script",
     2317: "called by another part of the same script",
+    3043: "dash, bash and BusyBox all have `local`",
 }
 UNQUOTED = frozenset(
     {
+        *RECORD_PATHS,
         "KEY_MARK",
-        "LEAVING",
         "ON_NODE",
         "PROGRAMS",
         "STATE",
         "UNITS",
-        "UPLOAD",
         "all",
         "code",
         "device",
@@ -62,10 +64,10 @@ HERE_ALONE = {
     ("orchestrator/node/follow/follow.sh", 3045): "only where bash runs it",
     ("orchestrator/drbd/look_disk.sh", 2017): "whole sectors are wanted: divided first on purpose",
     ("orchestrator/drbd/look_definition.sh", 2069): "only what goes to stderr is wanted",
-    ("orchestrator/installation/steps.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/recovery/files.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/recovery/save.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/recovery/save.sh", 2046): "a list with colons, to be split at them",
+    ("orchestrator/abilities/installation/steps.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/abilities/recovery/files.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/abilities/recovery/save.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/abilities/recovery/save.sh", 2046): "a list with colons, to be split at them",
     ("orchestrator/layers/gfs2/act.sh", 2016): "a word for printf",
     ("orchestrator/layers/setup/act.sh", 2046): "a list of files, to be split",
     ("orchestrator/layers/gfs2/act.sh", 2094): "it is appended to, and only its last byte is read",

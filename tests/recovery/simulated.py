@@ -13,11 +13,11 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.truth import Truth
 from fixtures.sim.world import Tempo, World
 from fixtures.situations.simulated import furnish, make
+from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.discard_consent import OperatorChoice, decide_consents
+from states.abilities.recovery.assessment import assess_split_brain, goal_for_single_resource
 from states.model.state_enums import Direction
-from states.planning.split_brain_assessment import assess_split_brain, goal_for_single_resource
 
 
 @define
@@ -95,5 +95,5 @@ def on_stage(situation, folder, story, cell=(0.01, 0.02)):
             group.cancel_scope.cancel()
 
     on_virtual_clock(1, live)
-    assert told[1] == []
+    assert told[1] == [], told[1]
     return told[0]

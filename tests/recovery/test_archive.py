@@ -4,7 +4,6 @@ are known."""
 from __future__ import annotations
 
 import errno
-import hashlib
 import json
 import os
 import subprocess
@@ -13,108 +12,32 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from attrs import evolve, frozen
+from attrs import evolve
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from orchestrator.abilities.recovery import archive as module
+from orchestrator.abilities.recovery.archive import Archive, PartialArchive, SaveFailedError, compress_if_worthwhile
+from orchestrator.abilities.recovery.extents import BLOCK_BYTES, Extents
+from orchestrator.abilities.recovery.manifest import ChangedBlocks, DamagedArchiveError, Manifest
+from orchestrator.abilities.recovery.restore_image import restore_victim_image
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
-from orchestrator.recovery import archive as module
-from orchestrator.recovery.archive import Archive, PartialArchive, SaveFailedError, compress_if_worthwhile
-from orchestrator.recovery.extents import BLOCK_BYTES, Extents
-from orchestrator.recovery.manifest import ChangedBlocks, DamagedArchiveError, Manifest
-from orchestrator.recovery.restore_image import restore_victim_image
-from orchestrator.recovery.save_request import SaveRequest
-
-ONE, TWO = (
-    "0000000000000001:0000000000000002:0000000000000003:0000000000000004",
-    "000000000000000A:0000000000000002:0:0",
+from tests.recovery.archive_support import (
+    ONE,
+    REQUEST,
+    TWO,
+    begin,
+    cut,
+    digest,
+    made,
+    manifest_of,
+    put_all,
+    split,
 )
-REQUEST = SaveRequest("r0", 1, "nas02", "nas01", "/dev/vdb", "/dev/vdb", ONE, TWO)
 
 
 def silent(*_: object) -> None:
     """Nobody looks."""
-
-
-@frozen
-class Split:
-    """Two images that differ in the union of what both changed."""
-
-    victim: bytes
-    survivor: bytes
-    own: Extents
-    theirs: Extents
-
-    @property
-    def sides(self) -> tuple[ChangedBlocks, ChangedBlocks]:
-        size = len(self.victim)
-        return ChangedBlocks("nas02", ONE, self.own, size, 12, "drbd 8.4.11"), ChangedBlocks(
-            "nas01", TWO, self.theirs, size
-        )
-
-    @property
-    def saved(self) -> Extents:
-        return self.own | self.theirs
-
-
-def split(seed: int = 0, size: int = 300 * BLOCK_BYTES + 1536, chance: float = 0.2) -> Split:
-    """A size that is no whole number of blocks: the last one is cut short."""
-    dice = Random(seed)
-    base = bytearray(dice.randbytes(size))
-    images, changed = [], []
-    for _ in range(2):
-        image, blocks = bytearray(base), [block for block in range(-(-size // BLOCK_BYTES)) if dice.random() < chance]
-        for block in blocks:
-            end = min(size, (block + 1) * BLOCK_BYTES)
-            image[block * BLOCK_BYTES : end] = (
-                dice.randbytes(end - block * BLOCK_BYTES) if dice.random() < 0.5 else bytes(end - block * BLOCK_BYTES)
-            )
-        images.append(bytes(image))
-        changed.append(Extents.from_runs((block, 1) for block in blocks))
-    return Split(images[0], images[1], changed[0], changed[1])
-
-
-def cut(image: bytes, extents: Extents) -> bytes:
-    return b"".join(image[offset : offset + length] for offset, length in extents.byte_ranges(len(image)))
-
-
-def digest(data: bytes) -> str:
-    return hashlib.sha256(data).hexdigest()
-
-
-def begin(into: Path, torn: Split) -> PartialArchive:
-    return PartialArchive.open_or_resume(into, REQUEST, torn.sides, torn.saved)
-
-
-def manifest_of(torn: Split, partial: PartialArchive) -> Manifest:
-    saved = torn.saved
-    rest = Extents.whole_device(len(torn.victim)) - saved
-    return Manifest(
-        "r0",
-        *torn.sides,
-        len(torn.victim),
-        saved,
-        partial.chunk_size,
-        partial.ordered_chunks(),
-        digest(cut(torn.victim, saved)),
-        digest(cut(torn.victim, rest)),
-        1.0,
-        2.0,
-        3.0,
-    )
-
-
-def put_all(partial: PartialArchive, torn: Split) -> None:
-    data = cut(torn.victim, torn.saved)
-    for number in partial.missing_chunks():
-        partial.write_chunk(number, data[number * partial.chunk_size :][: partial.chunk_length(number)])
-
-
-def made(into: Path, torn: Split) -> Archive:
-    partial = begin(into, torn)
-    put_all(partial, torn)
-    partial.finish(manifest_of(torn, partial))
-    return Archive.open(into)
 
 
 @pytest.fixture(autouse=True)

@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from orchestrator.abilities.recovery.archive import Archive
+from orchestrator.abilities.recovery.print_file_report import _format_timestamp
+from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
+from orchestrator.abilities.recovery.volume_archives import VolumeArchives
 from orchestrator.errors import OrchestrateError
-from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.print_file_report import _format_timestamp
-from orchestrator.recovery.saved_files import SavedFiles, extract_all_files
-from orchestrator.recovery.volume_archives import VolumeArchives
 from orchestrator.run.journal import Journal, intents_without_outcome, read_records
 from tests.support.damage import damaged
 from tests.support.strategies import STEADY

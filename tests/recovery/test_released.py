@@ -9,16 +9,15 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
+from orchestrator.abilities.recovery.archive import Archive
+from orchestrator.abilities.recovery.manifest import DamagedArchiveError
+from orchestrator.abilities.recovery.report import archive_folder_name, unreported_recovery
 from orchestrator.cli.journal import journal
 from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.recovery.archive import Archive
-from orchestrator.recovery.manifest import DamagedArchiveError
-from orchestrator.recovery.report import archive_folder_name, unreported_recovery
 from orchestrator.run.journal import (
     Journal,
     JournalError,
@@ -26,21 +25,15 @@ from orchestrator.run.journal import (
     last_known_identifiers,
     read_records,
 )
-from states.model.discard_consent import RecoveryRecord
+from states.abilities.recovery.facts import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
+from tests.recovery.released_support import typed
 
 STORED = Path(__file__).parent / "released"
 ARCHIVE = STORED / "archives/r0-linux-nas02-cfe0d2b3b1"
 VICTIM = "b56a15fc40bd14e0e2b15d64a13ba220cc9327c6043fb1d651d1eb26b3b71767"
 """sha256 of its disk before the recovery."""
-
-
-def typed(command, *words, obj=None):
-    """What a command says; it has to end well."""
-    ran = CliRunner().invoke(command, [str(word) for word in words], standalone_mode=False, obj=obj)
-    assert (ran.exception, ran.return_value) == (None, 0), ran.output
-    return ran.output
 
 
 def test_the_archive_is_whole():

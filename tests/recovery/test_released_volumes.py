@@ -19,10 +19,10 @@ from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, c
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.run.journal import Journal, intents_without_outcome
 from orchestrator.supervisor.listeners.alerts import load_alert_state
-from states.model.discard_consent import RecoveryRecord
+from states.abilities.recovery.facts import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
-from tests.recovery.test_released import typed
+from tests.recovery.released_support import typed
 
 STORED = Path(__file__).parent / "released_volumes"
 ARCHIVE = STORED / "archives/r0-linux-nas02-38130c1231"

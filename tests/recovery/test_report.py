@@ -11,9 +11,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import WANTED, pair
-from orchestrator.errors import StepFailedError
-from orchestrator.recovery.assessment_json import assessment_as_json
-from orchestrator.recovery.report import (
+from orchestrator.abilities.recovery.assessment_json import assessment_as_json
+from orchestrator.abilities.recovery.report import (
     REASON_HUMAN_CHOSE,
     REASON_NOTHING_CHANGED,
     FinishedRecovery,
@@ -22,12 +21,13 @@ from orchestrator.recovery.report import (
     render_report_text,
     write_report,
 )
+from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import Record
-from states.model.discard_consent import NOT_SAVED, NOTHING_CHANGED, Consent
+from states.abilities.recovery.assessment import assess_split_brain
+from states.abilities.recovery.facts import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.goal import Goal
 from states.model.state_enums import Direction
-from states.planning.split_brain_assessment import assess_split_brain
-from tests.states.test_recovery_rules import ONE, OTHER, consent, split
+from tests.states.recovery_rules_support import ONE, OTHER, consent, split
 
 AGREED = consent(by="anna at this machine")
 GOAL = Goal(Direction.UP, (WANTED,))

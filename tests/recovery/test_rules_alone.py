@@ -9,14 +9,14 @@ from attrs import evolve
 from fixtures.search.crash import play
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import make
-from states.machines import split_brain_recovery
+from states.abilities.recovery import rules as recovery_rules
+from states.abilities.recovery import table as split_brain_recovery
+from states.abilities.recovery.assessment import assess_split_brain
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Refused
 from states.model.state_enums import DiskState, Role
 from states.planning.decide import decide
-from states.planning.split_brain_assessment import assess_split_brain
-from states.rules import split_brain_recovery as recovery_rules
 
 ONE, OTHER = NAMES
 
@@ -27,7 +27,7 @@ def first_refusal(name):
 
     case = load(HERE / name)
     found = build_plan(case.goal, case.facts, case.ledger)
-    return found.refused, [item.step.do.value for item in found.items if item.step is not None]
+    return found.refused, [item.step.kind.value for item in found.items if item.step is not None]
 
 
 def test_a_planner_that_takes_every_side_for_unchanged_is_refused(monkeypatch):
@@ -75,9 +75,9 @@ def test_the_rules_import_nothing_from_the_planner():
         alias.name for node in ast.walk(tree) if isinstance(node, ast.ImportFrom | ast.Import) for alias in node.names
     }
     assert not modules & {
-        "states.machines.split_brain_recovery",
-        "states.planning.split_brain_recovery",
-        "states.planning.split_brain_assessment",
+        "states.abilities.recovery.table",
+        "states.abilities.recovery.plan",
+        "states.abilities.recovery.assessment",
     }
     assert "recovery" not in names
 

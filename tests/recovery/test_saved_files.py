@@ -14,11 +14,9 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.cli.extract import extract
-from orchestrator.errors import StepFailedError
-from orchestrator.recovery import node_disk, saved_files
-from orchestrator.recovery.file_tree_parser import gunzip
-from orchestrator.recovery.saved_files import (
+from orchestrator.abilities.recovery import node_disk, saved_files
+from orchestrator.abilities.recovery.file_tree_parser import gunzip
+from orchestrator.abilities.recovery.saved_files import (
     FILE_LIST_NAME,
     TAR,
     NoSuchFileError,
@@ -26,6 +24,8 @@ from orchestrator.recovery.saved_files import (
     extract_all_files,
     extract_one_file,
 )
+from orchestrator.cli.extract import extract
+from orchestrator.errors import StepFailedError
 
 NAMES = (
     "vg/lv/a b",

@@ -7,12 +7,15 @@ import pytest
 from attrs import evolve
 
 from fixtures.rules import step_violation
+from orchestrator.abilities.recovery.assess import assess_chosen_pair, assess_resources
+from orchestrator.abilities.recovery.victim_saver import build_save_request
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.errors import RefusedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
-from orchestrator.recovery.assess import assess_chosen_pair, assess_resources
-from orchestrator.recovery.victim_saver import build_save_request
+from states.abilities.recovery.assessment import build_consent
+from states.abilities.recovery.pair_choice import goal_narrowed_to_node_pair
+from states.abilities.recovery.steps import DISCARD, FORGET, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import RunLedger, Step
 from states.model.resource_on_node import ResourceOnNode
@@ -20,9 +23,7 @@ from states.model.state_enums import ConnectionState, Direction, DiskState, Repl
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.planning.split_brain_assessment import build_consent
-from states.planning.split_brain_pair_choice import goal_narrowed_to_node_pair
-from tests.states.test_three_copies_planning import ONE, THREE, TWO, seen, unseen, words, written
+from tests.states.three_copies_planning_support import ONE, THREE, TWO, seen, unseen, words, written
 
 
 @pytest.fixture
@@ -63,15 +64,15 @@ def test_only_the_victim_is_saved_and_discarded(config, facts, victim, survivor,
     facts = unseen(facts, THREE) if off else facts
     goal = agreed(config, facts, victim, survivor)
     steps = [item.step for item in build_plan(goal, facts).items if item.step]
-    steps = steps[: [step.do for step in steps].index(Action.FORGET)]
+    steps = steps[: [step.kind for step in steps].index(FORGET)]
     assert THREE not in {name for step in steps for name in (step.node, step.peer)}
-    assert {step.do for step in steps if step.node == survivor} <= {
-        Action.RECORD_CONSENT,
-        Action.RECORD_ARCHIVE,
+    assert {step.kind for step in steps if step.node == survivor} <= {
+        RECORD_CONSENT,
+        RECORD_ARCHIVE,
         Action.CONNECT,
     }
-    save, discard = (step for step in steps if step.do in (Action.SAVE, Action.DISCARD))
-    assert (save.do, save.node, discard.node) == (Action.SAVE, victim, victim)
+    save, discard = (step for step in steps if step.kind in (SAVE, DISCARD))
+    assert (save.kind, save.node, discard.node) == (SAVE, victim, victim)
     assert f"with_peers :{survivor} discard " in step_shell_command(discard, StepContext(config, facts, ""), "op")
     request = build_save_request(config, facts, goal.consents[0])
     assert request.third
@@ -79,7 +80,7 @@ def test_only_the_victim_is_saved_and_discarded(config, facts, victim, survivor,
 
 
 def test_a_consent_is_not_for_another_link(config, facts):
-    step = Step(Action.DISCARD, ONE, "r0", peer=THREE)
+    step = Step(DISCARD, ONE, "r0", peer=THREE)
     assert (
         step_violation(facts, step, config.wanted_resource_state("r0"), agreed(config, facts, ONE, TWO)).rule
         == "no-discard-without-consent"

@@ -5,8 +5,10 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, load
-from orchestrator.recovery.assessment_json import assessment_as_json, identifiers_from_json
-from states.model.discard_consent import Consent, RecoveryRecord
+from orchestrator.abilities.recovery.assessment_json import assessment_as_json, identifiers_from_json
+from states.abilities.recovery.assessment import SplitBrainAssessment, assess_split_brain, build_consent
+from states.abilities.recovery.facts import Consent, RecoveryRecord
+from states.abilities.recovery.steps import SAVE
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Goal
@@ -14,7 +16,6 @@ from states.model.resource_on_node import join_volumes
 from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import PlanItem, build_plan
-from states.planning.split_brain_assessment import SplitBrainAssessment, assess_split_brain, build_consent
 
 ONE, OTHER = NAMES
 CASE = load(HERE / "split-brain-both-wrote")
@@ -104,9 +105,9 @@ def moments(goal: Goal, facts: ClusterFacts) -> Iterator[tuple[tuple[str, ...], 
     """What was done, and the facts then, after each line of the plan."""
     done: tuple[str, ...] = ()
     for item in build_plan(goal, facts).items:
-        if item.step is not None and item.step.do is not Action.SAVE:
+        if item.step is not None and item.step.kind is not SAVE:
             facts = facts_after_step(facts, item.step, WANTED)
-            if item.step.do is Action.ATTACH:  # a disk that comes back has its marks
+            if item.step.kind is Action.ATTACH:  # a disk that comes back has its marks
                 facts = counted(facts, OTHER, 80, 12)
         elif item.waiting is not None:
             facts = facts_after_event(facts, item.waiting, WANTED)

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import fcntl
-import resource
-import signal
 import subprocess
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -22,6 +18,7 @@ from orchestrator.run.journal import (
     intents_without_outcome,
     read_records,
 )
+from tests.run.journal_support import file_size_limit
 
 RECORDS = (
     {"kind": "intent", "op": "1", "key": "attach:r0:a", "node": "a"},
@@ -84,19 +81,6 @@ def test_damage_in_the_middle_is_refused(path: Path) -> None:
         with pytest.raises(JournalError, match="journal is damaged"):
             Journal(path, clock)
         assert path.read_bytes() != whole  # left as it was found, for a person to look at
-
-
-@contextmanager
-def file_size_limit(size: int) -> Iterator[None]:
-    """The kernel refuses to let a file of this process grow beyond `size`, as a full disk would."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-    old = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (size, hard))
-    try:
-        yield
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
-        signal.signal(signal.SIGXFSZ, old)
 
 
 @pytest.mark.parametrize("room", [0, 1, 40])

@@ -15,7 +15,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import orchestrator.run.journal
-from orchestrator.recovery.report import records_since_consent, unreported_recovery
+from orchestrator.abilities.recovery.report import records_since_consent, unreported_recovery
+from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.run.journal import (
     KEEP_STEPS_SECONDS,
     Journal,
@@ -28,14 +29,13 @@ from orchestrator.run.journal import (
     records_newest_first,
     unfinished_steps,
 )
-from orchestrator.run.verify_results import VerifyResultReader
 from orchestrator.supervisor.supervisor import (
     SUPERVISOR_SUFFIX,
     alarms_from_journal,
     maintenance_from_journal,
     repair_history_from_journal,
 )
-from states.model.discard_consent import Consent
+from states.abilities.recovery.facts import Consent
 from states.model.generation_identifiers import Identifiers
 from tests.support.strategies import STEADY
 

@@ -8,14 +8,14 @@ from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
 
+from orchestrator.abilities.verify.alarms import VerifyAlarms
+from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.cli.status import format_last_verify
 from orchestrator.config import ClusterSection, Config, NodeSection
 from orchestrator.run.journal import Journal
-from orchestrator.run.verify_results import VerifyResultReader
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
-from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedPicture, add_picture_samples
+from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedSnapshot, add_snapshot_samples
 from orchestrator.supervisor.listeners.prometheus_format import render_families
-from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction
@@ -84,13 +84,13 @@ def test_prometheus_is_told(tmp_path: Path) -> None:
     compared = VerifyAlarms(VerifyResultReader(path), ("r0",))
     compared.verifications.read_new_records()
     families = MetricCollector()
-    picture = ClusterSnapshot(
+    snapshot = ClusterSnapshot(
         "nas", 1001.0, Goal(Direction.UP, ()), ClusterFacts(), verified=compared.last_verify_results
     )
     config = Config(
         ClusterSection("nas"), {name: NodeSection("192.0.2.1") for name in ("linux-nas01", "linux-nas02")}, {}
     )
-    add_picture_samples(families, PublishedPicture(picture, {}, 60.0, config, FirstSeenTimes()))
+    add_snapshot_samples(families, PublishedSnapshot(snapshot, {}, 60.0, config, FirstSeenTimes()))
     read = text_string_to_metric_families(render_families(families).decode())
     samples = {sample.name: (sample.labels, sample.value) for family in read for sample in family.samples}
     assert samples["orchestrate_verify_different_blocks"] == ({"cluster": "nas", "name": "r0"}, 3)

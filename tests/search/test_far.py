@@ -15,6 +15,7 @@ from fixtures.search.run import Search
 from fixtures.search.state import NODES, RESOURCE, Sent, World
 from fixtures.search.view import look, with_defaults
 from orchestrator.node import steps
+from states.abilities.recovery.steps import DISCARD
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Step
 from states.model.state_enums import ConnectionState, Direction
@@ -59,7 +60,7 @@ STEP_OF = {
     "linked": Action.ATTACH,
     "in-use": Action.CONNECT,
     "unmarked": Action.CONNECT,
-    "written": Action.DISCARD,
+    "written": DISCARD,
     "second": Action.PROMOTE,
 }
 
@@ -105,7 +106,7 @@ def known(world: World, index: int, sent: Sent) -> NodeFacts:
     """What was known of a node when the batch was sent."""
     facts = look(world, index)
     link = ConnectionState.CONNECTING if sent.known.linked else ConnectionState.STAND_ALONE
-    dirty = sent.known.marked or (sent.steps[0].do is Action.DISCARD and not sent.known.clean)
+    dirty = sent.known.marked or (sent.steps[0].kind is DISCARD and not sent.known.clean)
     return facts.with_side(RESOURCE, facts.side(RESOURCE).changed(connection=link, out_of_sync=4 if dirty else 0))
 
 
@@ -126,7 +127,7 @@ def compare(search: Search, world: World, sent: Sent, far: Far, script: tuple[tu
     assert got.pair.halves == now.pair.halves, sent
     assert got.config == now.config
     assert (got.recovery and got.recovery.records) == (now.recovery and now.recovery.records)
-    brief = all(step.do is not Action.CONNECT for step in sent.steps)
+    brief = all(step.kind is not Action.CONNECT for step in sent.steps)
     assert evolve(bare(answer.facts), claims=()) == evolve(
         bare(look(evolve(now, noted=got.noted), sent.node, brief=brief)), claims=()
     )
@@ -162,8 +163,10 @@ def test_without_a_guard_both_do_the_same_harm(guard: str) -> None:
                 if guard == "still"
                 else identifiers(world)
             )
-            sent = Sent(0, (Step(step, NODES[0], RESOURCE, expect=expect),))
-            if world.pair.halves[0].powered and tried < 6 and far.run(world, 0, sent.steps[0]).code == 76:
+            sent = Sent(0, (Step(step, NODES[0], RESOURCE, identifiers=expect),))
+            side = look(world, 0).side(RESOURCE)  # the script is told these disks, so the model has to know them, too
+            sent = evolve(sent, known=evolve(sent.known, disks=(side.disk, side.peer_disk)))
+            if world.pair.halves[0].powered and tried < 6 and far.run(world, 0, sent.steps[0], sent.known).code == 76:
                 compare(search, world, sent, without_it, ((old, new),))
                 tried += 1
     assert tried

@@ -13,9 +13,9 @@ from fixtures.search.story import story
 from states.rules import stack_layers as stack_rules
 from states.rules.invariants import RULES
 from states.rules.stack_layers import LAYER_RULES
-from tests.sim.test_recover import MUTANTS as LOST
+from tests.sim.recover_support import MUTANTS as LOST
 
-SLOW = frozenset({"still", "never_good+still"})
+SLOW = frozenset({"never_good+still"})
 """Over ten seconds: `python -m fixtures.search.mutants` hunts them too."""
 FAST = [mutant for mutant in MUTANTS if mutant.name not in SLOW]
 
@@ -86,6 +86,7 @@ def test_every_rule_of_the_stack_has_a_mutant() -> None:
     # two programs that start the same layer do no harm that this search knows
     unnoticed = {"refuse_under_other_manager"}
     unnoticed.add("refuse_disk_that_one_node_lacks")  # its volume group has one disk
+    unnoticed.add("refuse_first_mount_over_files")  # its mount points are empty: tests/sim/test_as_found.py
     assert taken | unnoticed == {check_name(rule) for rule in LAYER_RULES}
 
 

@@ -54,7 +54,7 @@ def test_a_step_that_only_one_connection_asks_for_loses_data(monkeypatch):
 
     def any_link(answers):
         steps = (step for _, answer in answers if isinstance(answer, ReadySteps) for step in answer.steps)
-        return tuple({step.key: step for step in steps if step.do is not Action.PROMOTE_ALONE}.values())
+        return tuple({step.key: step for step in steps if step.kind is not Action.PROMOTE_ALONE}.values())
 
     monkeypatch.setattr(three_copies, "_steps_all_node_pairs_agree_on", any_link)
     three._asked.cache_clear()

@@ -13,7 +13,7 @@ from orchestrator.cli import main
 from orchestrator.cli.migrate import show_migration
 from orchestrator.config import load
 from orchestrator.errors import RefusedError
-from tests.seed.test_seed import SEED, config, looked
+from tests.seed.seed_support import SEED, config, looked
 
 Capture = pytest.CaptureFixture[str]
 

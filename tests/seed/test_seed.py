@@ -4,59 +4,17 @@ wrong with it."""
 from __future__ import annotations
 
 import io
-from pathlib import Path
 
-from attrs import define, field
-
-from fixtures.sim.layers.rhcs.stack import RhcsStack
-from fixtures.sim.layers.stage import Scene, play
-from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
-from orchestrator.config import Config, load
-from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import print_findings, print_plan
-from states.advice.boot_facts import BootFacts
-from states.advice.cluster_findings import collect_findings
-from states.advice.finding import Finding, FindingSeverity
+from states.health.cluster_findings import collect_findings
 from states.model.facts import ClusterFacts
+from states.model.problem import Problem, Severity
 from states.model.state_enums import Direction
 from states.planning.plan import build_plan
+from tests.seed.seed_support import SEED, Seen, config, looked
 
-SEED = Path(__file__).parents[2] / "fixtures" / "seed"
-CELL_KIB = 112 * 1024
-"""Nine such cells hold the volume of 900 MiB."""
 SCREEN = 60
 """Lines of a terminal at full height."""
-
-
-@define
-class Seen:
-    """What a look at both simulated nodes brought."""
-
-    facts: ClusterFacts = field(factory=ClusterFacts)
-    boots: tuple[BootFacts, ...] = ()
-    codes: list[int] = field(factory=list)
-    sizes: list[int] = field(factory=list)
-
-
-def config() -> Config:
-    return load(SEED / "cluster.toml")
-
-
-def looked(*, up: bool = False) -> Seen:
-    seen = Seen()
-
-    async def act(scene: Scene) -> None:
-        if up:
-            seen.codes.extend([(await scene.up()).code, (await scene.up()).code])
-            seen.sizes.extend(active.size for each in scene.stack.volumes.active for active in each.values())
-        remote = NodeScriptRunner(config(), SimTransport(scene.world, "somebody"), scene.world.now)
-        seen.facts = await look_at_all_nodes(remote, zeros=True)
-        seen.boots = tuple([await remote.fetch_boot_facts(name) for name in config().node_names])
-        assert not scene.unknown()
-
-    play(1, act, config(), cell_kib=CELL_KIB, make=RhcsStack)
-    return seen
 
 
 def plan_text(facts: ClusterFacts) -> str:
@@ -65,7 +23,7 @@ def plan_text(facts: ClusterFacts) -> str:
     return "\n".join(line.rstrip() for line in out.getvalue().splitlines()) + "\n"
 
 
-def said(seen: Seen) -> tuple[Finding, ...]:
+def said(seen: Seen) -> tuple[Problem, ...]:
     return collect_findings(config().build_goal(Direction.UP), seen.facts, seen.boots)
 
 
@@ -76,7 +34,7 @@ def test_it_is_the_pair_of_the_how_to() -> None:
         ("linux-nas02", "192.168.0.19"),
     ]
     assert pair.lvm_group_and_volume("opt") == ("drbd_vg", "drbd_lv")
-    assert (pair.fencing_mode, pair.resource["r0"].disk, pair.filesystem["opt"].size) == ("manual", "/dev/vda3", "900M")
+    assert (pair.arbiter.name, pair.resource["r0"].disk, pair.filesystem["opt"].size) == ("manual", "/dev/vda3", "900M")
 
 
 def test_its_plan_is_one_screen_and_the_one_that_was_read() -> None:
@@ -86,10 +44,10 @@ def test_its_plan_is_one_screen_and_the_one_that_was_read() -> None:
 
 
 def test_check_names_what_is_wrong_with_it() -> None:
-    found = {(one.weight, one.where): one for one in said(looked())}
+    found = {(one.severity, one.where): one for one in said(looked())}
     words = "\n".join(f"{one.where}: {one.what}: {one.evidence}" for one in found.values())
-    assert (FindingSeverity.DANGER, "samba") in found
-    assert "fencing is by hand" in found[FindingSeverity.NOTE, "fencing"].what
+    assert (Severity.CRITICAL, "samba") in found
+    assert "fencing is by hand" in found[Severity.NOTICE, "fencing"].what
     everything = "\n".join(f"{one.what}: {one.evidence}" for one in said(looked()))
     for trap in (
         "clvmd starts before DRBD",

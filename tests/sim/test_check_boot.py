@@ -6,7 +6,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.stage import Scene, play
 from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node import boot_facts_parser, look
-from states.advice.boot_facts import BootFacts
+from states.health.boot_facts import BootFacts
 
 SCRIPT = "\n".join(
     (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_facts_parser.SCRIPT, "look_boot /opt -- r0 1 /dev/vda3")

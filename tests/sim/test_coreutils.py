@@ -14,6 +14,7 @@ from attrs import define, field
 
 from fixtures.sim.coreutils.firewall import NftChain, Packet
 from fixtures.sim.machine import Finished, Machine, Module
+from fixtures.sim.on_nodes.tools import TOOLS as ON_NODES_TOOLS
 from orchestrator.layers.firewall.parse import firewall_state_of_port
 from states.model.state_enums import Layer
 
@@ -147,6 +148,16 @@ CASES: list[Sequence[str]] = [
     ("grep", "-n", "drbd0", "dmesg"),
     ("grep", "-F", "a.b [x]", "dmesg"),
     ("grep", "-x", "hi", "more"),
+    ("grep", "-av", "-e", "one$\ntwo$", "-e", "last", "dmesg"),
+    ("grep", "-wF", "r0", "dmesg"),
+    ("sed", "-n", r"s/^line \([0-9]\{2\}\)/\1 & \\./p", "long"),
+    ("sed", "s/ .*//;q", "long"),
+    ("sed", "-e", "/r0/d", "-e", r"s/\./\\./g", "dmesg"),
+    ("cut", "-d", " ", "-f", "5", "dmesg"),
+    ("tee", "new"),
+    ("touch", "-c", "new"),
+    ("tr", "-cd", "a-f0-9"),
+    ("tr", r"\n", "."),
     ("grep", "-i", "DRBD0", "dmesg"),
     ("grep", "-e", "-x", "f"),
     ("grep", "a.b [[]x", "dmesg"),
@@ -240,7 +251,7 @@ def run(machine: Machine, *argv: str, stdin: str = "") -> Finished:
 def test_as_the_real_tool(argv: Sequence[str], tmp_path: Path) -> None:
     """Exit code, both outputs and what the files are afterwards. The simulated tools work in /, so its files lie there
     too."""
-    machine = Machine("nas01")
+    machine = Machine("nas01", tools=ON_NODES_TOOLS)
     for folder in ("d", "e"):
         (tmp_path / folder).mkdir()
         machine.files.makedirs(f"/{folder}")

@@ -16,8 +16,8 @@ from fixtures.sim.seeds import NAMES
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import ConnectionState, Direction, DiskState, ReplicationState
 from states.planning.plan import build_plan
-from tests.sim.test_routine_work import judged, on_a_service
-from tests.sim.test_service import client
+from tests.sim.routine_work_support import judged, on_a_service
+from tests.sim.service_support import client
 
 ONE, OTHER = NAMES
 

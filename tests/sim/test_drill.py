@@ -15,13 +15,13 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.shell import register_library
+from orchestrator.abilities.drill.run import SCRIPT
 from orchestrator.cli import drill as command
 from orchestrator.node.records import format_drill_record, parse_node_records
-from orchestrator.run.drill import SCRIPT
-from states.model.drill import DrillRecord, DrillResult
-from tests.sim.test_service import served
-from tests.sim.test_service_quorum import voted
-from tests.sim.test_service_supervised import supervised, until_answered
+from states.abilities.drill.facts import DrillRecord, DrillResult
+from tests.sim.service_quorum_support import voted
+from tests.sim.service_supervised_support import supervised, until_answered
+from tests.sim.service_support import served
 
 register_library(SCRIPT)
 
@@ -78,7 +78,7 @@ def test_it_times_the_pause_moves_the_service_back_and_both_nodes_keep_the_resul
         assert (result["result"], result["crashed"], result["standby"]) == ("passed", ONE, OTHER)
         assert (owner.crashes, scene.stack.answering) == ([ONE], [0])
         assert f"promote-alone:r0:{OTHER}" in watchman.sent()
-        assert {**await owner.last_drill(), "services": ["files"]} == result
+        assert {**await owner.last_drill(), "services": ["files"], "findings": []} == result
         assert f": passed: {ONE} crashed, and {OTHER} served after " in (await owner.type("status")).out
         assert len({one.files.read(RECORD) for one in scene.world.machines[:2]}) == 1
 
@@ -167,7 +167,7 @@ def test_a_kernel_that_cannot_be_crashed_is_left_as_it_was(tmp_path):
 
 
 def test_it_fails_if_the_fence_agent_is_broken_and_says_what_to_type(tmp_path, monkeypatch):
-    monkeypatch.setattr("orchestrator.run.drill.TAKE_OVER_SECONDS", 30.0)
+    monkeypatch.setattr("orchestrator.abilities.drill.run.TAKE_OVER_SECONDS", 30.0)
 
     async def act(scene, watchman):
         owner = Owner(scene, tmp_path, None)
@@ -198,18 +198,16 @@ def test_it_fails_if_the_node_serves_again_before_the_take_over(tmp_path):
     supervised(tmp_path, act, voted())
 
 
-def test_it_fails_if_the_node_does_not_come_back(tmp_path, monkeypatch):
-    monkeypatch.setattr("orchestrator.run.drill.BOOT_SECONDS", 60.0)
-
+def test_it_fails_if_the_node_does_not_come_back(tmp_path):
     async def act(scene, watchman):
         owner = Owner(scene, tmp_path, None)
         said = await owner.type("drill", "--yes")
         assert said.code == 5, said.err
-        assert f"{ONE} did not come back" in said.err
+        assert f"{ONE} did not come back within 60 s" in said.err
         assert f"move files --to {ONE}" in said.err
         assert (await owner.last_drill())["pause_seconds"] is not None
 
-    supervised(tmp_path, act, voted())
+    supervised(tmp_path, act, evolve(voted(), cluster=evolve(voted().cluster, boot_timeout=60.0)))
 
 
 @pytest.mark.parametrize(

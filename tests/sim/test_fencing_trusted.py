@@ -10,6 +10,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config
 from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
+from orchestrator.abilities.history.on_nodes import read_history_on_node
 from orchestrator.cli import check, fence
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.fence import FenceDeviceSection
@@ -17,17 +18,17 @@ from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.fencing.files import FENCE_FOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
-from orchestrator.run.history_on_nodes import read_history_on_node
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
-from states.advice.finding import FindingSeverity
+from states.abilities.history.records import deed_from_journal
+from states.arbiters.steps import FENCE_PEER
 from states.model.goal import RunLedger, Step
+from states.model.problem import Severity
 from states.model.remedy import orchestrate_command
 from states.model.step_kinds import Action
-from states.watch.history_records import deed_from_journal
-from tests.sim.test_service import served
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_supervised_support import supervised, until_answered
+from tests.sim.service_support import served
 
 ONE, OTHER = NAMES
 RECORD = f"/run/orchestrate/off.{ONE}"
@@ -59,8 +60,8 @@ def test_off_for_a_node_that_answers_is_a_danger_and_nothing_is_recorded():
         assert await check._test_fence_agents(remote, facts) == ()
         wrong_plug(scene, "OFF")
         (found,) = await check._test_fence_agents(remote, facts)
-        assert (found.weight, found.where, found.evidence) == (
-            FindingSeverity.DANGER,
+        assert (found.severity, found.where, found.evidence) == (
+            Severity.CRITICAL,
             OTHER,
             f"fence_ipmilan says OFF, and {ONE} answers",
         )
@@ -173,7 +174,7 @@ def test_a_take_over_succeeds_with_the_older_files(tmp_path):
 def test_steps_that_were_not_begun_are_not_logged():
     told = []
     telling = RepairStepReporter(told.append, [])
-    shoot = Step(Action.FENCE_PEER, OTHER, "r0", because="", says=ONE)
+    shoot = Step(FENCE_PEER, OTHER, "r0", because="", victim=ONE)
     promote = Step(Action.PROMOTE_ALONE, OTHER, "r0", because="", follows=True)
     for codes in ((1, STATE_CHANGED_EXIT_CODE), (0, 0)):
         for step in (shoot, promote):

@@ -9,7 +9,7 @@ from fixtures.sim.routine_work import edit
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.drbd.definitions.checksum_line import is_unchanged, without_checksum
 from states.model.state_enums import Direction
-from tests.sim.test_routine_work import OTHER, on_a_service, refused
+from tests.sim.routine_work_support import OTHER, on_a_service, refused
 
 FILE = "/etc/drbd.d/r0.res"
 SECRET = {"shared_secret": "words"}

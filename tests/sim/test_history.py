@@ -19,40 +19,41 @@ from fixtures.sim.recording import Recording
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
+from orchestrator.abilities.history.file import read_history
+from orchestrator.abilities.history.on_nodes import FOLDER
+from orchestrator.abilities.history.standby import StandbyHistory
 from orchestrator.config.health_check_section import CheckSection
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
-from orchestrator.run.history_file import read_history
-from orchestrator.run.history_on_nodes import FOLDER
 from orchestrator.supervisor.lead import LeadWaiter
-from orchestrator.supervisor.listeners.standby_history import StandbyHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
-from orchestrator.supervisor.observe.observer import CALM_PICTURE_SECONDS, CALM_SECONDS, Observer
-from orchestrator.supervisor.supervisor import OUTAGE_SECONDS, Supervisor
+from orchestrator.supervisor.observe.observer import CALM_SECONDS, CALM_SNAPSHOT_SECONDS, Observer
+from orchestrator.supervisor.supervisor import Supervisor
+from states.abilities.history.incident_words import describe_cause, incident_events, summarize_incident
+from states.abilities.history.incidents import IncidentKind, history_from_records
+from states.abilities.history.periods import start_of_open_outage
+from states.abilities.history.records import WRITES_WAITED, Served, SignOfLife
 from states.model.facts import LayerFact
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
+from states.watch.alarm_timing import OUTAGE_SECONDS
 from states.watch.cluster_condition import condition_of, when_condition_began
-from states.watch.history_periods import start_of_open_outage
-from states.watch.history_records import WRITES_WAITED, Served, SignOfLife
-from states.watch.incident_words import describe_cause, incident_events, summarize_incident
-from states.watch.incidents import IncidentKind, history_from_records
-from tests.sim.test_service import served
+from tests.sim.service_support import served
 
 ONE, OTHER = NAMES
 TOLERANCE_SECONDS = 2.0
 
 
 @asynccontextmanager
-async def recording(scene, folder, host="admin1", witnessed=(), seconds=20):
+async def recording(scene, folder, host="admin1", seen_as_standby=(), seconds=20):
     """A supervisor on this host, which has watched for a while."""
     folder.mkdir(exist_ok=True)
     watchman = Watchman(scene, folder, f"{host}:1:0")
     scene.world.goals[watchman.name] = scene.world.config.build_goal(Direction.UP, degraded=True)  # for the judges
     found = Recording(watchman, host, mock.Mock())
-    found.recent.add_records(witnessed, scene.world.now())
+    found.recent.add_records(seen_as_standby, scene.world.now())
     watchman.more = (found,)
     async with anyio.create_task_group() as group:
         group.start_soon(watchman.run)
@@ -242,7 +243,7 @@ def test_a_move_is_planned_and_names_who_typed_it(tmp_path):
 def test_a_late_look_dates_the_end_by_the_nodes_record_of_its_address(tmp_path):
     async def act(scene):
         async with recording(scene, tmp_path) as found:
-            seen = found.watchman.told.pictures[-1]
+            seen = found.watchman.told.snapshots[-1]
         node = seen.facts.node(ONE)
         added = node.layer("address files")
         assert 0 < added.serves_since < node.ended
@@ -259,10 +260,10 @@ def test_a_late_look_dates_the_end_by_the_nodes_record_of_its_address(tmp_path):
 def test_a_late_look_dates_the_end_of_a_freeze_by_the_nodes_record_that_its_peer_is_off(tmp_path):
     async def act(scene):
         async with recording(scene, tmp_path) as found:
-            before = found.watchman.told.pictures[-1]
+            before = found.watchman.told.snapshots[-1]
             scene.stack.cut(0)
             await sleep(60)
-            seen = found.watchman.told.pictures[-1]
+            seen = found.watchman.told.snapshots[-1]
         node = seen.facts.node(OTHER)
         assert 0 < node.off_since < node.ended
         old = node.with_layer(evolve(node.layer("address files"), serves_since=0.0))
@@ -314,6 +315,8 @@ def test_a_supervisor_that_dies_with_its_node_leaves_the_time_on_the_other_one(t
                 found.extend(incidents(scene, second))
 
         found = []
+        # No supervisor sees when DRBD notices the loss, so the history goes by its settings, which allow 2 to 3 s.
+        scene.world.tempo = evolve(scene.world.tempo, notice=(2.0, 3.0))
         async with anyio.create_task_group() as group:
             async with recording(scene, tmp_path / "first", NAMES[victim]) as first:
                 first.watchman.kill()
@@ -332,7 +335,7 @@ def test_a_supervisor_that_does_not_lead_shows_the_history_and_tells_what_the_lo
         async def stand_by_and_lead():
             turn = await LeadWaiter(remote, ONE, world.now, lambda _: None, history).wait_for_turn()
             with mock.patch("fixtures.sim.supervising.Observer", partial(Observer, silent=turn.silent)):
-                async with recording(scene, tmp_path / "second", ONE, turn.witnessed) as second:
+                async with recording(scene, tmp_path / "second", ONE, turn.seen_as_standby) as second:
                     found.extend(incidents(scene, second))
 
         world, found = scene.world, []
@@ -396,7 +399,7 @@ def test_a_supervisor_that_is_restarted_in_an_outage_tells_it_at_once(tmp_path):
 def test_a_step_that_is_reported_after_the_look_still_dates_the_end(tmp_path, earlier_step):
     async def act(scene):
         async with recording(scene, tmp_path) as found:
-            well = found.watchman.told.pictures[-1]
+            well = found.watchman.told.snapshots[-1]
         stopped = well.facts.node(ONE).with_layer(LayerFact("units files", Layer.DOWN))
         tracker = ConditionTracker(scene.world.config, "x 0")
         records = tracker.new_conditions(well, 0.0)
@@ -414,10 +417,10 @@ def test_a_step_that_is_reported_after_the_look_still_dates_the_end(tmp_path, ea
 def test_heartbeats_of_a_cluster_at_rest_are_not_judged_one_by_one(tmp_path):
     async def act(scene):
         async with recording(scene, tmp_path, seconds=CALM_SECONDS + 5) as found:
-            counter = mock.Mock(spec=["on_picture"])
+            counter = mock.Mock(spec=["on_snapshot"])
             found.watchman.supervisor.listeners += (counter,)
             await sleep(20)
-            assert 20 / CALM_PICTURE_SECONDS - 1 <= counter.on_picture.call_count <= 10  # of 40 heartbeats
+            assert 20 / CALM_SNAPSHOT_SECONDS - 1 <= counter.on_snapshot.call_count <= 10  # of 40 heartbeats
 
     served(1, act)
 

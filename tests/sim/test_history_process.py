@@ -8,7 +8,7 @@ import os
 import subprocess
 import time
 
-from tests.sim.test_supervise_process import ORCHESTRATE, PATIENCE, cluster, supervisor
+from tests.sim.supervise_process_support import ORCHESTRATE, PATIENCE, cluster, supervisor
 
 __all__ = ["cluster", "supervisor"]
 

@@ -21,18 +21,17 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import furnish, make
+from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.machines import split_brain_recovery
+from states.abilities.recovery import table as split_brain_recovery
 from states.model.facts import OtherManagerFact
 from states.model.state_enums import Recovery, Role
 from states.rules.invariants import RULES
 from states.rules.other_cluster_managers import find_resource_manager
-from states.rules.rule_context_and_violation import SafetyRule
 
 
 def one_serves() -> Config:
@@ -156,9 +155,7 @@ def test_if_it_is_not_paused_pacemaker_finds_failures(tmp_path: Path, monkeypatc
     )
     ran = recovered("pacemaker-recovers", tmp_path)
     assert (ran.end.code, ran.end.rule, ran.harms) == (3, "other-manager", ()), "the rule alone stops it"
-    monkeypatch.setitem(
-        RULES, "other-manager", SafetyRule("other-manager", RULES["other-manager"].judges, lambda _: None)
-    )
+    monkeypatch.setitem(RULES, "other-manager", evolve(RULES["other-manager"], check=lambda _: None))
     assert f"{NAMES[1]}: not running" in recovered("pacemaker-recovers", tmp_path / "again").harms
 
 

@@ -38,6 +38,9 @@ def brought_up(folder: Path, count: int, odds: dict[Fault, float], seed: int = 1
             operator = Operator(world, "one", folder, odds)
             while not said or (said[-1].code and len(said) < 20):
                 said.append(await operator.run())
+                if len(said) == 10:  # a step that hangs for ever keeps its claim, and only its end can help
+                    for job in tuple(world.jobs):
+                        job.process.kill()
             group.cancel_scope.cancel()
 
     on_virtual_clock(seed, live)

@@ -18,7 +18,7 @@ from orchestrator.config import Config
 from orchestrator.config.supervise import NamesSection
 from orchestrator.supervisor.listeners.dns_updater import DnsUpdater
 from tests.names.lines import Lines
-from tests.sim.test_observer import Watched, watching
+from tests.sim.observer_support import Watched, watching
 
 NAME = "nas.example.org"
 FIRST, SECOND = "10.99.0.11", "10.99.0.12"
@@ -54,8 +54,8 @@ def publishing(file: Path, act: Callable[[Scene, Watched, Client], Awaitable[Non
 
     async def live(scene: Scene, watched: Watched) -> None:
         names, client = DnsUpdater(named(scene.world.config, file), Lines()), Client(file)
-        watched.also = names.on_picture
-        names.on_picture(watched.pictures[-1])
+        watched.also = names.on_snapshot
+        names.on_snapshot(watched.snapshots[-1])
         async with anyio.create_task_group() as group:
             group.start_soon(names.run)
             await client.until(FIRST, SECOND, within=1.0)

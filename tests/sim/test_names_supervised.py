@@ -16,7 +16,7 @@ from fixtures.bind import KEY_NAME, ZONE, Bind
 from fixtures.sshd import LOCALHOST
 from tests.names.conftest import new_bind as new_bind  # noqa: PLC0414 - a fixture is found by its name here
 from tests.names.pictures import FIRST, NAME, SECOND
-from tests.sim.test_sim_sshd import ONE, TWO, nodes
+from tests.sim.sim_sshd_support import ONE, TWO, nodes
 
 SECTION = f"""
 [supervise]

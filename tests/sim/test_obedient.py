@@ -7,10 +7,12 @@ from functools import cache
 
 import pytest
 
+from fixtures.obedient import sources
 from fixtures.obedient.administrator import End
 from fixtures.obedient.starts import starts
 from orchestrator import advice_output
 from orchestrator.cli import status
+from states.health import boot_order
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 
 ONE, OTHER = "linux-nas01", "linux-nas02"
@@ -32,7 +34,7 @@ EDGE_CASES = [f"situation by hand/{name}" for name in ("no-fencing", "outdated-b
 
 @pytest.mark.parametrize("name", dict.fromkeys([*list(by_name())[::EVERY], *EDGE_CASES]))
 def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
-    walk = by_name()[name].walk(0)
+    walk = by_name()[name].walk(0, sources.status)
     assert walk.end is not End.FAILED, "\n".join((walk.why, *walk.steps))
 
 
@@ -47,14 +49,37 @@ def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
     ],
 )
 def test_starts_from_which_bad_advice_is_tried(name, end):
-    walk = by_name()[name].walk(0)
+    walk = by_name()[name].walk(0, sources.status)
     assert walk.end is end, "\n".join((walk.why, *walk.steps))
 
 
 @pytest.mark.parametrize("side", ["first", "second"])
 def test_with_tickets_the_survivor_serves_before_a_node_with_a_dead_bmc_is_back(side):
-    walk = by_name()[f"service with tickets/the {side} node loses its power with its BMC"].walk(0)
+    walk = by_name()[f"service with tickets/the {side} node loses its power with its BMC"].walk(0, sources.status)
     assert (walk.end, walk.served_alone) == (End.HEALTHY, True), "\n".join((walk.why, *walk.steps))
+
+
+@pytest.mark.parametrize("source", [sources.check, sources.alerts])
+@pytest.mark.parametrize(
+    "name",
+    [
+        OLD_COPY,
+        BLOCKED,
+        MOUNTED,
+        DEAD,
+        "service without agents/bad disk on the first node, is over",
+        "service with tickets/the second node loses its power with its BMC",
+    ],
+)
+def test_findings_and_alarms_end_or_come_to_a_decision(name, source):
+    walk = by_name()[name].walk(0, source)
+    assert walk.end is not End.FAILED, "\n".join((walk.why, *walk.steps))
+
+
+def test_a_finding_that_outlasts_its_advice_is_noticed(monkeypatch):
+    monkeypatch.setattr(boot_order, "_advise_disabling_unit", lambda *_: Advice(command=UP))
+    walk = by_name()["by hand, DRBD 8.4/drbd.service is enabled on the first node"].walk(0, sources.check)
+    assert (walk.end, "in a circle" in walk.why) == (End.FAILED, True)
 
 
 def told_first(monkeypatch, *bad):
@@ -90,7 +115,7 @@ def told_first(monkeypatch, *bad):
 )
 def test_bad_advice_is_noticed(monkeypatch, name, bad, noticed):
     told_first(monkeypatch, *bad)
-    walk = by_name()[name].walk(0)
+    walk = by_name()[name].walk(0, sources.status)
     assert walk.end is End.FAILED
     assert noticed in walk.why
 
@@ -100,4 +125,4 @@ def test_a_command_without_the_file_is_noticed(monkeypatch, tmp_path):
     monkeypatch.delenv("ORCHESTRATE_CONFIG", raising=False)
     real = advice_output.advice_argv_for_scripts
     monkeypatch.setattr(advice_output, "advice_argv_for_scripts", lambda advice, _: real(advice, None))
-    assert "cluster.toml cannot be read" in by_name()[DEAD].walk(0).why
+    assert "cluster.toml cannot be read" in by_name()[DEAD].walk(0, sources.status).why

@@ -6,76 +6,19 @@ Every `sleep` here is on the virtual clock.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-
 import anyio
 import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.stage import QUICK, Scene, play
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.transport import Fault, SimTransport
-from fixtures.sim.world import Tempo
+from fixtures.sim.transport import Fault
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.follow.node_follower import NO_HOLDER
-from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.supervisor.observe.observer import Observer
-from states.model.state_enums import Direction, Layer, Node, Resource
-from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
+from states.model.state_enums import Layer, Node, Resource
+from tests.sim.observer_support import Watched, watching
 
 ONE, OTHER = NAMES
-
-
-class Watched:
-    """An observer beside a scene, and everything it has told."""
-
-    def __init__(self, scene: Scene, holder: str = "supervisor") -> None:
-        world = scene.world
-        self.transport = SimTransport(world, holder)
-        remote = NodeScriptRunner(world.config, self.transport, world.now)
-        self.observer = Observer(
-            remote, world.config.build_goal(Direction.UP), world.now, holder, is_dead=lambda _: False
-        )
-        self.pictures: list[ClusterSnapshot] = []
-        self.moves: list[StateTransition] = []
-        self.also: Callable[[ClusterSnapshot], None] = lambda _: None
-
-    def tell(self, picture: ClusterSnapshot) -> None:
-        """Takes a picture, and of its moves those that are new."""
-        self.moves += [move for move in picture.moves if move.before is not None and move not in self.moves]
-        self.pictures.append(picture)
-        self.also(picture)
-
-    async def run(self) -> None:
-        """See Observer."""
-        await self.observer.run(self.tell)
-
-    def state(self, machine: str) -> object:
-        """As the last picture has it."""
-        return self.pictures[-1].state_of_machine(machine)
-
-    def story(self, machine: str) -> list[str]:
-        """The states a machine went through."""
-        return [move.after.value for move in self.moves if move.machine == machine]
-
-
-def watching(act: Callable[[Scene, Watched], Awaitable[None]], seed: int = 1, tempo: Tempo = QUICK) -> Watched:
-    """Bring a cluster up, watch it for a while, and do something to it."""
-    found: list[Watched] = []
-
-    async def live(scene: Scene) -> None:
-        await scene.brought_up()
-        watched = Watched(scene)
-        found.append(watched)
-        async with anyio.create_task_group() as group:
-            group.start_soon(watched.run)
-            await anyio.sleep(20)
-            await act(scene, watched)
-            group.cancel_scope.cancel()
-
-    scene = play(seed, live, tempo=tempo)
-    assert not scene.unknown()
-    return found[0]
 
 
 def test_at_rest_nothing_moves_and_nobody_is_asked() -> None:
@@ -87,7 +30,7 @@ def test_at_rest_nothing_moves_and_nobody_is_asked() -> None:
         await anyio.sleep(250)
         assert watched.observer.counts["looks"] == looks
         assert not watched.moves
-        assert watched.pictures[-1].followed == frozenset(NAMES)
+        assert watched.snapshots[-1].followed == frozenset(NAMES)
 
     watching(act)
 
@@ -150,13 +93,13 @@ def test_a_cut_of_the_management_network_hides_a_node_and_says_nothing_else_of_i
         assert watched.story(OTHER) == ["Unreachable"]
         assert watched.state("r0") is Resource.DEGRADED  # one side serves; of the other nothing is known
         assert watched.state(f"mount opt on {OTHER}") is Layer.UNKNOWN
-        assert watched.pictures[-1].followed == {ONE}
+        assert watched.snapshots[-1].followed == {ONE}
         scene.world.management(1, True)
         await anyio.sleep(30)
         assert watched.story(OTHER) == ["Unreachable", "Reachable"]
         assert watched.state("r0") is Resource.DUAL_PRIMARY
         assert watched.state(f"mount opt on {OTHER}") is Layer.UP
-        assert watched.pictures[-1].followed == frozenset(NAMES)
+        assert watched.snapshots[-1].followed == frozenset(NAMES)
 
     watching(act)
 
@@ -168,10 +111,10 @@ def test_a_command_is_seen_to_begin_and_to_end() -> None:
         began = anyio.current_time()
         await scene.up()
         await anyio.sleep(3)
-        acting = [picture for picture in watched.pictures if any(who for _, who in picture.leases)]
+        acting = [snapshot for snapshot in watched.snapshots if any(who for _, who in snapshot.leases)]
         assert acting[0].at - began < 2
-        assert {who for picture in acting for _, who in picture.leases if who} == {"one:2:0"}
-        assert dict(watched.pictures[-1].leases) == dict.fromkeys(NAMES, "")
+        assert {who for snapshot in acting for _, who in snapshot.leases if who} == {"one:2:0"}
+        assert dict(watched.snapshots[-1].leases) == dict.fromkeys(NAMES, "")
         assert watched.state(f"samba on {ONE}") is Layer.UP
 
     watching(act)
@@ -184,10 +127,10 @@ def test_who_acted_on_a_node_that_is_gone_is_not_known() -> None:
             "/var/lib/orchestrate/lease", f"9 somebody:1:1 {machine.boot_id} {int(machine.uptime()) + 600}\n"
         )
         await anyio.sleep(5)
-        assert dict(watched.pictures[-1].leases)[OTHER] == "somebody:1:1"
+        assert dict(watched.snapshots[-1].leases)[OTHER] == "somebody:1:1"
         scene.stack.cut(1)
         await anyio.sleep(30)
-        assert OTHER not in dict(watched.pictures[-1].leases)
+        assert OTHER not in dict(watched.snapshots[-1].leases)
 
     watching(act)
 
@@ -200,7 +143,7 @@ def test_a_second_supervisor_is_refused_and_one_who_only_looks_is_not() -> None:
         with anyio.move_on_after(10):
             await reader.run()
         assert reader.state("r0") is Resource.DUAL_PRIMARY
-        assert watched.pictures[-1].followed == frozenset(NAMES)
+        assert watched.snapshots[-1].followed == frozenset(NAMES)
 
     watching(act)
 
@@ -217,10 +160,10 @@ def test_a_resync_is_followed_to_its_end() -> None:
         await anyio.sleep(10)
         assert watched.state("r0") is Resource.DUAL_PRIMARY
         assert "Syncing" in watched.story("r0")
-        shown = [progress.left for picture in watched.pictures for _, progress in picture.progress]
+        shown = [progress.left for snapshot in watched.snapshots for _, progress in snapshot.progress]
         assert len(set(shown)) > 2, "it is seen to get on"
         assert min(shown) < max(shown)
-        assert not watched.pictures[-1].progress
+        assert not watched.snapshots[-1].progress
 
     watching(act, tempo=evolve(QUICK, cell=(3.0, 5.0)))
 
@@ -272,7 +215,7 @@ def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
             await anyio.sleep(60)
             assert watched.state(f"samba on {ONE}") is Layer.DOWN
             assert watched.state("r0") is Resource.DUAL_PRIMARY
-            assert watched.pictures[-1].followed == frozenset(NAMES)
+            assert watched.snapshots[-1].followed == frozenset(NAMES)
             assert watched.observer.counts["gaps"] > 1
             group.cancel_scope.cancel()
 

@@ -51,10 +51,10 @@ def test_a_supervisor_does_it_unless_a_program_has_the_device_open(busy: bool) -
         async with anyio.create_task_group() as group:
             group.start_soon(watchman.run)
             with anyio.fail_after(60):
-                while not watchman.told.pictures or not (
+                while not watchman.told.snapshots or not (
                     "repair-failed:supervisor" in watchman.told.alarms
                     if busy
-                    else watchman.told.pictures[-1].state_of_machine("r0") is Resource.DUAL_PRIMARY
+                    else watchman.told.snapshots[-1].state_of_machine("r0") is Resource.DUAL_PRIMARY
                     and not watchman.told.alarms
                 ):
                     await sleep(0.5)

@@ -10,16 +10,16 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, service_config
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.supervise import SuperviseSection
-from states.model.alarm import Severity
+from states.model.problem import Severity
 from states.model.remedy import ManualTaskKind
-from tests.sim.test_service_supervised import supervised
+from tests.sim.service_supervised_support import supervised
 
 ONE, OTHER = NAMES
 OBSERVED = evolve(service_config(), supervise=SuperviseSection(policy="observe"))
 
 
 def critical(watchman):
-    return [one for one in watchman.told.pictures[-1].alarms if one.severity is Severity.CRITICAL]
+    return [one for one in watchman.told.snapshots[-1].alarms if one.severity is Severity.CRITICAL]
 
 
 def test_a_unit_that_stays_down_is_one_critical_alarm_until_clients_are_served(tmp_path):
@@ -43,7 +43,7 @@ def test_a_lost_node_that_nobody_replaces_is_an_outage_with_a_next_step(tmp_path
     async def act(scene, watchman):
         scene.stack.cut(0)
         await sleep(30)
-        (outage,) = [one for one in critical(watchman) if one.name == "not-served"]
+        (outage,) = [one for one in critical(watchman) if one.code == "not-served"]
         assert outage.advice.command == ("orchestrate", "fence", ONE)
         assert watchman.told.lines.count("alarm not-served:r0, critical") == 1
 
@@ -58,8 +58,8 @@ def test_nobody_is_called_to_a_take_over_that_needs_nobody(tmp_path):
             while scene.stack.answering != [1]:
                 told |= {
                     one
-                    for one in watchman.told.pictures[-1].alarms
-                    if one.name in ("node-unreachable", "fencing", "frozen")
+                    for one in watchman.told.snapshots[-1].alarms
+                    if one.code in ("node-unreachable", "fencing", "frozen")
                 }
                 await sleep(0.05)
         assert {(one.severity, one.advice.first.kind) for one in told} == {(Severity.WARNING, ManualTaskKind.WAIT)}
@@ -85,7 +85,7 @@ def test_a_file_system_that_fills_is_a_warning_and_then_critical(tmp_path):
             scene.stack.percent = percent
             await sleep(15)
             assert [
-                one.severity for one in watchman.told.pictures[-1].alarms if one.name == "file-system-full"
+                one.severity for one in watchman.told.snapshots[-1].alarms if one.code == "file-system-full"
             ] == severities
 
     supervised(tmp_path, act)

@@ -13,8 +13,8 @@ from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.generation_identifiers import MetadataFlag
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import Direction
-from tests.sim.test_service import served
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_supervised_support import supervised, until_answered
+from tests.sim.service_support import served
 
 ONE, OTHER = NAMES
 

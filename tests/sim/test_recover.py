@@ -6,18 +6,17 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from fixtures.search.crash import Ran, play
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import make
-from states.machines import split_brain_recovery
+from states.abilities.recovery import rules as recovery_rules
+from states.abilities.recovery import table as split_brain_recovery
 from states.rules import invariants
-from states.rules import split_brain_recovery as recovery_rules
 from states.rules.invariants import RULES
-from states.rules.rule_context_and_violation import SafetyRule
+from tests.sim.recover_support import MUTANTS
 
-MUTANTS = frozenset({"save-before-discard"})
-"""Rules that are taken away in here, and a disaster is found."""
 WHOLE = ("Primary UpToDate Connected",) * 2
 
 
@@ -81,7 +80,7 @@ def test_without_the_archive_the_victims_changes_are_gone(tmp_path: Path, monkey
     monkeypatch.setattr(split_brain_recovery.SplitBrainCase, "needs_archive", property(lambda _: False))
     assert ended("recover-both-wrote", tmp_path).end.code == 3, "the rule alone stops it"
     for name in MUTANTS:
-        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
+        monkeypatch.setitem(invariants.RULES, name, evolve(RULES[name], check=lambda _: None))
     # the survivor's connection asks it, too
     monkeypatch.setattr(recovery_rules, "refuse_discard_before_save", lambda _: None)
     ran = ended("recover-both-wrote", tmp_path / "again")

@@ -16,7 +16,7 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.node.script_runner import NodeScriptRunner
-from states.advice.cluster_findings import collect_findings
+from states.health.cluster_findings import collect_findings
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction, DiskState
 from tests.sim.rhcs_scene import by_hand, played, typed
@@ -32,7 +32,7 @@ async def checked(scene: Scene) -> str:
     facts = await look_at_all_nodes(remote, zeros=True)
     boots = tuple([await remote.fetch_boot_facts(name) for name in config.node_names if facts.node(name).reachable])
     found = collect_findings(config.build_goal(Direction.UP), facts, boots)
-    return "\n".join(f"{one.weight.value}: {one.where}: {one.what} [{one.evidence}] {one.remedy}" for one in found)
+    return "\n".join(f"{one.severity.weight}: {one.where}: {one.what} [{one.evidence}] {one.remedy}" for one in found)
 
 
 def test_by_hand_one_cman_alone_has_the_other_node_fenced() -> None:
@@ -162,7 +162,7 @@ def test_cman_that_ends_under_clvmd_leaves_locks_that_only_a_power_cycle_ends() 
         found.append((await scene.up()).code)
 
     scene = played(21, act, by_hand())
-    assert f"problem: {TWO}: cman is Hung [its daemon has ended and left lockspaces behind" in str(found[0]), found[0]
+    assert f"danger: {TWO}: cman is Hung [its daemon has ended and left lockspaces behind" in str(found[0]), found[0]
     assert "only a power cycle of this node helps" in str(found[0])
     assert found[1] == 0
     assert not scene.oracles.harms

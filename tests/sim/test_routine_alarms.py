@@ -13,13 +13,13 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import config_for
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
+from orchestrator.abilities.verify.alarms import VerifyAlarms
+from orchestrator.abilities.verify.results import VerifyResultReader
+from orchestrator.abilities.verify.scheduler import VerifyScheduler
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
-from orchestrator.run.verify_results import VerifyResultReader
 from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
-from orchestrator.supervisor.listeners.verify_alarms import VerifyAlarms
-from orchestrator.supervisor.listeners.verify_scheduler import VerifyScheduler
 from states.model.facts import DrbdGeneration
 from tests.sim.bare_pair import play
 
@@ -66,13 +66,13 @@ def test_the_schedule_and_its_results_pass_from_one_supervisor_to_the_next(gener
             await sleep(5)
         async with supervising(scene, "second") as (told, started):
             await sleep(PERIOD_SECONDS - 40)
-            assert (started(), told.alarms, [one.blocks for one in told.pictures[-1].verified]) == (0, [], [0])
+            assert (started(), told.alarms, [one.blocks for one in told.snapshots[-1].verified]) == (0, [], [0])
             volume = scene.world.drbd.volumes[0]
             one, other = volume.pair.halves
             volume.pair = evolve(volume.pair, halves=(one, evolve(other, cells=(*other.cells[:-1], 99))))
             await until(lambda: "blocks-differ:r0" in told.alarms, 120)
             assert started() == 1
-            standing = told.pictures[-1].alarms
+            standing = told.snapshots[-1].alarms
         async with supervising(scene, "third", standing) as (told, started):
             await sleep(30)
             assert [line for line in told.lines if "blocks-differ" in line] == ["alarm blocks-differ:r0, critical"]
@@ -102,8 +102,8 @@ def test_without_an_algorithm_the_alarm_comes_at_once():
         assert (await scene.operator.run()).code == 0
         async with supervising(scene, "first") as (told, _):
             await until(lambda: told.alarms, 40)
-            (alarm,) = told.pictures[-1].alarms
-            assert (alarm.name, "verify_alg" in alarm.remedy) == ("verify-overdue", True)
+            (alarm,) = told.snapshots[-1].alarms
+            assert (alarm.code, "verify_alg" in alarm.remedy) == ("verify-overdue", True)
 
     play(act, scheduled(), DrbdGeneration.V84)
 

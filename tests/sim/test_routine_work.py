@@ -3,7 +3,6 @@ each of its steps."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from itertools import pairwise, product
 
 import anyio
@@ -30,40 +29,21 @@ from fixtures.sim.routine_work import (
     with_two_disks,
 )
 from fixtures.sim.runs import KILLED, Life, Moment, Said
-from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.files import render_resource_file
+from states.abilities.drift.problems import drift_problems
+from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction
-from states.planning.drbd_upgrade import next_node_to_upgrade
-from states.planning.drift_remarks import all_drift_remarks
 from states.planning.plan import build_plan
-from tests.sim.test_service import client
-from tests.sim.test_stack_grow import sizes
-from tests.sim.test_what_runs import typed
-
-ONE, OTHER = NAMES
-V84, V9 = DrbdGeneration.V84, DrbdGeneration.V9
-Act = Callable[[Scene], Awaitable[None]]
+from tests.sim.routine_work_support import ONE, OTHER, V9, V84, judged, on_a_service, refused
+from tests.sim.service_support import client
+from tests.sim.stack_grow_support import sizes
+from tests.sim.what_runs_support import typed
 
 
 def changes(scene: Scene, since: int) -> list[str]:
     return [one.words for one in scene.stack.log[since:]]
-
-
-def on_a_service(act: Act, generation: DrbdGeneration = V84) -> None:
-    judged(play(1, act, service_config(), make=ServiceStack, cell_kib=CELL, generation=generation))
-
-
-def judged(scene: Scene) -> None:
-    assert (scene.unknown(), scene.oracles.harms, scene.lost(0), scene.lost(1)) == ([], [], [], [])
-
-
-async def refused(scene: Scene, rule: str, words: str) -> None:
-    """`up` refuses, and has sent nothing."""
-    said = await scene.up()
-    assert (said.code, said.refused and said.refused.rule, said.sent) == (3, rule, ()), said.text
-    assert words in said.text
 
 
 # -- every job -----------------------------------------------------------------------------------------------------------
@@ -175,10 +155,10 @@ def test_room_that_both_disks_have_is_offered_and_used_only_if_cluster_toml_says
         await scene.brought_up()
         goal, spare = scene.world.config.build_goal(Direction.UP), scene.world.drbd.volumes[0].spare_kib
         spare[0] = 30 * MIB
-        assert all_drift_remarks(goal, (await scene.up()).facts) == ()
+        assert drift_problems(goal, (await scene.up()).facts) == ()
         spare[1] = 24 * MIB
         said = await scene.up()
-        (remark,) = all_drift_remarks(goal, said.facts)
+        (remark,) = drift_problems(goal, said.facts)
         assert (said.sent, 'write size = "60M" in [resource.r0]' in str(remark.advice)) == ((), True)
         edit(scene, size="60M")
         assert (await scene.operator.go(evolve(scene.world.config.build_goal(Direction.UP), unasked=True))).sent == ()

@@ -5,63 +5,19 @@ from __future__ import annotations
 
 from unittest import mock
 
-import anyio
 import pytest
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd import kernel
-from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE, ServiceStack, service_config
-from fixtures.sim.layers.stage import Scene, play
+from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE
 from fixtures.sim.runs import Life
-from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.node.script_runner import NodeScriptRunner
+from tests.sim.service_support import ONE, OTHER, STOPS, on, served
 
-ONE, OTHER = NAMES
 STARTS = (f"mount {WHERE}", *(f"start {unit}" for unit in UNITS), "address add")
-STOPS = ("address del", *(f"stop {unit}" for unit in reversed(UNITS)), f"umount {WHERE}")
 POINTS = 120
 """A move passes more of the points at which it may be killed than this."""
-
-
-def on(scene, node, since=0):
-    """What was done on one node, in order."""
-    return [one.words for one in scene.stack.log[since:] if one.node == node]
-
-
-async def client(scene, gaps):
-    """Writes all the time, and notes how long it had to wait."""
-    last = scene.world.now()
-    while True:
-        if scene.stack.write(scene.rng.randrange(7)):
-            now = scene.world.now()
-            gaps.append(now - last)
-            last = now
-        await sleep(0.05)
-
-
-def served(seed, act, config=None, harms=()):
-    """Play `act` on a service that was brought up, with a client that writes. Nothing is lost, and never do both nodes
-    have the address. `harms`: what the judges are to find."""
-    gaps = []
-
-    async def live(scene: Scene) -> None:
-        await scene.brought_up()
-        assert scene.stack.answering == [0]
-        async with anyio.create_task_group() as group:
-            group.start_soon(client, scene, gaps)
-            await sleep(1)
-            await act(scene)
-            await sleep(1)
-            group.cancel_scope.cancel()
-        for index in scene.stack.answering:
-            assert not scene.lost(index)
-
-    scene = play(seed, live, config or service_config(), make=ServiceStack)
-    assert [harm.rpartition(": ")[2] for harm in scene.oracles.harms] == list(harms)
-    assert not scene.unknown()
-    assert not scene.stack.twice
-    return scene, gaps
 
 
 @pytest.mark.parametrize("seed", range(2))

@@ -12,10 +12,10 @@ from fixtures.sim.layers.service.serving import UNITS, service_config
 from orchestrator.config.health_check_section import CheckSection
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.run_health_checks import add_health_check_results
-from states.advice.service_status import service_statuses
+from states.health.service_status import service_statuses
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Direction
-from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
+from tests.sim.service_supervised_support import ONE, OTHER, supervised, until_answered
 
 
 def watched(tmp_path, act, *, fencing=True, policy="repair", **keys):
@@ -85,7 +85,7 @@ def test_a_fault_on_both_nodes_ends_in_an_alarm_and_not_in_flapping(tmp_path):
         clients.stuck |= {0, 1}
         await sleep(750)
         assert stops(watchman) == [ONE, ONE, OTHER]
-        assert any(alarm.name == "flapping" and "does not answer" in alarm.evidence for alarm in critical(watchman))
+        assert any(alarm.code == "flapping" and "does not answer" in alarm.evidence for alarm in critical(watchman))
         clients.stuck.clear()
         await sleep(20)
         assert not watchman.told.alarms

@@ -7,9 +7,9 @@ import pytest
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, WHERE, service_config
 from orchestrator.config.service_move_goal import goal_for_service_move
-from tests.sim.test_service import served
-from tests.sim.test_service_quorum import replication, voted
-from tests.sim.test_service_supervised import ONE, OTHER, supervised, until_answered
+from tests.sim.service_quorum_support import replication, voted
+from tests.sim.service_supervised_support import ONE, OTHER, supervised, until_answered
+from tests.sim.service_support import served
 
 
 def hold(scene):

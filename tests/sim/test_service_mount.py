@@ -8,8 +8,8 @@ import pytest
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import WHERE
 from orchestrator.config.service_move_goal import goal_for_service_move
-from tests.sim.test_service import OTHER, served
-from tests.sim.test_service_supervised import supervised
+from tests.sim.service_supervised_support import supervised
+from tests.sim.service_support import OTHER, served
 
 
 def test_up_seals_the_mount_points_of_a_pair_that_serves_and_interrupts_nothing():

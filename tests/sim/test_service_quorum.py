@@ -4,26 +4,10 @@ write."""
 from __future__ import annotations
 
 import pytest
-from attrs import evolve
 
 from fixtures.sim.clock import sleep
-from fixtures.sim.layers.service.serving import service_config
-from orchestrator.config import NodeSection
-from orchestrator.config.load import apply_service_defaults
-from tests.sim.test_service_supervised import supervised, until_answered
-
-
-def voted(*, fencing=False, **resource):
-    config = service_config(fencing=fencing)
-    third = {"linux-nas03": NodeSection("10.99.0.13", "10.99.1.13", storage=False)}
-    return apply_service_defaults(
-        evolve(config, node={**config.node, **third}, resource={"r0": evolve(config.resource["r0"], **resource)})
-    )
-
-
-def replication(scene, works):
-    scene.wires(works)
-    scene.world.tie_wire(0, works)
+from tests.sim.service_quorum_support import replication, voted
+from tests.sim.service_supervised_support import supervised, until_answered
 
 
 async def all_is_well(scene, watchman, serving):

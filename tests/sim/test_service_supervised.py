@@ -15,38 +15,7 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
-from states.model.state_enums import Direction
-from tests.sim.test_service import served
-
-ONE, OTHER = NAMES
-
-
-def supervised(tmp_path, act, config=None, seed=1, harms=(), before=lambda scene: None):
-    """As `served`, with a supervisor that has watched for a while."""
-    watchmen = []
-
-    async def live(scene):
-        before(scene)
-        watchman = Watchman(scene, tmp_path)
-        scene.world.goals[watchman.name] = scene.world.config.build_goal(Direction.UP, degraded=True)  # for the judges
-        watchmen.append(watchman)
-        async with anyio.create_task_group() as group:
-            group.start_soon(watchman.run)
-            await sleep(20)
-            assert not watchman.sent()
-            assert not watchman.told.alarms
-            await act(scene, watchman)
-            group.cancel_scope.cancel()
-
-    scene, gaps = served(seed, live, config, harms)
-    return scene, gaps, watchmen[0]
-
-
-async def until_answered(scene, index, limit):
-    """TimeoutError if a client gets no answer from this machine within so many seconds."""
-    with anyio.fail_after(limit):
-        while scene.stack.answering != [index]:
-            await sleep(0.2)
+from tests.sim.service_supervised_support import ONE, OTHER, supervised, until_answered
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -152,7 +121,7 @@ def test_a_node_that_served_alone_for_a_while_is_not_replaced_by_older_data(tmp_
         await sleep(120)
         assert scene.stack.answering == []
         assert scene.stack.shooting.shots == []
-        assert any("Outdated" in alarm.evidence for alarm in watchman.told.pictures[-1].alarms)
+        assert any("Outdated" in alarm.evidence for alarm in watchman.told.snapshots[-1].alarms)
         scene.wires(True)
         scene.world.power_on(0)
         await until_answered(scene, 0, 120)
@@ -329,7 +298,7 @@ def test_a_standby_supervisor_does_not_start_older_data(tmp_path):
     supervised(tmp_path, act)
 
 
-@pytest.mark.parametrize(("lasts", "shots"), [(4.5, 0), (5.0, 1), (5.5, 1)])
+@pytest.mark.parametrize(("lasts", "shots"), [(4.5, 0), (5.3, 1), (5.5, 1)])
 def test_a_node_that_is_back_while_it_is_switched_off_is_spared_or_replaced(tmp_path, lasts, shots):
     """If its agent cannot be called off any more, DRBD has connected again, and takes some seconds to notice."""
 

@@ -4,7 +4,6 @@ real hand-over script run on the simulated nodes. Every test also holds that no 
 from __future__ import annotations
 
 import random
-from contextlib import asynccontextmanager
 from unittest import mock
 
 import anyio
@@ -14,62 +13,28 @@ from fixtures.obedient.terminal import Terminal
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.supervising import Watchman
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.supervisor import repair_history_from_journal
-from states.model.state_enums import Direction, DiskState
-from tests.sim.test_service import STOPS, on, served
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_supervised_support import until_answered
+from tests.sim.service_support import STOPS, on, served
+from tests.sim.service_tickets_support import (
+    another_supervisor,
+    has_ticket,
+    shots,
+    ticketed,
+    until,
+    until_whole,
+    until_written,
+)
 
 ONE, OTHER = NAMES
-TICKET = "/run/orchestrate/ticket.r0"
 HAND_OVER = "orchestrate-hand-over"
 SEEDS = range(2)
 
 
-def ticketed(tmp_path, act, seed):
-    """As `supervised`, and no script of a unit has failed."""
-    scene, gaps, _ = supervised(tmp_path, act, with_fencing(service_config()), seed)
-    assert [one.failed for one in scene.stack.systemd] == [[], []]
-    return gaps
-
-
-def shots(scene):
-    """Which nodes were switched off, each with the node that did it."""
-    return [(NAMES[victim], by) for _, victim, by in scene.stack.shooting.shots]
-
-
 def frozen(scene, index):
     return scene.world.drbd.volumes[0].half(index).suspended
-
-
-def has_ticket(scene, index):
-    return scene.world.machines[index].files.exists(TICKET)
-
-
-async def until(limit, holds):
-    """TimeoutError if it does not hold within so many seconds."""
-    with anyio.fail_after(limit):
-        while not holds():
-            await sleep(0.2)
-
-
-async def until_written(scene, limit):
-    await until(limit, lambda: scene.stack.write(0))
-
-
-async def until_whole(scene, watchman, limit=120):
-    """Both copies have every confirmed write and a ticket, one node serves, and no alarm stands."""
-
-    def whole():
-        pair = scene.world.drbd.volumes[0].pair
-        copies = pair.session and all(half.disk is DiskState.UP_TO_DATE for half in pair.halves)
-        tickets = has_ticket(scene, 0) and has_ticket(scene, 1)
-        return copies and tickets and scene.stack.write(0) and not watchman.told.alarms
-
-    await until(limit, whole)
-    assert scene.lost(0) == scene.lost(1) == []
 
 
 def networks(scene, indexes, *, work):
@@ -81,22 +46,11 @@ def networks(scene, indexes, *, work):
             (cut.discard if work else cut.add)(index)
 
 
-@asynccontextmanager
-async def another_supervisor(scene, folder):
-    """One with an empty journal."""
-    folder.mkdir()
-    watchman = Watchman(scene, folder, f"{folder.name}:2:0")
-    scene.world.goals[watchman.name] = scene.world.config.build_goal(Direction.UP, degraded=True)
-    async with anyio.create_task_group() as group:
-        group.start_soon(watchman.run)
-        yield watchman
-        watchman.kill()
-
-
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_standby_takes_over_after_a_power_cut_and_the_other_one_can_do_so_later(tmp_path, seed):
     async def act(scene, watchman):
         for dead, survivor in ((0, 1), (1, 0)):
+            await until(30, lambda: len(watchman.told.snapshots[-1].followed) == 2)  # a booted node is followed later
             scene.stack.cut(dead)
             await until_answered(scene, survivor, 15)
             await until_written(scene, 1)
@@ -185,7 +139,7 @@ def test_the_primary_waits_for_fence_ack_if_the_standby_loses_its_power_with_its
         terminal = Terminal(scene.world, scene.world.config, tmp_path)
         advice = (await terminal.type("-c", str(terminal.file), "status", "--json")).advice
         assert advice["argv"][3:5] == ["fence-ack", OTHER], advice["text"]
-        told = [alarm.advice.command for alarm in watchman.told.pictures[-1].alarms]
+        told = [alarm.advice.command for alarm in watchman.told.snapshots[-1].alarms]
         assert ("orchestrate", "fence-ack", OTHER) in told
         done = await terminal.type(*advice["argv"][1:])
         assert done.code == 0, done.err

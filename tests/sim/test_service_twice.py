@@ -7,7 +7,7 @@ import pytest
 
 from fixtures.sim.clock import sleep
 from states.model.state_enums import DiskState
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_supervised_support import supervised, until_answered
 
 
 @pytest.mark.parametrize("after", [0.1, 1, 2])

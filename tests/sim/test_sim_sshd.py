@@ -16,11 +16,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fixtures.sim.sessions import words_of
-from fixtures.sim.sshd import NodeSshd
-from fixtures.sim.stage import Staging, stage
-from fixtures.sim.world import World
 from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, wall_clock
-from orchestrator.config import Config, load
+from orchestrator.config import Config
 from orchestrator.node.follow.event_streams import EVENTS2_ARGV
 from orchestrator.node.lease import own_holder_id
 from orchestrator.remote_command import Command, CommandEffect
@@ -33,25 +30,15 @@ from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Outco
 from states.machines.resource import classify_pair, worst_pair
 from states.model.goal import GoalReached, RunLedger
 from states.model.state_enums import Direction, Resource
+from tests.sim.sim_sshd_support import ONE, TWO, nodes
 
 pytestmark = pytest.mark.anyio
-QUICK = Staging(cells=8, cell=0.01, fork=0.0005)
-ONE, TWO = "linux-nas01", "linux-nas02"
 Run = Callable[[Command], Awaitable[Outcome]]
 
 
 @pytest.fixture
 def anyio_backend() -> str:
     return "asyncio"
-
-
-@asynccontextmanager
-async def nodes(folder: Path) -> AsyncIterator[tuple[Config, World, tuple[NodeSshd, NodeSshd]]]:
-    """A blank pair in this process."""
-    async with anyio.create_task_group() as group:
-        ((path, world, sshds),) = await stage(folder, QUICK, group)
-        yield load(path), world, sshds
-        group.cancel_scope.cancel()
 
 
 @asynccontextmanager

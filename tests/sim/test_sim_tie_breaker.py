@@ -114,7 +114,9 @@ def supervised(act: Callable[[Bare, Watchman], Awaitable[None]]) -> tuple[Bare, 
             assert not watchman.sent()
             await act(scene, watchman)
             with anyio.fail_after(120):
-                while watchman.told.pictures[-1].state_of_machine("r0") is not Resource.PRIMARY or watchman.told.alarms:
+                while (
+                    watchman.told.snapshots[-1].state_of_machine("r0") is not Resource.PRIMARY or watchman.told.alarms
+                ):
                     await sleep(0.5)
             assert not watchman.destructive()
             group.cancel_scope.cancel()

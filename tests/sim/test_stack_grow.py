@@ -12,8 +12,8 @@ from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.runs import Life
 from orchestrator.config import Config
 from states.rules import stack_layers as stack_rules
+from tests.sim.stack_grow_support import sizes
 
-MIB = 2**20
 CELL = 64 * 1024
 """KiB of a cell: nine of them are more than half a GiB."""
 
@@ -27,14 +27,6 @@ def wanting(size: str) -> Config:
 def asks(scene: Scene, size: str) -> None:
     """Somebody writes another size into cluster.toml."""
     scene.world.config = wanting(size)
-
-
-def sizes(scene: Scene) -> tuple[list[int], int]:
-    """MiB of the volume in each kernel that has it, and of the file system."""
-    head = content_of(scene.world.drbd.volumes[0].half(0).cells[HEAD])
-    assert isinstance(head, FileSystem)
-    kernels = [active.size // MIB for each in scene.stack.volumes.active for active in each.values()]
-    return kernels, head.size // MIB
 
 
 @pytest.mark.parametrize("seed", range(3))

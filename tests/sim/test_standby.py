@@ -16,7 +16,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.standby import Standby
 from states.model.state_enums import Direction
 from states.model.supervisor_status import describe_supervisor_status
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_supervised_support import supervised, until_answered
 
 
 def second(scene, watchman, tmp_path):

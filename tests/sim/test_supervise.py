@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import traceback
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import anyio
@@ -17,69 +16,22 @@ from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.drbd import kernel
-from fixtures.sim.layers.stage import Scene, play, stack_config
+from fixtures.sim.layers.stage import Scene, stack_config
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.config import Config
 from orchestrator.config.supervise import SuperviseSection
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
-from states.model.alarm import Severity
-from states.model.state_enums import Layer, Resource
+from states.model.problem import Severity
+from states.model.state_enums import Resource
 from states.watch.cluster_snapshot import ClusterSnapshot
+from tests.sim.supervise_support import supervised, until_whole, until_whole_again, whole
 
 ONE, OTHER = NAMES
 HERE = Path(__file__).parent / "supervised"
 WRITE = bool(os.environ.get("SUPERVISED_WRITE"))
 """Write the goldens anew, and read the difference."""
-SERVED = [f"samba on {name}" for name in NAMES]
-
-
-def supervised(
-    folder: Path, act: Callable[[Scene, Watchman], Awaitable[None]], config: Config | None = None, seed: int = 1
-) -> tuple[Scene, Watchman]:
-    """A cluster that was brought up, a supervisor that has watched it for a while, and what `act` does to both."""
-    found: list[Watchman] = []
-
-    async def live(scene: Scene) -> None:
-        await scene.brought_up()
-        watchman = Watchman(scene, folder)
-        found.append(watchman)
-        async with anyio.create_task_group() as group:
-            group.start_soon(watchman.run)
-            await anyio.sleep(20)
-            assert not watchman.sent()
-            await act(scene, watchman)
-            group.cancel_scope.cancel()
-
-    scene = play(seed, live, config)
-    assert not scene.unknown()
-    assert not scene.oracles.harms
-    assert not found[0].destructive()
-    return scene, found[0]
-
-
-def whole(watchman: Watchman) -> bool:
-    """The last picture shows a cluster that is as it should be, and nobody is alarmed."""
-    picture = watchman.told.pictures[-1]
-    layers = all(picture.state_of_machine(machine) is Layer.UP for machine in SERVED)
-    return picture.state_of_machine("r0") is Resource.DUAL_PRIMARY and layers and not watchman.told.alarms
-
-
-async def until_whole(watchman: Watchman, limit: float) -> None:
-    """TimeoutError after so many seconds."""
-    with anyio.fail_after(limit):
-        while not whole(watchman):
-            await sleep(0.5)
-
-
-async def until_whole_again(watchman: Watchman, limit: float) -> None:
-    """As `until_whole`, once something was seen to be wrong. TimeoutError after so many seconds."""
-    with anyio.fail_after(limit):
-        while whole(watchman):
-            await sleep(0.1)
-        while not whole(watchman):
-            await sleep(0.5)
 
 
 def is_golden(name: str, watchman: Watchman) -> None:
@@ -96,7 +48,7 @@ def test_at_rest_nothing_is_sent_and_the_lease_is_free(tmp_path: Path) -> None:
         await anyio.sleep(600)
         assert whole(watchman)
         assert watchman.sent() == []
-        assert not any(dict(watchman.told.pictures[-1].leases).values())
+        assert not any(dict(watchman.told.snapshots[-1].leases).values())
 
     supervised(tmp_path, act)
 
@@ -138,7 +90,7 @@ def test_an_alarm_stays_until_its_cause_was_seen_to_be_gone(tmp_path: Path, seed
         assert "degraded:r0" in watchman.told.alarms
         scene.world.power_on(1)
         with anyio.fail_after(180):
-            while watchman.told.pictures[-1].state_of_machine("r0") is not Resource.DUAL_PRIMARY:
+            while watchman.told.snapshots[-1].state_of_machine("r0") is not Resource.DUAL_PRIMARY:
                 assert any(key.endswith(":r0") for key in watchman.told.alarms), watchman.told.lines[-5:]
                 await sleep(0.05)
         await until_whole(watchman, 60)
@@ -169,9 +121,9 @@ def test_a_management_cut_is_alarmed_and_nothing_is_done(tmp_path: Path) -> None
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.world.management(1, False)
         await anyio.sleep(60)
-        picture = watchman.told.pictures[-1]
+        snapshot = watchman.told.snapshots[-1]
         assert watchman.told.alarms == [f"node-unreachable:{OTHER}"]
-        assert next(alarm.severity for alarm in picture.alarms) is Severity.WARNING, "its DRBD is connected: it lives"
+        assert next(alarm.severity for alarm in snapshot.alarms) is Severity.WARNING, "its DRBD is connected: it lives"
         assert watchman.sent() == []
         scene.world.management(1, True)
         await until_whole(watchman, 90)
@@ -292,14 +244,14 @@ def test_a_cluster_that_was_taken_down_stays_down(tmp_path: Path) -> None:
         await anyio.sleep(400)
         assert watchman.sent() == []
         assert watchman.told.alarms == []
-        assert watchman.told.pictures[-1].maintenance == frozenset(NAMES)
+        assert watchman.told.snapshots[-1].maintenance == frozenset(NAMES)
         scene.world.power_off(0)
         scene.world.power_on(0)
         await anyio.sleep(100)
         assert watchman.sent() == [], "a reboot does not make it forget"
         assert (await scene.up()).code == 0
         await until_whole(watchman, 60)
-        assert watchman.told.pictures[-1].maintenance == frozenset()
+        assert watchman.told.snapshots[-1].maintenance == frozenset()
 
     supervised(tmp_path, act)
 
@@ -322,9 +274,9 @@ def test_a_layer_that_is_only_watched(tmp_path: Path, policy: str) -> None:
 class Broken:
     """A Listener with a bug in each of its parts."""
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        raise KeyError(picture.cluster)
+        raise KeyError(snapshot.cluster)
 
     async def run(self) -> None:
         """See Listener."""
@@ -342,7 +294,7 @@ def test_a_listeners_bug_is_kept_whole_and_supervision_goes_on(tmp_path: Path) -
             await anyio.sleep(20)
             group.cancel_scope.cancel()
         assert whole(following)
-        for bug, part in ((KeyError, "on_picture"), (IndexError, "run")):
+        for bug, part in ((KeyError, "on_snapshot"), (IndexError, "run")):
             error = next(error for _, error in following.said if isinstance(error, bug))
             assert traceback.extract_tb(error.__traceback__)[-1].name == part
 
@@ -362,9 +314,16 @@ def test_a_command_gets_the_lease_at_once_from_a_supervisor_at_rest(tmp_path: Pa
 
 
 @pytest.mark.parametrize("after", [2.0, 5.0, 8.0, 12.0])
-def test_a_command_gets_the_lease_in_the_middle_of_a_repair(tmp_path: Path, after: float) -> None:
+def test_a_command_gets_the_lease_in_the_middle_of_a_repair(tmp_path: Path, after: float, monkeypatch) -> None:
     """Within 2 s of asking, or of the end of the step in flight; and what the supervisor had begun the command brings
-    to its end."""
+    to its end. The look that follows the taking of the lease does not count, because its time is random."""
+    tries, take = [], NodeScriptRunner.take_lease_and_look
+
+    async def timed(*args, **keywords):
+        tries.append(anyio.current_time())
+        return await take(*args, **keywords)
+
+    monkeypatch.setattr(NodeScriptRunner, "take_lease_and_look", timed)
 
     async def act(scene: Scene, watchman: Watchman) -> None:
         scene.stack.cut(1)
@@ -380,7 +339,8 @@ def test_a_command_gets_the_lease_in_the_middle_of_a_repair(tmp_path: Path, afte
         ]
         looked = next(record["at"] for record in records if record["kind"] == "looked")
         in_flight = [record["at"] for record in watchman.records("outcome") if asked < record["at"] < looked]
-        assert looked - max([asked, *in_flight]) < 2
+        taken = max(at for at in tries if asked <= at < looked)
+        assert taken - max([asked, *in_flight]) < 2
         assert said.code == 0, said.text
         ends = [record["end"] for record in watchman.records("repaired")]
         assert ends[:1] in ([], ["yielded"], ["done"])

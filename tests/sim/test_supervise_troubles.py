@@ -22,10 +22,10 @@ from orchestrator.errors import LeaseHeldError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.supervisor import repair_history_from_journal
-from states.advice.serving_summary import ServingState, summarize_serving
+from states.health.serving_summary import ServingState, summarize_serving
 from states.watch.cluster_snapshot import ClusterSnapshot
-from tests.run.test_journal import file_size_limit
-from tests.sim.test_supervise import supervised, until_whole, until_whole_again
+from tests.run.journal_support import file_size_limit
+from tests.sim.supervise_support import supervised, until_whole, until_whole_again
 
 SOMEBODY = "somebody:9:9"
 
@@ -139,7 +139,7 @@ def test_trouble_that_lasts_is_told_whoever_is_at_work(tmp_path: Path) -> None:
             assert watchman.told.alarms == ["not-served:r0"]
             await anyio.sleep(200)  # more than LONG, together
             assert watchman.told.alarms == [*(f"layer-down:samba on {name}" for name in NAMES), "not-served:r0"]
-            assert {alarm.severity.value for alarm in watchman.told.pictures[-1].alarms} == {"critical"}
+            assert {alarm.severity.value for alarm in watchman.told.snapshots[-1].alarms} == {"critical"}
             group.cancel_scope.cancel()
         for name in NAMES:
             await remote.release_lease(name, SOMEBODY)
@@ -164,7 +164,7 @@ def test_who_begins_anew_knows_that_a_node_that_is_off_is_in_maintenance(tmp_pat
             group.start_soon(again.run)
             await anyio.sleep(60)  # whatever it would tell is told by then
             assert again.told.alarms == []
-            assert again.told.pictures[-1].maintenance == {NAMES[1]}
+            assert again.told.snapshots[-1].maintenance == {NAMES[1]}
             group.cancel_scope.cancel()
 
     supervised(tmp_path, act)
@@ -202,7 +202,7 @@ def test_a_down_that_was_refused_has_changed_nothing(tmp_path: Path) -> None:
         assert (await scene.down()).code == 6
         scene.world.management(1, True)
         await until_whole(watchman, 120)
-        assert watchman.told.pictures[-1].maintenance == frozenset()
+        assert watchman.told.snapshots[-1].maintenance == frozenset()
         scene.stack.services.end(0, "smbd")
         await until_whole_again(watchman, 60)
 
@@ -232,9 +232,9 @@ def test_it_is_not_said_that_nobody_serves_while_a_command_has_begun_to(tmp_path
     said: list[tuple[bool, bool]] = []
 
     class Listener:
-        def on_picture(self, picture: ClusterSnapshot) -> None:
-            serves = summarize_serving(picture.goal, picture.facts).answer is ServingState.YES
-            said.append((serves, any(alarm.name == "not-served" for alarm in picture.alarms)))
+        def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+            serves = summarize_serving(snapshot.goal, snapshot.facts).answer is ServingState.YES
+            said.append((serves, any(alarm.code == "not-served" for alarm in snapshot.alarms)))
 
         async def run(self) -> None:
             await anyio.sleep_forever()

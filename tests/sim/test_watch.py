@@ -26,8 +26,8 @@ from fixtures.sim.layers.stage import Scene
 from fixtures.sim.seeds import NAMES
 from orchestrator.cli.watch import WatchDisplay
 from orchestrator.render import make_console
-from tests.sim.test_observer import Watched, watching
-from tests.sim.test_sim_sshd import ONE, TWO, nodes
+from tests.sim.observer_support import Watched, watching
+from tests.sim.sim_sshd_support import ONE, TWO, nodes
 
 COMMAND = [sys.executable, "-m", "orchestrator"]
 ROWS, COLUMNS = 24, 80
@@ -122,11 +122,11 @@ def test_without_a_terminal_every_move_is_a_line() -> None:
 
     async def act(scene: Scene, watched: Watched) -> None:
         shown = WatchDisplay(make_console(stream), scene.world.now)
-        shown.set_latest_picture(watched.pictures[-1])
+        shown.set_latest_snapshot(watched.snapshots[-1])
         async with anyio.create_task_group() as group:
             group.start_soon(shown.print_changes_as_lines)
             await anyio.sleep(1)
-            watched.also = shown.set_latest_picture
+            watched.also = shown.set_latest_snapshot
             scene.stack.services.end(0, "smbd")
             await anyio.sleep(5)
             group.cancel_scope.cancel()

@@ -9,24 +9,17 @@ from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE, service_config
-from fixtures.sim.machine import Call
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
 from states.model.state_enums import Direction
-from tests.sim.test_service import on, served
-from tests.sim.test_service_quorum import replication, voted
-from tests.sim.test_service_supervised import supervised, until_answered
+from tests.sim.service_quorum_support import replication, voted
+from tests.sim.service_supervised_support import supervised, until_answered
+from tests.sim.service_support import on, served
+from tests.sim.what_runs_support import typed
 
 ONE, OTHER = NAMES
 QUORUM_OFF = "drbdsetup resource-options r0 --quorum=off"
 RECORD = "/var/lib/orchestrate/started/r0"
-
-
-async def typed(scene, index, script):
-    machine, said = scene.world.machines[index], []
-    code = await machine.execute(Call(machine.begin(), ["sh", "-c", script], "", said.append, said.append))
-    assert code == 0, said
-    return "".join(said)
 
 
 def edit(scene, **changes):
@@ -48,7 +41,7 @@ async def up(scene, **flags):
 
 
 def alarms(watchman):
-    return {alarm.name: alarm for alarm in watchman.told._alarms.values()}
+    return {alarm.code: alarm for alarm in watchman.told._alarms.values()}
 
 
 def cut_off(scene):
@@ -146,6 +139,16 @@ def test_the_old_address_stays_if_the_new_one_cannot_be_added():
         edit_service(scene, address="10.99.0.51/24", interface="eth9")
         assert (await scene.up()).code == 4
         assert scene.stack.answering == [0]
+
+    served(1, act)
+
+
+def test_an_up_that_is_refused_for_a_lost_node_retires_nothing():
+    async def act(scene):
+        scene.stack.cut(0)
+        edit_service(scene, address="10.99.0.51/24")
+        said = await scene.up()
+        assert (said.code, said.sent) == (6, ())
 
     served(1, act)
 

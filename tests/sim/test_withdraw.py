@@ -17,9 +17,9 @@ from fixtures.sim.truth import Truth
 from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import furnish, make
+from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 

@@ -25,7 +25,7 @@ from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal, JournalError, UnfinishedStep, intents_without_outcome, read_records
 from orchestrator.ssh import Identity, SshTransport, Target, Timing
 from orchestrator.transport import CommandExited, CommandNotSent, KilledBySignal, Outcome, OutcomeUnknown
-from tests.run.test_journal import file_size_limit
+from tests.run.journal_support import file_size_limit
 from tests.ssh.helpers import until
 from tests.ssh.relay import Relay
 

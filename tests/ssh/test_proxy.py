@@ -43,7 +43,7 @@ def pipe(tmp_path: Path) -> str:
 def running(word: str) -> list[str]:
     """Numbers of the processes with `word` in their command line."""
     found = []
-    for path in Path("/proc").glob("[0-9]*/cmdline"):
+    for path in (process / "cmdline" for process in Path("/proc").glob("[0-9]*")):
         try:
             text = path.read_text().replace("\0", " ")
         except OSError:

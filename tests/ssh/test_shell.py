@@ -95,6 +95,15 @@ def test_what_does_not_fit() -> None:
     assert not can_run_in_shell(Command("a", ("printf", "\udc80")))
 
 
+def test_a_script_beyond_one_argument_needs_no_session_of_its_own() -> None:
+    text = 'ü $1 \\ " *\n' * 15_000
+    command = sh(f"printf %s $# '{text}'; exit 7")
+    assert can_run_in_shell(command)
+    done = subprocess.run(command.with_script_in_pieces().argv, capture_output=True, check=False)
+    assert (done.returncode, done.stdout.decode()) == (7, f"0{text}")
+    assert not can_run_in_shell(sh(text * 2))
+
+
 @pytest.mark.parametrize("argv", [("/bin/sh",), ("bash", "--posix")], ids=["sh", "bash"])
 @pytest.mark.parametrize("effect", [CommandEffect.READ, CommandEffect.DESTRUCTIVE])
 def test_a_cut_order_runs_nothing(tmp_path: Path, argv: tuple[str, ...], effect: CommandEffect) -> None:
@@ -300,6 +309,21 @@ async def test_a_slow_periodic_command_leaves_a_warm_shell_to_the_others(new_ssh
             assert await nodes.run(sh("echo next", CommandEffect.DESTRUCTIVE)) == NEXT
         end.touch()
         assert sessions(server) == 2
+
+
+async def test_periodic_commands_share_one_session_while_both_shells_are_busy(
+    new_sshd: NewSshd, tmp_path: Path
+) -> None:
+    server, end = new_sshd(), tmp_path / "end"
+    async with transport(server, UNHURRIED) as nodes, anyio.create_task_group() as group:
+        for began in (tmp_path / "one", tmp_path / "two"):
+            slow = sh(f": >{began}; until [ -e {end} ]; do sleep 0.05; done")
+            group.start_soon(nodes.run, evolve(slow, may_repeat=True))
+            await until(began.exists, "the slow one runs")
+        for _ in range(3):
+            assert await nodes.run(evolve(sh("echo next"), may_repeat=True)) == NEXT
+        end.touch()
+        assert sessions(server) == 3
 
 
 async def test_no_news_in_time(new_sshd: NewSshd) -> None:

@@ -16,13 +16,13 @@ from pathlib import Path
 
 import anyio
 import pytest
-from attrs import frozen
+from attrs import evolve, frozen
 
 from fixtures.sshd import Sshd
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.ssh import Identity, SshTransport, SudoPassword, Timing, import_asyncssh
 from orchestrator.transport import CommandExited, TransportFailure
-from tests.ssh.helpers import PATIENT, QUICK, left, not_sent, sh, target, transport, until
+from tests.ssh.helpers import PATIENT, QUICK, UNHURRIED, left, not_sent, sh, target, transport, until
 
 pytestmark = pytest.mark.anyio
 # sudo(8): -n asks nothing, -k forgets, -S reads the password from stdin, -p is the prompt
@@ -108,6 +108,29 @@ async def test_looks_and_steps(node: Node, effect: CommandEffect) -> None:
         assert await nodes.run(sh("echo no >&2; exit 7", effect)) == CommandExited(7, b"", b"no\n")
         said = await nodes.run(Command("a", ("sh", "-c", f"{WHO}; cat"), effect, stdin=b"a 'file'"))
         assert said == CommandExited(0, b"root\na 'file'", b"")
+
+
+async def test_a_long_script_is_no_argument_of_sudo(node: Node, tmp_path: Path) -> None:
+    program, log = tmp_path / "bin/sudo", tmp_path / "sudo.log"
+    program.write_text(program.read_text().replace("\n", f'\necho "$*" >>{log}\n', 1))
+    async with node.reach() as nodes:
+        said = await nodes.run(Command("a", ("sh", "-c", f"{WHO}; cat # {'ä' * 40000}"), stdin=b"its own"))
+    assert said == CommandExited(0, b"root\nits own", b"")
+    assert len(log.read_text()) < 1000
+
+
+async def test_without_an_answer_of_sudo_nothing_runs_as_the_plain_user(new_node, tmp_path: Path) -> None:
+    server = new_node("")
+    (tmp_path / "bin/sudo").write_text("#!/bin/sh\nexec sleep 5\n")
+    async with transport(server, evolve(PATIENT, first_session=0.5), sudo=True) as nodes:
+        assert (await nodes.run(sh(WHO))).why is TransportFailure.NO_SESSION
+
+
+async def test_an_upload_has_a_connection_of_its_own(node: Node) -> None:
+    script = sh("cat >/dev/null; echo $SSH_CONNECTION")
+    async with node.reach(UNHURRIED) as nodes:
+        before, upload, after = [await nodes.run(evolve(script, stdin=bytes(size))) for size in (1, 2_000_000, 1)]
+    assert before.stdout == after.stdout != upload.stdout
 
 
 async def test_streams_and_saving(node: Node) -> None:

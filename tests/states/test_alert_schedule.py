@@ -8,7 +8,8 @@ from attrs import evolve
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from states.model.alarm import Alarm, Severity
+from states.health.problem_kinds import SPLIT_BRAIN
+from states.model.problem import Problem, ProblemKind, Severity
 from states.watch.alert_schedule import (
     CLEAR_DELAY_SECONDS,
     ActiveAlarm,
@@ -20,16 +21,18 @@ from states.watch.alert_schedule import (
 )
 from tests.support.strategies import STEADY
 
-SPLIT = Alarm("split-brain", "r0", Severity.CRITICAL, "r0 is split")
-AWAY = Alarm("node-away", "linux-nas02", Severity.WARNING, "linux-nas02 does not answer")
+SPLIT = Problem(SPLIT_BRAIN, "r0", "r0 is split")
+AWAY = Problem(ProblemKind("node-away", Severity.WARNING), "linux-nas02", "linux-nas02 does not answer")
 
 
-def told(steps: Sequence[tuple[float, tuple[Alarm, ...]]], repeat: float = 0.0) -> list[tuple[float, str, AlertPhase]]:
+def told(
+    steps: Sequence[tuple[float, tuple[Problem, ...]]], repeat: float = 0.0
+) -> list[tuple[float, str, AlertPhase]]:
     standing: tuple[ActiveAlarm, ...] = ()
     said = []
     for now, alarms in steps:
         standing, alerts = update_alarms_and_alerts(standing, alarms, now, repeat)
-        said += [(now, alert.alarm.name, alert.phase) for alert in alerts]
+        said += [(now, alert.alarm.code, alert.phase) for alert in alerts]
     return said
 
 

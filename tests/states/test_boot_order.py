@@ -9,15 +9,15 @@ import pytest
 from attrs import evolve
 
 from orchestrator.node.boot_facts_parser import parse_boot_facts
-from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
-from states.advice.boot_order import boot_order_findings, systemd_mount_unit_name
-from states.advice.finding import Finding, FindingSeverity
-from states.advice.sysv_order import actual_and_expected_rc_numbers, misordered_service_pairs
+from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
+from states.health.boot_order import boot_order_findings, systemd_mount_unit_name
+from states.health.sysv_order import actual_and_expected_rc_numbers, misordered_service_pairs
 from states.model.goal import Goal
+from states.model.problem import Problem, Severity
 from tests.support.captures import captured
-from tests.support.stack_cluster import CTDB, ONE, goal_of, loaded
+from tests.support.stack_cluster import CTDB, FENCED, ONE, SERVICE, goal_of, loaded
 
-DANGER, PROBLEM, NOTE = FindingSeverity.DANGER, FindingSeverity.PROBLEM, FindingSeverity.NOTE
+DANGER, PROBLEM, NOTE = Severity.CRITICAL, Severity.WARNING, Severity.NOTICE
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def seen(name: str) -> BootFacts:
     return facts
 
 
-def said(goal: Goal, boot: BootFacts) -> list[Finding]:
+def said(goal: Goal, boot: BootFacts) -> list[Problem]:
     return list(boot_order_findings(goal, (boot,)))
 
 
@@ -59,9 +59,26 @@ def test_a_node_on_which_nothing_of_ours_starts_has_no_findings(goal: Goal) -> N
     assert [str(line) for line in seen("noauto").fstab] == ["LABEL=x /srv/share0 gfs2 noauto,_netdev"]
 
 
+@pytest.mark.parametrize(
+    ("text", "dangers"),
+    [
+        (SERVICE, {"smbd", "nfs-server"}),
+        (SERVICE.replace('"smbd", "nfs-server"', '"smb.service", "winbind"'), {"smbd", "winbind"}),
+        (FENCED, {"smbd", "nfs-server"}),
+        (CTDB, {"smbd", "nfs-server", "nmbd", "winbind", "samba-ad-dc"}),
+    ],
+    ids=["service", "service with winbind", "GFS2", "ctdb"],
+)
+def test_of_what_debian_starts_only_a_user_of_the_data_is_a_danger(tmp_path, text, dangers):
+    names = ("smbd", "nfs-server", "nmbd", "winbind", "samba-ad-dc")
+    boot = evolve(seen("fresh"), units=tuple(BootUnit(f"{name}.service", "multi-user.target") for name in names))
+    found = said(goal_of(loaded(tmp_path, text)), boot)
+    assert {one.advice.command[-1].removesuffix(".service") for one in found if one.severity is not NOTE} == dangers
+
+
 def test_what_starts_at_boot_is_named_with_who_pulls_it_in(goal: Goal) -> None:
     found = {one.what: one for one in said(goal, seen("enabled"))}
-    assert {(one.weight, one.where) for one in found.values()} == {(DANGER, ONE)}
+    assert {(one.severity, one.where) for one in found.values()} == {(DANGER, ONE)}
     assert set(found) == {
         "drbd.service starts at boot, and connects DRBD unchecked",
         "lvmlocks.service starts at boot at the same time as drbd.service",
@@ -69,7 +86,7 @@ def test_what_starts_at_boot_is_named_with_who_pulls_it_in(goal: Goal) -> None:
         "/srv/share0 is mounted at boot at the same time as drbd.service",
     }
     locks = found["lvmlocks.service starts at boot at the same time as drbd.service"]
-    assert (locks.evidence, locks.remedy) == (
+    assert (locks.evidence, " ".join(locks.advice.command)) == (
         "multi-user.target starts lvmlocks.service",
         "systemctl disable lvmlocks.service",
     )
@@ -131,7 +148,7 @@ def test_a_server_is_ours_only_where_there_is_a_stack(drbd_only: Goal) -> None:
 @pytest.mark.parametrize("name", ["drbd@r0.target", "drbd-promote@r0.service", "drbd@r0.service"])
 def test_every_unit_that_starts_drbd_is_known(goal: Goal, name: str) -> None:
     facts = evolve(seen("fresh"), units=(BootUnit(name, "multi-user.target"),))
-    assert [one.what for one in said(goal, facts)] == [f"{name} starts at boot, and connects DRBD unchecked"]
+    assert [(one.code, one.advice.command[-1]) for one in said(goal, facts)] == [("starts-at-boot", name)]
 
 
 @pytest.mark.parametrize("cut", ["==end", "==units", "default.target"])
@@ -141,7 +158,7 @@ def test_what_could_not_be_read_is_said_and_is_not_nothing(goal: Goal, cut: str)
         ONE, text[: text.index(cut)] if cut == "==end" else text.replace(cut, "==gone" if cut == "==units" else "gone")
     )
     assert not boot.read
-    assert [(one.weight, one.where) for one in said(goal, boot)] == [(PROBLEM, ONE)]
+    assert [(one.severity, one.where) for one in said(goal, boot)] == [(PROBLEM, ONE)]
 
 
 # -- System V ----------------------------------------------------------------------------------------------------------
@@ -149,7 +166,7 @@ def test_what_could_not_be_read_is_said_and_is_not_nothing(goal: Goal, cut: str)
 
 def test_numbers_of_system_v_are_wrong_both_ways(goal: Goal) -> None:
     """The links are those of RHEL 6's scripts, made by hand on a lab node without systemd in sight."""
-    found = {(one.what, one.weight): one for one in said(goal, seen("sysv"))}
+    found = {(one.what, one.severity): one for one in said(goal, seen("sysv"))}
     assert set(found) == {
         ("cman starts before DRBD, and fences a node that boots more slowly", PROBLEM),
         ("clvmd starts before DRBD", DANGER),
@@ -168,7 +185,7 @@ def test_numbers_of_system_v_are_wrong_both_ways(goal: Goal) -> None:
     late = found["DRBD stops before gfs2, which needs it", PROBLEM]
     assert late.evidence.startswith("rc0.d/K08drbd before rc0.d/K74gfs2")
     assert found["a boot script starts DRBD or LVM by itself", DANGER].evidence == "/etc/rc.local:vgchange -ay"
-    assert found["clvmd starts before DRBD", DANGER].remedy == "update-rc.d clvmd disable"
+    assert found["clvmd starts before DRBD", DANGER].advice.command == ("update-rc.d", "clvmd", "disable")
 
 
 def links(*names: str) -> tuple[SysvRcLink, ...]:
@@ -201,9 +218,7 @@ def test_the_right_numbers_are_in_the_right_order(goal: Goal) -> None:
     assert [*misordered_service_pairs(boot)] == []
     assert all(place.are_correct for place in actual_and_expected_rc_numbers(boot))
     assert not [
-        one.what
-        for one in said(goal, boot)
-        if "before DRBD" in one.what or "DRBD stops" in one.what or "numbers" in one.what
+        one.what for one in said(goal, boot) if one.code in ("starts-before-drbd", "stops-after-drbd", "init-numbers")
     ]
     assert [place.service for place in actual_and_expected_rc_numbers(boot)] == [
         "drbd",
@@ -252,14 +267,14 @@ def test_red_hat_stops_only_what_a_script_has_started(goal: Goal) -> None:
     off = tuple(link for link in STOCK if not link.starts)
     for chkconfig, said_so in ((True, False), (False, True)):
         found = said(goal, BootFacts(ONE, read=True, init="sysv", chkconfig=chkconfig, links=off))
-        assert any("DRBD stops before" in one.what for one in found) is said_so
+        assert any(one.code == "stops-after-drbd" for one in found) is said_so
 
 
 def test_a_service_in_a_run_level_without_drbd(goal: Goal) -> None:
     facts = seen("sysv")
     facts = evolve(facts, chkconfig=True, links=tuple(link for link in facts.links if str(link) != "rc2.d/S70drbd"))
     found = next(one for one in said(goal, facts) if one.what == "lvm2-monitor starts without DRBD")
-    assert (found.weight, found.evidence) == (PROBLEM, "rc2.d/S02lvm2-monitor")
+    assert (found.severity, found.evidence) == (PROBLEM, "rc2.d/S02lvm2-monitor")
     assert found.remedy.startswith("hide the disk below DRBD from LVM")
     assert found.remedy.endswith("chkconfig lvm2-monitor off")
 
@@ -279,12 +294,12 @@ def test_links_mean_nothing_to_systemd(goal: Goal) -> None:
 def test_a_group_that_is_seen_on_the_backing_disk(
     goal: Goal, drbd_only: Goal, name: str, what: str, remedy: str
 ) -> None:
-    for wanted, writes in ((goal, "`orchestrate up` writes"), (drbd_only, "devices { global_filter")):
+    for wanted, command in ((goal, ("orchestrate", "up")), (drbd_only, ())):
         (found,) = said(wanted, seen(name))
-        assert found.weight is DANGER
+        assert found.severity is DANGER
         assert found.what.endswith(what)
         assert found.evidence == "/dev/ubdb: volume group vgl (lock type none)"
-        assert found.remedy.startswith(writes)
+        assert (found.code, found.advice.command) == ("lvm-sees-disk", command)
         assert remedy in found.remedy
 
 
@@ -296,7 +311,7 @@ def test_a_disk_that_is_hidden_from_lvm_is_no_finding(goal: Goal) -> None:
 def test_a_shared_group_guards_itself(goal: Goal) -> None:
     text = captured("boot/lvm-local.txt").replace("/dev/ubdb|vgl||enabled", "/dev/ubdb|vgl|dlm|enabled")
     (found,) = said(goal, parse_boot_facts(ONE, text))
-    assert (found.weight, found.evidence) == (PROBLEM, "/dev/ubdb: volume group vgl (lock type dlm)")
+    assert (found.severity, found.evidence) == (PROBLEM, "/dev/ubdb: volume group vgl (lock type dlm)")
 
 
 TWICE = """\
@@ -321,7 +336,7 @@ def test_where_lvm_does_not_answer_the_disk_is_not_taken_for_hidden(goal: Goal, 
     text = captured("boot/lvm-hidden.txt")
     start, end = text.index("==lvm r0\n") + len("==lvm r0\n"), text.index("\n==end")
     (found,) = said(goal, parse_boot_facts(ONE, text[:start] + words + text[end:]))
-    assert (found.weight, found.what) == (PROBLEM, "it could not be read whether LVM sees the disk below r0")
+    assert (found.severity, found.what) == (PROBLEM, "it could not be read whether LVM sees the disk below r0")
     assert found.evidence == " ".join(words.split())
 
 
@@ -345,7 +360,7 @@ def test_an_lvm_that_knows_no_autoactivation_is_not_taken_for_one_that_has_it_of
         ONE, captured("boot/lvm-local.txt").replace("/dev/ubdb|vgl||enabled", "/dev/ubdb|vgl||wz--n-")
     )
     assert boot.backing[0].activates is None
-    assert said(goal, boot)[0].weight is DANGER
+    assert said(goal, boot)[0].severity is DANGER
 
 
 @pytest.mark.parametrize(("where", "unit"), [
@@ -369,7 +384,7 @@ SYSINIT = "/etc/rc.d/rc.sysinit:\t/sbin/lvm vgchange -a y --sysinit"
 @pytest.mark.parametrize(
     ("backing", "unread", "weight", "remedy"),
     [
-        ((), (), NOTE, "nothing. A filter hides the disks below DRBD"),
+        ((), (), NOTE, "keep the filter"),
         (
             (BackingDiskSeenByLvm("r0", "/dev/sdb", "vg0", "none"),),
             (),
@@ -383,12 +398,12 @@ def test_rhel_6s_own_sysinit_is_not_to_be_edited(
     drbd_only: Goal,
     backing: tuple[BackingDiskSeenByLvm, ...],
     unread: tuple[tuple[str, str], ...],
-    weight: FindingSeverity,
+    weight: Severity,
     remedy: str,
 ) -> None:
     boot = BootFacts(ONE, read=True, init="sysv", chkconfig=True, scripts=(SYSINIT,), backing=backing, unread=unread)
     (one,) = (one for one in said(drbd_only, boot) if "rc.sysinit" in one.evidence)
-    assert one.weight is weight
+    assert one.severity is weight
     assert remedy in one.remedy
     assert "remove that line" not in one.remedy
 
@@ -396,7 +411,7 @@ def test_rhel_6s_own_sysinit_is_not_to_be_edited(
 def test_an_administrators_own_line_is_to_go(drbd_only: Goal) -> None:
     boot = BootFacts(ONE, read=True, init="sysv", chkconfig=True, scripts=("/etc/rc.local:vgchange -ay",))
     (one,) = said(drbd_only, boot)
-    assert (one.weight, one.remedy) == (DANGER, "remove that line from /etc/rc.local")
+    assert (one.severity, one.remedy) == (DANGER, "remove that line from /etc/rc.local")
 
 
 # -- clocks ------------------------------------------------------------------------------------------------------------
@@ -413,11 +428,11 @@ def test_an_administrators_own_line_is_to_go(drbd_only: Goal) -> None:
     ],
 )
 def test_clocks_that_differ_are_told(
-    goal: Goal, ahead: tuple[float | None, ...], weight: FindingSeverity | None, evidence: str
+    goal: Goal, ahead: tuple[float | None, ...], weight: Severity | None, evidence: str
 ) -> None:
     boots = tuple(BootFacts(name, read=True, init="sysv", ahead=one) for name, one in zip("ab", ahead, strict=False))
     found = list(boot_order_findings(goal, boots))
-    assert [one.weight for one in found] == ([] if weight is None else [weight])
+    assert [one.severity for one in found] == ([] if weight is None else [weight])
     assert all(evidence in one.evidence for one in found)
 
 

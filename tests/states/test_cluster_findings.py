@@ -10,14 +10,18 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
+from fixtures.layer_facts import example_layer_fact
 from orchestrator.config import Config
 from orchestrator.node.boot_facts_parser import parse_boot_facts
+from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.render import print_findings
 from orchestrator.run.fencing import evidence_victim_runs
-from states.advice.boot_facts import BackingDiskSeenByLvm, BootFacts
-from states.advice.cluster_findings import collect_findings, exit_code_for_findings
-from states.advice.finding import Finding, FindingSeverity
-from states.model.facts import ClusterFacts, LayerFact
+from orchestrator.transport import CommandExited
+from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts
+from states.health.cluster_findings import collect_findings, exit_code_for_findings
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import APPLY_CONFIG, UP
 from states.model.state_enums import ConnectionState, DiskState, Layer
 from tests.support.stack_cluster import (
     CTDB,
@@ -43,13 +47,13 @@ def config(tmp_path: Path) -> Config:
     return loaded(tmp_path, CTDB)
 
 
-def found(config: Config, seen: ClusterFacts) -> tuple[Finding, ...]:
+def found(config: Config, seen: ClusterFacts) -> tuple[Problem, ...]:
     return collect_findings(goal_of(config), seen)
 
 
 def boots(seen: ClusterFacts) -> ClusterFacts:
     return seen.with_node(
-        seen.node(ONE).with_layer(LayerFact("boot", Layer.DOWN, "multi-user.target.wants/corosync.service"))
+        seen.node(ONE).with_layer(example_layer_fact("boot", Layer.DOWN, "multi-user.target.wants/corosync.service"))
     )
 
 
@@ -63,114 +67,99 @@ def test_a_healthy_cluster_has_no_findings(config: Config) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "weight", "what", "evidence", "remedy"),
+    ("change", "code", "weight", "evidence", "do"),
     [
-        (away, FindingSeverity.PROBLEM, "it cannot be reached", "no route", "reachable"),
-        (boots, FindingSeverity.DANGER, "start at boot", "corosync.service", "orchestrate up"),
-        (held("dm-0"), FindingSeverity.DANGER, "behind DRBD's back", "dm-0", "copies that side again"),
-        (held("dm-0", "mount:/mnt"), FindingSeverity.DANGER, "behind DRBD's back", "mount:/mnt", "recorded its use"),
-        (held("md0"), FindingSeverity.DANGER, "behind DRBD's back", "md0", "recorded its use"),
-        (
-            lambda seen: with_side(seen, ONE, touched=True),
-            FindingSeverity.DANGER,
-            "was in use",
-            "touched",
-            "LVM under DRBD",
-        ),
+        (away, "node-unreachable", "problem", "no route", "make-reachable"),
+        (boots, "starts-at-boot", "danger", "corosync.service", "up"),
+        (held("dm-0"), "disk-in-use", "danger", "dm-0", "up"),
+        (held("dm-0", "mount:/mnt"), "disk-in-use", "danger", "mount:/mnt", "up"),
+        (held("md0"), "disk-in-use", "danger", "md0", "up"),
+        (lambda seen: with_side(seen, ONE, touched=True), "disk-was-used", "danger", "touched", "verify"),
         (
             lambda seen: with_side(seen, ONE, touched=True, mounted_behind=True),
-            FindingSeverity.DANGER,
-            "was in use",
+            "disk-was-used",
+            "danger",
             "it was mounted",
-            "LVM under DRBD",
+            "verify",
         ),
         (
             lambda seen: with_layer(seen, "mount opt", Layer.HUNG, "stopped", (ONE,)),
-            FindingSeverity.DANGER,
-            "mount opt is Hung",
+            "layer-hung",
+            "danger",
             "stopped",
-            "plan",
+            "decide",
         ),
         (
             lambda seen: with_layer(seen, "packages", Layer.FAILED, "no ctdb", (ONE,)),
-            FindingSeverity.PROBLEM,
-            "packages is Failed",
+            "layer-failed",
+            "problem",
             "no ctdb",
-            "plan",
+            "repair-node",
         ),
-        (lambda seen: with_side(seen, ONE, out_of_sync=4), FindingSeverity.DANGER, "it is Suspect", "", "verify"),
+        (lambda seen: with_side(seen, ONE, out_of_sync=4), "suspect", "danger", "4 KiB", "decide"),
         (
-            lambda seen: seen.with_node(evolve(seen.node(ONE), unread=("r0",))),
-            FindingSeverity.PROBLEM,
-            "whether a recovery",
+            lambda seen: seen.with_node(evolve(seen.node(ONE), unreadable_recoveries=("r0",))),
+            "recovery-unread",
+            "problem",
             "recovery/r0",
-            "mv ",
+            "decide",
         ),
         (
             lambda seen: seen.with_node(evolve(seen.node(ONE), version="8.4.7")),
-            FindingSeverity.NOTE,
-            "different versions",
+            "mixed-versions",
+            "note",
             "8.4.7",
-            "same",
+            "repair-node",
         ),
     ],
 )
-def test_it_finds(
-    config: Config, change: Change, weight: FindingSeverity, what: str, evidence: str, remedy: str
-) -> None:
-    hits = [one for one in found(config, change(facts_of(config))) if what in one.what]
-    assert hits
-    assert hits[0].weight is weight
-    assert evidence in hits[0].evidence
-    assert remedy in hits[0].remedy
+def test_one_cause_is_one_finding(config, change, code, weight, evidence, do):
+    (one,) = found(config, change(facts_of(config)))
+    assert (one.code, one.severity.weight) == (code, weight)
+    assert evidence in one.evidence
+    assert (one.advice.first.kind.value if one.advice.first else one.advice.command[1]) == do
 
 
 @pytest.mark.parametrize(
-    ("text", "what", "weight"),
+    ("text", "code", "weight"),
     [
-        (PLAIN, "go on writing", FindingSeverity.DANGER),
+        (PLAIN, "no-fencing", Severity.CRITICAL),
         (
             PLAIN.replace('name = "NASCluster"', 'name = "NASCluster"\naccept_no_fencing = true'),
-            "go on writing",
-            FindingSeverity.DANGER,
+            "accepted-no-fencing",
+            Severity.CRITICAL,
         ),
-        (MANUAL, "fencing is by hand", FindingSeverity.NOTE),
-        (FENCED, "two plain smbd", FindingSeverity.DANGER),
+        (MANUAL, "fencing-by-hand", Severity.NOTICE),
+        (FENCED, "unclustered-samba", Severity.CRITICAL),
     ],
 )
-def test_it_tells_half_truths_of_the_configuration(
-    tmp_path: Path, text: str, what: str, weight: FindingSeverity
-) -> None:
+def test_it_tells_half_truths_of_the_configuration(tmp_path: Path, text: str, code: str, weight: Severity) -> None:
     config = loaded(tmp_path, text)
-    hits = [one for one in found(config, facts_of(config)) if what in one.what]
-    assert [one.weight for one in hits] == [weight]
+    hits = [one for one in found(config, facts_of(config)) if one.code == code]
+    assert [one.severity for one in hits] == [weight]
 
 
 def test_without_a_stack_nobody_takes_volumes_away(tmp_path: Path, config: Config) -> None:
     seen = held("dm-0")(facts_of(config))
     bare = loaded(tmp_path, CTDB[: CTDB.index("[filesystem.opt]")])
-    (hit,) = (one for one in found(bare, seen) if "behind DRBD's back" in one.what and one.where == ONE)
+    (hit,) = (one for one in found(bare, seen) if one.code == "disk-in-use" and one.where == ONE)
     assert "takes the volumes away" not in hit.remedy
     (hit,) = (
-        one
-        for one in found(bare, with_side(seen, ONE, touched=True))
-        if one.what.startswith("something uses") and one.where == ONE
+        one for one in found(bare, with_side(seen, ONE, touched=True)) if one.code == "disk-in-use" and one.where == ONE
     )
     assert "vgchange -an" in hit.remedy
 
 
 def test_one_plain_smbd_is_no_danger(tmp_path: Path) -> None:
     config = loaded(tmp_path, FENCED + f'\n[samba]\nserve_on = ["{ONE}"]\n')
-    assert [one for one in found(config, facts_of(config)) if "smbd" in one.what] == []
+    assert [one for one in found(config, facts_of(config)) if one.code == "unclustered-samba"] == []
 
 
 def test_what_up_would_refuse_is_said_and_the_worst_comes_first(config: Config) -> None:
     seen = with_layer(facts_of(config), "files", Layer.FAILED, "corosync.conf: -token: 1", (ONE,))
     hits = found(config, boots(seen))
-    assert [list(FindingSeverity).index(one.weight) for one in hits] == sorted(
-        list(FindingSeverity).index(one.weight) for one in hits
-    )
-    assert any("rule config-drift" in one.what for one in hits)
+    assert [one.code for one in hits] == ["starts-at-boot", "layer-failed"]
+    assert "rule config-drift" in hits[1].evidence
     assert exit_code_for_findings(hits) == 3
 
 
@@ -182,29 +171,23 @@ SEEN_BY_LVM = BootFacts(
 @pytest.mark.parametrize(
     ("files", "out_of_sync", "says"),
     [
-        (Layer.DOWN, 0, "`orchestrate up` writes devices {"),
-        (Layer.FAILED, 0, "`orchestrate up --apply-config` writes devices {"),
-        (Layer.DOWN, 4, "`orchestrate up` (once it refuses nothing) writes devices {"),
+        (Layer.DOWN, 0, (UP, False)),
+        (Layer.FAILED, 0, (APPLY_CONFIG, False)),
+        (Layer.DOWN, 4, (UP, True)),
     ],
 )
-def test_no_remedy_is_a_command_that_would_refuse(config: Config, files: Layer, out_of_sync: int, says: str) -> None:
+def test_no_remedy_is_a_command_that_would_refuse(config: Config, files: Layer, out_of_sync: int, says) -> None:
     seen = with_side(
         with_layer(facts_of(config), "files", files, "lvmlocal.conf", (ONE,)), ONE, out_of_sync=out_of_sync
     )
-    (one,) = (
-        one
-        for one in collect_findings(goal_of(config), seen, (SEEN_BY_LVM,))
-        if one.what == "LVM sees the disk below r0"
-    )
-    assert one.remedy.startswith(says), one.remedy
+    (one,) = (one for one in collect_findings(goal_of(config), seen, (SEEN_BY_LVM,)) if one.code == "lvm-sees-disk")
+    assert (one.advice.command, one.advice.first is not None) == says
 
 
 def test_a_devices_file_is_turned_off_beside_the_filter(config: Config) -> None:
     boot = evolve(SEEN_BY_LVM, backing=(evolve(SEEN_BY_LVM.backing[0], devices_file=True),))
     (one,) = (
-        one
-        for one in collect_findings(goal_of(config), facts_of(config), (boot,))
-        if one.what == "LVM sees the disk below r0"
+        one for one in collect_findings(goal_of(config), facts_of(config), (boot,)) if one.code == "lvm-sees-disk"
     )
     assert (
         'devices { global_filter = [ "r|^/dev/ubdb$|" ] use_devicesfile = 0 } in /etc/lvm/lvmlocal.conf' in one.remedy
@@ -217,22 +200,31 @@ def test_a_share_that_several_nodes_serve_without_fileid_is_named(config: Config
         "acl_xattr\n==end 1.00\n"
     )
     boot = parse_boot_facts(ONE, text)
-    (one,) = (one for one in collect_findings(goal_of(config), facts_of(config), (boot,)) if "fileid" in one.what)
+    (one,) = (
+        one
+        for one in collect_findings(goal_of(config), facts_of(config), (boot,))
+        if one.code == "share-without-fileid"
+    )
     assert "share old" in one.what
     assert "`vfs objects = fileid acl_xattr` below [old] in smb.conf" in one.remedy
 
 
 def test_exit_codes_follow_from_the_worst(config: Config) -> None:
     assert exit_code_for_findings(found(config, away(facts_of(config)))) == 6
-    note = Finding(FindingSeverity.NOTE, "here", "this", "that", "nothing")
+    note = Problem(ProblemKind("any", Severity.NOTICE), "here", "this", "that", "nothing")
     assert exit_code_for_findings((note,)) == 0
-    assert exit_code_for_findings((note, evolve(note, weight=FindingSeverity.PROBLEM))) == 3
+    assert exit_code_for_findings((note, evolve(note, severity=Severity.WARNING))) == 3
 
 
 def test_a_finding_is_three_lines_and_brackets_are_shown() -> None:
     out = io.StringIO()
     print_findings(
-        (Finding(FindingSeverity.DANGER, "samba", "two", '[samba] clustering = "plain"', "mend [samba]"),), out
+        (
+            Problem(
+                ProblemKind("any", Severity.CRITICAL), "samba", "two", '[samba] clustering = "plain"', "mend [samba]"
+            ),
+        ),
+        out,
     )
     assert out.getvalue().splitlines() == [
         "danger: samba: two",
@@ -248,28 +240,25 @@ def test_who_answers_or_is_connected_is_not_off(config: Config) -> None:
     assert "connected" in evidence_victim_runs(gone, OTHER)  # the management network is cut, and its DRBD still talks
     silent = with_side(gone, ONE, connection=ConnectionState.CONNECTING)
     assert evidence_victim_runs(silent, OTHER) == ""
-    assert "answers" in evidence_victim_runs(
-        silent.with_node(evolve(silent.node(OTHER), why="it answers, but something hangs there")), OTHER
-    )
+    hanging = parse_node_reply(OTHER, CommandExited(124, b"", b""), (), 0.0).facts
+    assert evidence_victim_runs(silent.with_node(hanging), OTHER) == "it answers"
+    dead = evolve(silent.node(OTHER), why="unreachable: changsha1: connection refused")
+    assert evidence_victim_runs(silent.with_node(dead), OTHER) == ""
     assert off(silent).nodes_known_off == frozenset({OTHER})
 
 
 @pytest.mark.parametrize(
-    ("detail", "says", "never"),
+    ("link", "chkconfig", "command"),
     [
-        (
-            "/etc/rc3.d/S70drbd /etc/rc3.d/S24clvmd",
-            "chkconfig clvmd off; chkconfig drbd off (Debian: update-rc.d clvmd disable; ",
-            "systemctl",
-        ),
-        ("multi-user.target.wants/corosync.service", "systemctl disable corosync.service", "chkconfig"),
+        ("/etc/rc3.d/S70drbd", True, "chkconfig drbd off"),
+        ("/etc/rc3.d/S70drbd", False, "update-rc.d drbd disable"),
+        ("multi-user.target.wants/drbd.service", True, "systemctl disable drbd.service"),
     ],
 )
-def test_what_starts_at_boot_is_taken_out_with_the_tool_that_is_there(
-    config: Config, detail: str, says: str, never: str
-) -> None:
-    seen = facts_of(config)
-    seen = seen.with_node(seen.node(ONE).with_layer(LayerFact("boot", Layer.DOWN, detail)))
-    (one,) = (one for one in found(config, seen) if "start at boot" in one.what)
-    assert says in one.remedy
-    assert never not in one.remedy
+def test_a_boot_that_up_leaves_alone_is_changed_with_the_tool_of_the_node(config, link, chkconfig, command):
+    goal = evolve(goal_of(config), stack=None, resources=[evolve(goal_of(config).resources[0], layers=())])
+    seen = with_layer(facts_of(config), "boot", Layer.DOWN, link, (ONE,))
+    hits = collect_findings(goal, seen, (BootFacts(ONE, read=True, chkconfig=chkconfig),))
+    assert [(one.advice.machine, " ".join(one.advice.command)) for one in hits if one.code == "starts-at-boot"] == [
+        (ONE, command)
+    ]

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.node.boot_facts_parser import parse_boot_facts
-from states.advice.boot_facts import BootFacts
-from states.advice.corosync_token import token_timeout_findings
-from states.advice.finding import Finding
+from states.health.boot_facts import BootFacts
+from states.health.corosync_token import token_timeout_findings
+from states.model.problem import Problem
 
 DAY = 86400.0
 STOPPED = (
@@ -26,7 +26,7 @@ def looked(stops: str, connections: str = CONNECTIONS) -> BootFacts:
     return parse_boot_facts("fs1", f"\n==init\nsysv\n==stops\n{stops}\n==round-trips\n{connections}\n==end 864000.50\n")
 
 
-def advised(*boots: BootFacts, token: int = 3000) -> list[Finding]:
+def advised(*boots: BootFacts, token: int = 3000) -> list[Problem]:
     return list(token_timeout_findings(boots, token, token * 2.2 / 1000))
 
 
@@ -43,7 +43,7 @@ def test_a_node_that_stands_still_needs_a_longer_token() -> None:
     (found,) = advised(
         BootFacts("fs1", read=True, uptime=DAY, stops=(2.5, 4.1)), BootFacts("fs2", read=True, uptime=DAY, stops=())
     )
-    assert (found.where, found.what) == ("fs1", "corosync stood still there for up to 4.1 s")
+    assert (found.where, found.code) == ("fs1", "token-too-short")
     assert "token = 6200 " in found.remedy
 
 

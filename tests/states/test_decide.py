@@ -73,7 +73,7 @@ def test_two_sides_are_connected_only_if_that_discards_nothing(
     goal: Goal, seen: ClusterFacts, ledger: RunLedger
 ) -> None:
     for step in steps_of(goal, seen, ledger):
-        if step.do is Action.CONNECT:
+        if step.kind is Action.CONNECT:
             prediction = worst_pair(seen, goal.resources[0], RunLedger()).predicted_handshake
             assert prediction.will_connect
             assert loses_no_writes(prediction)
@@ -84,7 +84,7 @@ def test_two_sides_are_connected_only_if_that_discards_nothing(
 def test_a_second_primary_only_beside_a_connected_up_to_date_one(
     goal: Goal, seen: ClusterFacts, ledger: RunLedger
 ) -> None:
-    promotions = [step for step in steps_of(goal, seen, ledger) if step.do is Action.PROMOTE]
+    promotions = [step for step in steps_of(goal, seen, ledger) if step.kind is Action.PROMOTE]
     assert len(promotions) <= 1
     for step in promotions:
         here = seen.node(step.node).side("r0")
@@ -106,20 +106,20 @@ def test_what_ends_something_for_ever_happens_only_to_what_is_blank(
     for step in steps_of(goal, seen, ledger):
         side = seen.node(step.node).side("r0")
         sides = [node.side("r0") for node in seen.nodes]
-        if step.do is Action.CREATE_METADATA:
+        if step.kind is Action.CREATE_METADATA:
             assert (side.volume.metadata.value, side.volume.contents.value) in {
                 ("missing", "blank"),
                 ("missing", "zeros"),
             }
             assert not side.volume.holders
             assert not side.attached
-        if step.do in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP):
+        if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP):
             assert all(each.identifiers is not None and each.identifiers.current | 1 == 5 for each in sides)
             assert all(
                 each.disk is DiskState.INCONSISTENT and each.connected and each.role is not Role.PRIMARY
                 for each in sides
             )
-        if step.do is Action.CLEAR_BITMAP:
+        if step.kind is Action.CLEAR_BITMAP:
             assert all(each.volume.contents.value == "zeros" for each in sides)
 
 
@@ -127,7 +127,7 @@ def test_what_ends_something_for_ever_happens_only_to_what_is_blank(
 @given(goals, facts, ledgers)
 def test_nobody_is_taken_down_beside_a_primary(goal: Goal, seen: ClusterFacts, ledger: RunLedger) -> None:
     for step in steps_of(goal, seen, ledger):
-        if step.do is Action.TAKE_DOWN:
+        if step.kind is Action.TAKE_DOWN:
             assert all(node.side("r0").role is not Role.PRIMARY for node in seen.nodes)
             assert goal.direction is Direction.DOWN
 
@@ -145,7 +145,7 @@ def test_what_failed_in_this_run_is_not_tried_again(goal: Goal, seen: ClusterFac
     for step in steps_of(goal, seen, ledger):
         answer = decide(goal, seen, evolve(ledger, failed=((step.key, "exit 20: no such device"),)))
         if isinstance(answer, ReadySteps):  # layers that can be started are, before it is said
-            assert {each.do for each in answer.steps} == {Action.START_LAYER}
+            assert {each.kind for each in answer.steps} == {Action.START_LAYER}
             assert step.key not in {each.key for each in answer.steps}
             continue
         assert isinstance(answer, Refused)
@@ -184,7 +184,7 @@ def test_a_choice_that_was_made_is_kept() -> None:
     ready = next(each for each in situations() if each.name == "inconsistent")
     for name in NAMES:
         (step,) = steps_of(ready.goal, ready.facts, RunLedger(chosen=(("r0", name),)))
-        assert (step.do, step.node) == (Action.FORCE_PRIMARY, name)
+        assert (step.kind, step.node) == (Action.FORCE_PRIMARY, name)
 
 
 def test_a_resource_that_can_move_moves_though_another_is_refused() -> None:

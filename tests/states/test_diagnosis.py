@@ -31,7 +31,7 @@ from states.model.state_enums import (
     Role,
 )
 from states.planning.plan import build_plan
-from tests.states.test_diagnosis_causes import CASES
+from tests.states.diagnosis_causes_support import CASES
 from tests.support import strategies
 from tests.support.captured_pairs import mismatch, split9, split84, transcript9
 from tests.support.strategies import STEADY

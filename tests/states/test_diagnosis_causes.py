@@ -5,54 +5,32 @@ from attrs import evolve
 
 from fixtures.looks import parse_node_facts
 from fixtures.rules import key_from_text
-from fixtures.situations import ATTACHED, DOWN, HEALTHY, NAMES, WANTED, pair
+from fixtures.situations import HEALTHY, NAMES, WANTED
 from orchestrator.documentation_search import read_manual_pages, search_manual
 from orchestrator.drbd.connection_log import parse_connection_log
-from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.look import ExpectedResource
 from orchestrator.drbd.stalled_resync import is_resync_stalled
-from states.advice.cluster_findings import collect_findings
 from states.diagnosis import Cause, diagnose
+from states.health.cluster_findings import collect_findings
 from states.machines.resource import worst_pair
 from states.model.facts import LayerFact
 from states.model.goal import Goal, Refused, RunLedger, Waiting
 from states.model.remedy import UP, ManualTaskKind
-from states.model.resource_on_node import DefinitionFact
 from states.model.state_enums import (
-    NO_MODULE,
     ConnectionEnding,
-    ConnectionState,
     Direction,
     DiskState,
     Layer,
-    MetadataState,
     ReplicationState,
     Role,
 )
 from states.planning.decide import decide
 from states.planning.next_step_advice import next_step
+from tests.states.diagnosis_causes_support import CASES, HANDLER_LOG, ONE, OTHER, TRYING, seen
 from tests.support.captures import captured
 
-ONE, OTHER = NAMES
-TRYING = ATTACHED.changed(connection=ConnectionState.CONNECTING, running=WANTED.net)
-HANDLER_LOG = """\
-[  101.100000] block drbd0: conn( WFBitMapT -> WFSyncUUID )
-[  101.200000] block drbd0: before-resync-target handler returned 1, dropping connection.
-[  101.300000] drbd r0: peer( Primary -> Unknown ) conn( WFSyncUUID -> Disconnecting ) pdsk( UpToDate -> DUnknown )
-[  101.400000] drbd r0: conn( Disconnecting -> StandAlone )
-"""
 OPENS = ("iptables -I INPUT 1 -p tcp --dport 7788 -j ACCEPT", "iptables -I INPUT 1 -p tcp --sport 7788 -j ACCEPT")
 BY_HAND = evolve(WANTED, layers=tuple(name for name in WANTED.layers if name != "port"), as_found=True)
-
-
-def seen(one, other, *layers, **of_other):
-    """Two sides. `layers` and `of_other` change the second node."""
-    facts = pair()
-    for name, side in zip(NAMES, (one, other), strict=True):
-        facts = facts.with_node(facts.node(name).with_side("r0", evolve(side, node=name)))
-    for layer in layers:
-        facts = facts.with_node(facts.node(OTHER).with_layer(layer))
-    return facts.with_node(evolve(facts.node(OTHER), **of_other))
 
 
 def diagnosed(facts, wanted=WANTED):
@@ -63,43 +41,6 @@ def up(wanted=WANTED):
     return Goal(Direction.UP, (wanted,))
 
 
-CASES = {
-    Cause.HANDLER: (
-        seen(
-            TRYING,
-            ATTACHED.changed(trouble=last_disconnect_reason(HANDLER_LOG), log=parse_connection_log(HANDLER_LOG)),
-        ),
-        f"before-resync-target on {OTHER} ended with exit code 1",
-    ),
-    Cause.NO_MODULE: (seen(TRYING, DOWN, LayerFact("module", Layer.DOWN, NO_MODULE)), f"{OTHER} has no DRBD module"),
-    Cause.OTHER_NAME: (seen(TRYING, DOWN, hostname="renamed"), "called renamed"),
-    Cause.NO_DEVICE: (
-        seen(
-            TRYING,
-            DOWN.changed(
-                signature="/dev/vg0/r0 does not exist",
-                backing_size=None,
-                metadata=MetadataState.UNKNOWN,
-                identifiers=None,
-            ),
-        ),
-        "/dev/vg0/r0 does not exist",
-    ),
-    Cause.DEFINITION: (
-        seen(
-            TRYING,
-            evolve(
-                DOWN,
-                defined=DefinitionFact(
-                    Layer.FAILED, rule="keep-definition", seen="it lacks an address", remedy="bring up its interface"
-                ),
-            ),
-        ),
-        "it lacks an address",
-    ),
-}
-
-
 @pytest.mark.parametrize("cause", CASES)
 def test_what_keeps_a_side_down_is_named_and_up_alone_is_not_advised(cause):
     facts, words = CASES[cause]
@@ -107,7 +48,7 @@ def test_what_keeps_a_side_down_is_named_and_up_alone_is_not_advised(cause):
     assert (found.kind, words in found.summary) == (cause, True), found
     advice = next_step(up(), facts)
     assert advice.command != UP or advice.first is not None, advice
-    assert [one for one in collect_findings(up(), facts) if one.weight.value == "problem"]
+    assert [one for one in collect_findings(up(), facts) if one.severity.weight == "problem"]
 
 
 def test_a_handler_is_no_administrator():

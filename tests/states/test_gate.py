@@ -1,4 +1,4 @@
-"""Every step bears a row and passes one gate, and `transitions` is what refuses it there."""
+"""Every step bears a row that `transitions` has chosen, and passes one gate."""
 
 from __future__ import annotations
 
@@ -7,9 +7,13 @@ from attrs import evolve
 from transitions.core import Condition
 
 from fixtures.situations import NAMES, situations
-from states.machines import failover
+from states.abilities.symptoms.failed_step import StepFailed
+from states.arbiters.steps import FENCE_PEER
+from states.machines import degraded
 from states.machines.all_tables import MACHINE_OF_ROW
-from states.model.goal import ReadySteps, Refused, RunLedger, RunState, Step, Waiting
+from states.model.goal import ReadySteps, RunLedger, RunState, Step, Waiting
+from states.model.state_enums import Resource
+from states.model.state_table import choose_row
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
@@ -28,23 +32,19 @@ def first_step(name):
     return decide(case.goal, case.facts, case.ledger).steps[0]
 
 
-def test_every_kind_of_step_has_a_row():
-    assert {row.step for row in MACHINE_OF_ROW} - {None} == set(Action)
-
-
 def test_every_step_of_every_plan_bears_a_row_of_its_kind():
     plans = (build_plan(each.goal, each.facts, each.ledger) for each in CASES.values())
     steps = [item.step for plan in plans for item in plan.items if item.step is not None]
     assert len(steps) > 1000
-    assert [step.key for step in steps if step.row not in MACHINE_OF_ROW or step.row.step is not step.do] == []
+    assert [step.key for step in steps if step.row not in MACHINE_OF_ROW or step.row.step is not step.kind] == []
 
 
-@pytest.mark.parametrize("row", [None, failover.TAKE_OVER, evolve(failover.FENCE_LOST)], ids=["none", "other", "copy"])
+@pytest.mark.parametrize("row", [None, degraded.TABLE[0]], ids=["none", "other"])
 def test_a_step_without_its_row_is_an_error(row):
     """The gate, the executor and the search all ask here. So no plan, simulation or run gets such a step through."""
     run = run_of("attached")
     with pytest.raises(ValueError, match="bears no row"):
-        refuse_if_rule_violated(run, run.goal.resources[0], Step(Action.FENCE_PEER, NAMES[0], "r0", row=row))
+        refuse_if_rule_violated(run, run.goal.resources[0], Step(FENCE_PEER, NAMES[0], "r0", row=row))
 
 
 def test_the_gate_asks_under_way_before_failed():
@@ -58,7 +58,7 @@ def test_the_gate_asks_under_way_before_failed():
             run_of("attached", in_flight={step.key}, **failed),
         )
     ]
-    assert [type(answer) for answer in answers] == [ReadySteps, Refused, Waiting]
+    assert [type(answer) for answer in answers] == [ReadySteps, StepFailed, Waiting]
     assert answers[1].evidence == "exit 1"
 
 
@@ -69,14 +69,9 @@ def test_the_executor_asks_the_rules_that_only_the_row_has():
     assert refuse_if_rule_violated(run_of("drift"), case.goal.resources[0], step).rule == "config-drift"
 
 
-def refusals():
-    plans = {name: build_plan(each.goal, each.facts, each.ledger) for name, each in CASES.items()}
-    return {name: plan.refused.rule for name, plan in plans.items() if plan.refused is not None}
-
-
-def test_if_transitions_allows_everything_unsafe_steps_are_planned(monkeypatch):
-    before = refusals()
-    monkeypatch.setattr(Condition, "check", lambda *_: True)
-    after = refusals()
-    lost = {rule for name, rule in before.items() if name not in after}
-    assert lost >= {"no-create-md", "look-before-connect", "dual-primary-gate", "fencing-configured", "nobody-asked"}
+def test_a_row_is_taken_only_if_transitions_fires(monkeypatch):
+    monkeypatch.setattr(Condition, "check", lambda *_: False)
+    assert choose_row(degraded.TABLE, Resource.DOWN) is None
+    monkeypatch.undo()
+    assert choose_row(degraded.TABLE, Resource.DOWN).step is Action.ATTACH
+    assert choose_row(degraded.TABLE, Resource.SYNCING) is None

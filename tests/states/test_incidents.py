@@ -3,26 +3,11 @@
 from __future__ import annotations
 
 import random
-from itertools import count
 
 import pytest
 from attrs import evolve
 
-from states.advice.data_safety import CopiesState
-from states.watch.history_periods import Service, start_of_open_outage
-from states.watch.history_records import (
-    MAX_TEXT_CHARACTERS,
-    Condition,
-    Deed,
-    DeedKind,
-    Pause,
-    PauseCause,
-    Served,
-    SignOfLife,
-    record_from_json,
-    record_to_json,
-)
-from states.watch.incident_words import (
+from states.abilities.history.incident_words import (
     MAX_EVENTS,
     describe_cause,
     format_availability,
@@ -31,21 +16,23 @@ from states.watch.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.watch.incidents import IncidentKind, history_from_records
+from states.abilities.history.incidents import IncidentKind, history_from_records
+from states.abilities.history.periods import Service, start_of_open_outage
+from states.abilities.history.records import (
+    MAX_TEXT_CHARACTERS,
+    Condition,
+    Deed,
+    DeedKind,
+    Pause,
+    PauseCause,
+    Served,
+    record_from_json,
+    record_to_json,
+)
+from states.health.data_safety import CopiesState
+from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
 
-WELL = {"served": Served.YES, "nodes": ("a",)}
-MOVED = {"served": Served.YES, "nodes": ("b",)}
-LOST = {"served": Served.LOST, "lost": ("a",), "copies": CopiesState.UNKNOWN}
-ALONE = MOVED | {"lost": ("a",), "off": ("a",), "copies": CopiesState.ONE, "newest": ("b",)}
-STOPPED = {"served": Served.NO, "why": "files does not run."}
 NOW = 10_000.0
-
-
-def watch(host, until, *conditions, **sign):
-    """The records of one watch. `conditions`: time and fields."""
-    name, numbers = f"{host} 0", count(1)
-    found = [Condition(float(at), name, next(numbers), **fields) for at, fields in conditions]
-    return [*found, SignOfLife(float(until), name, **sign)]
 
 
 def told(*records, since=0.0, until=None):

@@ -9,11 +9,16 @@ import pytest
 from attrs import evolve
 
 from fixtures.rules import step_violation
-from fixtures.situations import HEALTHY, NAMES, SAME, WANTED, pair, situations
+from fixtures.situations import HEALTHY, NAMES, SAME, WANTED, pair
 from fixtures.situations.stacked import read_stack, with_stack
-from states.model.connection_log import ConnectionLog
-from states.model.discard_consent import NOTHING_CHANGED, Consent
-from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
+from states.abilities.growth import rules as size_rules
+from states.abilities.recovery.facts import NOTHING_CHANGED, Consent
+from states.abilities.recovery.steps import DISCARD
+from states.abilities.upgrade import rules as upgrade_rules
+from states.arbiters import ticket_rules
+from states.arbiters.steps import FENCE_PEER
+from states.arbiters.witness import rules as witness_rules
+from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, ReadySteps, RunLedger, Step
 from states.model.profiles import PROFILES, LayerSpec
@@ -24,44 +29,43 @@ from states.model.state_enums import (
     DiskState,
     Layer,
     MetadataState,
-    Node,
     ReplicationState,
     Role,
 )
+from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules import invariants, size_rules, ticket_rules, upgrade_rules, witness_rules
+from states.rules import invariants
 from states.rules.invariants import RULES
-from states.rules.rule_context_and_violation import RuleContext, SafetyRule
-from tests.states.test_recovery_rules import HANGS, LOSSES
+from states.rules.rule_context_and_violation import RuleContext
+from tests.states.invariants_support import (
+    ALONE,
+    ATTACHED,
+    BLANK,
+    BOOTED,
+    CASES,
+    DEGRADED,
+    DOWN,
+    NEW,
+    NEWER,
+    ONE,
+    OTHER,
+    PARTED,
+    away,
+    both,
+    changed,
+    goal,
+)
+from tests.states.recovery_rules_support import HANGS, LOSSES
 
-ONE, OTHER = NAMES
-CASES = {each.name: each for each in situations()}
 SECONDARY: dict[str, Any] = {"role": Role.SECONDARY, "peer_role": Role.SECONDARY}
-
-
-def changed(seen: ClusterFacts, one: dict[str, Any] | None = None, other: dict[str, Any] | None = None) -> ClusterFacts:
-    """The same facts with values of each side replaced."""
-    for name, values in ((ONE, one or {}), (OTHER, other or {})):
-        node = seen.node(name)
-        seen = seen.with_node(node.with_side("r0", node.side("r0").changed(**values)))
-    return seen
-
-
-def both(seen: ClusterFacts, **values: Any) -> ClusterFacts:
-    return changed(seen, values, values)
 
 
 def layer(seen: ClusterFacts, name: str, state: Layer, detail: str = "seen") -> ClusterFacts:
     return seen.with_node(seen.node(ONE).with_layer(LayerFact(name, state, detail)))
 
 
-def away(seen: ClusterFacts) -> ClusterFacts:
-    return seen.with_node(evolve(seen.node(OTHER), state=Node.UNREACHABLE, why="no route"))
-
-
-BLANK, DOWN, ATTACHED, NEW = pair("blank"), pair("down"), pair("attached"), CASES["inconsistent"].facts
 READY = both(pair(), **SECONDARY)
 SERVED = changed(READY, {"role": Role.PRIMARY}, {"peer_role": Role.PRIMARY})
 ZEROS = both(NEW, contents=DiskContents.ZEROS)
@@ -71,12 +75,6 @@ OTHERS_SAY_NO = tuple(sorted({**dict(WANTED.net), "allow-two-primaries": "no"}.i
 COMPARES = both(pair(), running=tuple(sorted({**dict(WANTED.net), "verify-alg": "crc32c"}.items())))
 STACK = read_stack({}, NAMES)
 HELD_BY_ONE, TOUCHED = changed(DOWN, {"holders": ("dm-0",)}), changed(DOWN, {"touched": True})
-BOOTED = ATTACHED.with_node(evolve(ATTACHED.node(ONE), off=(OTHER,))).with_node(
-    NodeFacts(OTHER, Node.UNREACHABLE, why="no route")
-)
-PARTED = {"log": ConnectionLog(parted_at=10.0, saw_parting=True)}
-ALONE = changed(BOOTED, PARTED)
-"""One side with its disk up, and its peer is known to be off."""
 NO_FLAGS = evolve(
     HEALTHY.identifiers or Identifiers(0, 0, (0, 0), frozenset()), flags=frozenset({MetadataFlag.CONSISTENT})
 )
@@ -109,14 +107,14 @@ PASSES: tuple[tuple[str, ClusterFacts, Step], ...] = (
     ("stop-from-top", pair(), Step(Action.DEMOTE, ONE, "r0")),
     ("only-older-steps-down", pair(), Step(Action.DEMOTE, ONE, "r0")),
     ("quorum-unsupported", BLANK, Step(Action.START_LAYER, ONE, "r0", "config")),
-    ("guards-in-force", away(changed(ATTACHED, PARTED)), Step(Action.FENCE_PEER, ONE, "r0", says=OTHER)),
+    ("guards-in-force", away(changed(ATTACHED, PARTED)), Step(FENCE_PEER, ONE, "r0", victim=OTHER)),
     ("tie-breaker-is-primary", pair(), Step(Action.PROMOTE, ONE, "r0")),
     ("verify-at-rest", COMPARES, Step(Action.VERIFY, ONE, "r0")),
     ("no-start-alone-unsure", ALONE, Step(Action.PROMOTE_ALONE, ONE, "r0")),
-    ("fence-the-lost-only", away(changed(ATTACHED, PARTED)), Step(Action.FENCE_PEER, ONE, "r0", says=OTHER)),
+    ("fence-the-lost-only", away(changed(ATTACHED, PARTED)), Step(FENCE_PEER, ONE, "r0", victim=OTHER)),
 )
 
-REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
+REFUSES: tuple[tuple[str, ClusterFacts, StepKind, str, str, str], ...] = (
     # rule              seen                                                              step       node   evidence                    remedy
     (
         "other-manager",
@@ -428,12 +426,12 @@ REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
         "identifiers",
         "look again",
     ),
-    ("fence-the-lost-only", ATTACHED, Action.FENCE_PEER, ONE, f"{OTHER} answers", f"orchestrate fence {OTHER}"),
-    ("fence-the-lost-only", away(DOWN), Action.FENCE_PEER, ONE, "may just be starting", f"orchestrate fence {OTHER}"),
+    ("fence-the-lost-only", ATTACHED, FENCE_PEER, ONE, f"{OTHER} answers", f"orchestrate fence {OTHER}"),
+    ("fence-the-lost-only", away(DOWN), FENCE_PEER, ONE, "may just be starting", f"orchestrate fence {OTHER}"),
     (
         "fence-the-lost-only",
         away(READY),
-        Action.FENCE_PEER,
+        FENCE_PEER,
         ONE,
         f"still has a connection to {OTHER}",
         f"orchestrate fence {OTHER}",
@@ -441,7 +439,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
     (
         "fence-the-lost-only",
         away(changed(ATTACHED, {"role": Role.PRIMARY})),
-        Action.FENCE_PEER,
+        FENCE_PEER,
         ONE,
         "nothing has to be taken over",
         "fence",
@@ -449,7 +447,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
     (
         "fence-the-lost-only",
         away(changed(ATTACHED, {"disk": DiskState.OUTDATED})),
-        Action.FENCE_PEER,
+        FENCE_PEER,
         ONE,
         "Outdated",
         "newer data",
@@ -478,7 +476,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
         f"cannot know whether {OTHER} wrote later",
         "--risk-old-data",
     ),
-    ("fence-the-lost-only", away(ATTACHED), Action.FENCE_PEER, ONE, "cannot know", f"switch {OTHER} on"),
+    ("fence-the-lost-only", away(ATTACHED), FENCE_PEER, ONE, "cannot know", f"switch {OTHER} on"),
     ("alone-needs-fenced-peer", pair(), Action.PROMOTE_ALONE, ONE, f"{OTHER} is not off: it answers", "orchestrate up"),
     (
         "alone-needs-fenced-peer",
@@ -491,11 +489,6 @@ REFUSES: tuple[tuple[str, ClusterFacts, Action, str, str, str], ...] = (
 )
 
 
-def goal(apply: bool = False) -> Goal:
-    return Goal(Direction.UP, (WANTED,), apply)
-
-
-DEGRADED = Goal(Direction.UP, (WANTED,), degraded=True)
 ONLY = Goal(Direction.DOWN, (WANTED,), only=frozenset({ONE}))
 DOWN_ALL = Goal(Direction.DOWN, (WANTED,), stack=STACK)
 GOALS = {
@@ -531,7 +524,7 @@ GOALS = {
         ),
     ],
 )
-def test_what_nobody_asked_for_waits_for_a_human(seen: ClusterFacts, do: Action, evidence: str, remedy: str) -> None:
+def test_what_nobody_asked_for_waits_for_a_human(seen: ClusterFacts, do: StepKind, evidence: str, remedy: str) -> None:
     asked, unasked = (Goal(Direction.UP, (WANTED,), unasked=unasked) for unasked in (False, True))
     step = Step(do, ONE, "r0")
     found = RULES["nobody-asked"].check(RuleContext(seen, step, WANTED, unasked))
@@ -544,7 +537,7 @@ def test_what_nobody_asked_for_waits_for_a_human(seen: ClusterFacts, do: Action,
 def test_a_discard_that_discards_nothing_needs_nobody(by: str, refused: bool) -> None:
     consent = Consent("r0", OTHER, tuple((side.node, SAME) for side in pair().resource_sides("r0", NAMES)), by)
     unasked = Goal(Direction.UP, (WANTED,), unasked=True, consents=(consent,))
-    found = RULES["nobody-asked"].check(RuleContext(pair(), Step(Action.DISCARD, OTHER, "r0"), WANTED, unasked))
+    found = RULES["nobody-asked"].check(RuleContext(pair(), Step(DISCARD, OTHER, "r0"), WANTED, unasked))
     assert (found is not None) == refused
 
 
@@ -559,6 +552,7 @@ def test_every_rule_is_asked_about_here() -> None:
         "keep-definition",
         "one-node-file-system",
     }
+    elsewhere |= {"wipe-unused-only", "same-sector-size"}  # tests/sim/test_as_found.py
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
     elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
@@ -578,15 +572,12 @@ def test_it_lets_pass(rule: str, seen: ClusterFacts, step: Step) -> None:
     REFUSES,
     ids=[f"{row[0]}-{n}" for n, row in enumerate(REFUSES)],
 )
-def test_it_refuses(rule: str, seen: ClusterFacts, do: Action, node: str, evidence: str, remedy: str) -> None:
+def test_it_refuses(rule: str, seen: ClusterFacts, do: StepKind, node: str, evidence: str, remedy: str) -> None:
     found = RULES[rule].check(RuleContext(seen, Step(do, node, "r0"), WANTED, goal()))
     assert found is not None
     assert evidence in found[0]
     assert remedy in str(found[1])
     assert step_violation(seen, Step(do, node, "r0"), WANTED, goal()) is not None
-
-
-NEWER = Identifiers.parse("1111111111111110:AD70FACD89AF3BA6:EEB9DBC2BDF44AB2:0000000000000004:1:1:0:1:0:0:0")
 
 
 @pytest.mark.parametrize(
@@ -624,7 +615,7 @@ def test_that_a_node_is_off_has_to_be_allowed_for() -> None:
 )
 @pytest.mark.parametrize("do", [Action.DEMOTE, Action.TAKE_DOWN])
 def test_the_only_good_copy_is_not_taken_down_by_itself(
-    seen: ClusterFacts, asked: Goal, refused: bool, do: Action
+    seen: ClusterFacts, asked: Goal, refused: bool, do: StepKind
 ) -> None:
     found = RULES["never-stop-the-only-good"].check(RuleContext(seen, Step(do, ONE, "r0"), WANTED, asked))
     assert (found is not None) == refused
@@ -642,7 +633,7 @@ def test_nothing_is_taken_from_under_the_stack(stands: str, refused: bool) -> No
 
 
 @pytest.mark.parametrize(("do", "seen"), [(Action.CONNECT, ATTACHED), (Action.ATTACH, DOWN)])
-def test_a_discarding_policy_is_refused_unless_it_was_accepted(do: Action, seen: ClusterFacts) -> None:
+def test_a_discarding_policy_is_refused_unless_it_was_accepted(do: StepKind, seen: ClusterFacts) -> None:
     found = step_violation(seen, Step(do, ONE, "r0"), DISCARDING, goal())
     assert found is not None
     assert (found.rule, "discard-zero-changes" in found.evidence, "accept_auto_discard" in found.advice_text) == (
@@ -721,7 +712,7 @@ def test_a_secret_of_64_bytes_is_for_8_4_alone() -> None:
     assert RULES["secret-fits"].check(RuleContext(eight, step, wanted, goal())) is None
 
 
-MUTANTS: tuple[tuple[tuple[str, ...], ClusterFacts, dict[str, Any], Action], ...] = (
+MUTANTS: tuple[tuple[tuple[str, ...], ClusterFacts, dict[str, Any], StepKind], ...] = (
     # rules taken away                 seen                                                      wanted                        what is then handed out
     (("no-create-md",), up(both(BLANK, contents=DiskContents.DATA)), {}, Action.CREATE_METADATA),
     (("no-force-primary",), changed(NEW, None, {"identifiers": HEALTHY.identifiers}), {}, Action.FORCE_PRIMARY),
@@ -741,9 +732,9 @@ MUTANTS: tuple[tuple[tuple[str, ...], ClusterFacts, dict[str, Any], Action], ...
 )
 
 
-def handed_out(seen: ClusterFacts, changes: dict[str, Any]) -> set[Action]:
+def handed_out(seen: ClusterFacts, changes: dict[str, Any]) -> set[StepKind]:
     answer = decide(Goal(Direction.UP, (evolve(WANTED, **changes),)), seen, RunLedger())
-    return {step.do for step in answer.steps} if isinstance(answer, ReadySteps) else set()
+    return {step.kind for step in answer.steps} if isinstance(answer, ReadySteps) else set()
 
 
 @pytest.mark.parametrize(("rules", "seen", "changes", "do"), MUTANTS, ids=[row[0][0] for row in MUTANTS])
@@ -752,11 +743,11 @@ def test_without_the_rule_the_dangerous_step_is_handed_out(
     rules: tuple[str, ...],
     seen: ClusterFacts,
     changes: dict[str, Any],
-    do: Action,
+    do: StepKind,
 ) -> None:
     assert do not in handed_out(seen, changes)
     for name in rules:
-        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
+        monkeypatch.setitem(invariants.RULES, name, evolve(RULES[name], check=lambda _: None))
     assert do in handed_out(seen, changes)
 
 
@@ -781,7 +772,7 @@ def test_without_the_rule_the_executor_would_send_it(
     found = step_violation(seen, step, WANTED, goal())
     assert found is not None
     assert found.rule == rule
-    monkeypatch.setitem(invariants.RULES, rule, SafetyRule(rule, RULES[rule].judges, lambda _: None))
+    monkeypatch.setitem(invariants.RULES, rule, evolve(RULES[rule], check=lambda _: None))
     assert step_violation(seen, step, WANTED, goal()) is None
 
 
@@ -791,7 +782,7 @@ def test_taking_all_rules_away_lets_a_plan_destroy_data(monkeypatch: pytest.Monk
     target = f"{Action.CREATE_METADATA.value}:r0:{OTHER}"
     assert target not in {item.key for item in build_plan(case.goal, case.facts).items}
     for name, rule in list(RULES.items()):
-        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, rule.judges, lambda _: None))
+        monkeypatch.setitem(invariants.RULES, name, evolve(rule, check=lambda _: None))
     assert target in {item.key for item in build_plan(case.goal, case.facts).items}
 
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from fixtures.situations import NAMES, pair
+from fixtures.situations import NAMES, WANTED, pair
 from states.model.facts import ClusterFacts
 from states.rules.node_reachability import refuse_wrong_machine
-from tests.states.test_invariants import WANTED
 from tests.support.stack_cluster import ONE, OTHER
 
 

@@ -11,13 +11,13 @@ from fixtures.situations import NAMES, WANTED, pair
 from fixtures.situations.stacked import read_stack
 from states.diagnosis import diagnose
 from states.diagnosis.stuck_refusals import rule_and_advice_for_state
+from states.health.assessment import Assessment
 from states.machines.resource import worst_pair
 from states.model.facts import NodeFacts, PendingFenceFact
-from states.model.goal import RunLedger, RunState
+from states.model.goal import RunLedger
 from states.model.state_enums import ConnectionState, Node, Resource
 from states.rules.node_reachability import refuse_unreachable_node
-from states.watch.alarms import cluster_alarms
-from tests.states.test_invariants import ATTACHED, ONE, OTHER, away, both, changed, goal
+from tests.states.invariants_support import ATTACHED, ONE, OTHER, away, both, changed, goal
 
 
 @pytest.mark.parametrize(
@@ -46,8 +46,8 @@ def test_nobody_is_told_to_type_what_the_configuration_refuses(
     """`fence` needs an agent, `fence-ack` any fencing at all, and `--degraded` one of the two."""
     wanted = evolve(goal(), stack=read_stack({"fencing": fencing}, NAMES))
     seen = refuse_unreachable_node(wanted, away(ATTACHED), WANTED)
-    alarms = cluster_alarms(RunState(wanted, away(ATTACHED)), frozenset(), frozenset())
-    alarm = next(one for one in alarms if one.name == "node-unreachable")
+    alarms = Assessment(wanted, away(ATTACHED)).problems
+    alarm = next(one for one in alarms if one.code == "node-unreachable")
     assert seen is not None
     assert [word for word in says if word not in seen.remedy] == []
     assert [word for word in never if word in seen.remedy or word in alarm.remedy] == []
@@ -68,7 +68,7 @@ def test_of_two_nodes_that_answer_neither_is_to_be_switched_off(fencing: str, li
     wanted = evolve(goal(), stack=read_stack({"fencing": fencing}, NAMES))
     frozen = both(pair(), suspended=True, connection=link)
     frozen = frozen.with_node(evolve(frozen.node(ONE), fencing=(PendingFenceFact(OTHER, 100.0),)))
-    alarms = {one.name: one for one in cluster_alarms(RunState(wanted, frozen), frozenset(), frozenset())}
+    alarms = {one.code: one for one in Assessment(wanted, frozen).problems}
     assert says in alarms["frozen"].remedy
     assert rule_and_advice_for_state(wanted, frozen, WANTED, Resource.FROZEN)[1] == alarms["frozen"].advice
     assert says in diagnose(worst_pair(frozen, WANTED, RunLedger()), frozen).advice_text
@@ -94,10 +94,6 @@ def test_a_node_that_is_heard_of_is_not_to_be_switched_off(values: dict[str, Any
     lost = NodeFacts(OTHER, Node.UNREACHABLE, why="no session", **values)
     seen = (changed(pair(), {"connection": ConnectionState.CONNECTING}) if values else pair()).with_node(lost)
     refused = refuse_unreachable_node(wanted, seen, WANTED)
-    alarm = next(
-        one
-        for one in cluster_alarms(RunState(wanted, seen), frozenset(), frozenset())
-        if one.name == "node-unreachable"
-    )
+    alarm = next(one for one in Assessment(wanted, seen).problems if one.code == "node-unreachable")
     assert refused is not None
     assert [words for words in (refused.remedy, alarm.remedy) if "fence" in words or "switch" in words] == []

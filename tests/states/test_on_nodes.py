@@ -6,68 +6,34 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from fixtures.situations import NAMES, situations
-from states.machines import failover, resource
-from states.model.facts import NodeFacts
+from fixtures.rules import row_named
+from fixtures.situations import NAMES
+from states.abilities.installation.facts import Installation, Installed
+from states.abilities.installation.leadership import is_lead_free, leader_to_replace
+from states.abilities.repair.plan import RepairPolicies
+from states.arbiters.by_hand import BY_HAND
+from states.health.what_if import Forecaster
+from states.machines import resource
 from states.model.goal import RunLedger, Step
-from states.model.installation import Installation, Installed, NodeLogin
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
-from states.model.tickets import ticket_words
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
-from states.watch.leadership import is_lead_free, leader_to_replace
 from states.watch.look_ahead import outdates_look, standby_after_loss
-from states.watch.repair_limits import RepairHistory
-from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
-from states.watch.what_if import Forecaster
-
-ONE, OTHER = NAMES
-CASES = {each.name: each for each in situations()}
-PLAIN = CASES["service-serves"].goal
-SERVING = build_plan(PLAIN, CASES["service-serves"].facts).after
-GOAL = evolve(
+from tests.states.on_nodes_support import (
+    CASES,
+    GOAL,
+    ONE,
+    OTHER,
     PLAIN,
-    resources=(evolve(PLAIN.resources[0], fencing="resource-and-stonith", ticketed=True),),
-    on_nodes=True,
-    hand_over=True,
-    cluster="nas",
+    SERVING,
+    bare,
+    changed,
+    installed,
+    lost,
+    repaired,
+    with_tickets,
 )
-
-
-def changed(facts, name, side=None, **more):
-    node = evolve(facts.node(name), **more)
-    return facts.with_node(node.with_side("r0", node.side("r0").changed(**side)) if side else node)
-
-
-def with_tickets(facts):
-    for node in (one for one in facts.nodes if one.reachable):
-        facts = changed(facts, node.name, tickets=(("r0", " ".join(ticket_words(node.side("r0")))),))
-    return facts
-
-
-def lost(facts, name):
-    left = next(one for one in NAMES if one != name)
-    apart = {"connection": ConnectionState.CONNECTING, "peer_role": Role.UNKNOWN, "peer_disk": DiskState.UNKNOWN}
-    return changed(facts, left, apart).with_node(NodeFacts(name, Node.UNREACHABLE, why="no answer"))
-
-
-def repaired(facts, goal=GOAL):
-    """The steps that a supervisor would send, and its alarms."""
-    verdict = decide_alarms_and_repair(RepairPolicies(), goal, facts, RunLedger(), RepairHistory(), 0.0)
-    items = build_plan(verdict.repair.goal, facts).items if verdict.repair is not None else ()
-    return [item.key for item in items], " ".join(f"{one.name}: {one.evidence}" for one in verdict.alarms)
-
-
-def installed(facts):
-    return build_plan(GOAL, bare(facts)).after
-
-
-def bare(facts):
-    for number, name in enumerate(NAMES):
-        login = NodeLogin(name, "root", (f"192.0.2.{number}",), 22, "host key", "")
-        facts = changed(facts, name, installation=Installation(login=login))
-    return facts
 
 
 def led_by(facts, host, digest="same"):
@@ -84,7 +50,7 @@ def test_only_newer_data_in_a_journal_speaks_against_a_ticket(newer):
     """The journal of a supervisor ends when its node goes off, and it may not have led since."""
     own = SERVING.node(OTHER).side("r0").identifiers
     known = evolve(own, current=0xABCD0, bitmap=own.current if newer else 0, history=(0x1110, 0x2220))
-    facts, step = lost(with_tickets(SERVING), ONE), Step.from_row(failover.FENCE_LOST, OTHER, "r0")
+    facts, step = lost(with_tickets(SERVING), ONE), Step.from_row(row_named("fence_peer"), OTHER, "r0")
     found = find_step_violation(facts, step, GOAL.resources[0], GOAL, RunLedger(newest=(("r0", ONE, known),)))
     assert (found and found.evidence) == (
         f"{ONE} was last seen with data that {OTHER} does not have" if newer else None
@@ -279,7 +245,10 @@ def test_what_a_node_lacks_is_named_with_its_command():
         bare(SERVING), OTHER, installation=Installation(lacks=("python3",)), to_install="apt install python3"
     )
     refused = build_plan(GOAL, facts).refused
-    assert (refused.evidence, "apt install python3" in refused.remedy) == (f"{OTHER} lacks python3", True)
+    assert (refused.evidence, "apt install python3" in refused.remedy) == (
+        f"{OTHER} lacks python3 (Python has to be 3.11 or newer)",
+        True,
+    )
 
 
 def test_a_supervisor_that_is_missing_is_an_alarm():
@@ -301,10 +270,19 @@ def test_the_lead_goes_where_it_survives(leader, replaced_by):
     assert (is_lead_free(facts), is_lead_free(SERVING)) == (False, True)
 
 
+@pytest.mark.parametrize("leader", [OTHER, "admin"])
+def test_a_node_that_shuts_down_leads_only_if_the_leader_has_no_login_there(leader):
+    facts = changed(led_by(SERVING, leader), ONE, leaving=True)
+    assert leader_to_replace(facts, ONE, "same") is None
+    assert leader_to_replace(changed(facts, ONE, watcher=None), ONE, "same") is not None
+    assert leader_to_replace(changed(facts, ONE, watcher=None, watcher_logged_in=True), ONE, "same") is None
+    assert leader_to_replace(changed(led_by(SERVING, ONE), ONE, state=Node.UNREACHABLE), leader, "same") is None
+
+
 def test_no_lead_is_taken_with_another_file_or_from_a_run():
     facts = led_by(SERVING, ONE)
     assert leader_to_replace(facts, OTHER, "another") is None
-    assert leader_to_replace(changed(facts, ONE, leased="a command"), OTHER, "same") is None
+    assert leader_to_replace(changed(facts, ONE, lease_holder="a command"), OTHER, "same") is None
 
 
 # -- forecasts ---------------------------------------------------------------------------------------------------------
@@ -334,7 +312,7 @@ def test_a_pair_at_rest_survives_each_fault():
         (led_by(installed(SERVING), OTHER), GOAL, "has not been given a ticket"),
         (SERVING, PLAIN, "no supervisor"),
         (led_by(SERVING, "admin", "another"), PLAIN, "no supervisor with this cluster.toml"),
-        (led_by(SERVING, "admin"), evolve(PLAIN, stack=evolve(PLAIN.stack, fencing="manual")), "has no power"),
+        (led_by(SERVING, "admin"), evolve(PLAIN, stack=evolve(PLAIN.stack, arbiter=BY_HAND)), "has no power"),
     ],
 )
 def test_a_forecast_says_why_a_person_is_needed(facts, goal, why):

@@ -7,28 +7,13 @@ from attrs import evolve
 
 import states.planning.decide
 import states.planning.plan
-from fixtures.situations import NAMES, STANDS, WANTED, pair
-from fixtures.situations.stacked import read_stack, under, with_stack
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.goal import Decision, Goal, RunLedger
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-
-
-def cluster(like: str, count: int, *, served: bool, way: Direction = Direction.UP) -> tuple[Goal, ClusterFacts]:
-    """So many resources on two nodes in one condition; `served`: with a file system and its share on each."""
-    names = [f"r{number}" for number in range(count)]
-    facts = ClusterFacts(
-        tuple(evolve(node, sides=tuple((name, node.side("r0")) for name in names)) for node in pair(like).nodes)
-    )
-    wanted = tuple(evolve(WANTED, name=name, accept_no_fencing=True) for name in names)
-    if not served:
-        return Goal(way, wanted), facts
-    stack = read_stack({"volumes": {f"data{name}": name for name in names}}, NAMES)
-    facts = ClusterFacts(tuple(with_stack(node, stack, STANDS[like]) for node in facts.nodes))
-    return Goal(way, tuple(under(stack, one) for one in wanted), stack=stack), facts
+from tests.states.plan_size_support import cluster
 
 
 @pytest.mark.parametrize("way", Direction)
@@ -49,7 +34,7 @@ def test_a_large_cluster_takes_no_more_rounds_than_a_small_one(
         rounds.append(0)
         found = build_plan(goal, facts)
         assert found.refused is None
-        done = {item.step.key for item in found.items if item.step is not None and item.step.do is Action.PROMOTE}
+        done = {item.step.key for item in found.items if item.step is not None and item.step.kind is Action.PROMOTE}
         assert len(done) == {"blank": 1, "healthy": 0}.get(like, 2) * count * (way is Direction.UP)
     assert rounds[0] == rounds[1]
 

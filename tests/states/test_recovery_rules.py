@@ -1,9 +1,6 @@
-# ruff: noqa: E501 - the cases are tables: one line each
 """Rules of a split brain's end: where each lets the discard pass, each reason why it refuses, and what stands behind the others."""
 
 from __future__ import annotations
-
-from typing import Any
 
 import pytest
 from attrs import evolve
@@ -11,172 +8,43 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fixtures.rules import step_violation
-from fixtures.situations import NAMES, WANTED, pair
-from states.model.discard_consent import NOTHING_CHANGED, Consent, RecoveryRecord
+from fixtures.situations import NAMES, WANTED
+from states.abilities.recovery import steps as recovery_steps
+from states.abilities.recovery.assessment import assess_split_brain
+from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord
+from states.abilities.recovery.steps import POWER_CYCLE, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
+from states.machines.all_tables import STEP_KINDS
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, OperationClaimFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, RunLedger, RunState, Step
 from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, Role
+from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
-from states.planning.split_brain_assessment import assess_split_brain
 from states.rules import invariants
 from states.rules.invariants import RULES
-from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule
-
-ONE, OTHER = NAMES
-GOOD = frozenset({MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE})
-IDS_1, IDS_2 = (Identifiers(current, 0xB0, (0xB2, 0xB4), GOOD) for current in (0xA0, 0xC0))
-SAVED = "archive:1"
-DISCARD = Step(Action.DISCARD, OTHER, "r0")
-VERIFIED = RunLedger(archives=(("r0", SAVED),))
-
-
-def split(one: dict[str, Any] | None = None, other: dict[str, Any] | None = None) -> ClusterFacts:
-    """A survivor and a victim, attached, apart, both with changes."""
-    seen = pair("attached")
-    for name, ids, values in ((ONE, IDS_1, one or {}), (OTHER, IDS_2, other or {})):
-        node = seen.node(name)
-        seen = seen.with_node(
-            node.with_side("r0", node.side("r0").changed(**{"identifiers": ids, "out_of_sync": 80, **values}))
-        )
-    return seen
-
-
-def consent(
-    victim: str = OTHER, *, shown: tuple[Identifiers, Identifiers] = (IDS_1, IDS_2), by: str = "an operator"
-) -> Consent:
-    return Consent("r0", victim, ((ONE, shown[0]), (OTHER, shown[1])), by)
-
-
-def kept(
-    seen: ClusterFacts, agreed: Consent | None = None, saved: str = SAVED, nodes: tuple[str, ...] = NAMES
-) -> ClusterFacts:
-    """These nodes have it on disk."""
-    return ClusterFacts(
-        tuple(
-            evolve(node, recoveries=(RecoveryRecord(agreed or consent(), saved),) if node.name in nodes else ())
-            for node in seen.nodes
-        )
-    )
-
-
-def asked(
-    seen: ClusterFacts, step: Step = DISCARD, agreed: Consent | None = None, ledger: RunLedger = VERIFIED, **wanted: Any
-) -> RuleContext:
-    chosen = evolve(WANTED, **wanted)
-    return RuleContext(seen, step, chosen, Goal(Direction.UP, (chosen,), consents=(agreed or consent(),)), ledger)
-
-
-AGREED = kept(split())
-UNREAD = AGREED.with_node(evolve(AGREED.node(OTHER), recoveries=(), unread=("r0",)))
-OLD = evolve(IDS_1, current=0xD0)
-LONG_AGO = tuple(
-    Identifiers(current, bitmap, (0xB2, older), GOOD)
-    for current, bitmap, older in ((0xA0, 0xA2, 0xA4), (0xC0, 0xC2, 0xC4))
+from states.rules.rule_context_and_violation import RuleContext, RuleViolation
+from tests.states.recovery_rules_support import (
+    AGREED,
+    DISCARD,
+    GOOD,
+    HANGS,
+    IDS_1,
+    IDS_2,
+    LEAST,
+    LOSSES,
+    OLD,
+    ONE,
+    OTHER,
+    REFUSES,
+    SAVED,
+    UNREAD,
+    VERIFIED,
+    asked,
+    consent,
+    hung,
+    kept,
+    split,
 )
-"""They went on from one generation, and each has forgotten what it changed since: only the history has it."""
-LEAST: dict[str, Any] = {
-    "accept_auto_discard": True,
-    "net": tuple(sorted({**dict(WANTED.net), "after-sb-0pri": "discard-least-changes"}.items())),
-}
-
-REFUSES: tuple[tuple[str, RuleContext, str, str], ...] = (
-    # rule                        asked about                                                              evidence                            remedy
-    (
-        "no-discard-without-consent",
-        RuleContext(AGREED, DISCARD, WANTED, Goal(Direction.UP, (WANTED,))),
-        "no node was chosen",
-        "--plan",
-    ),
-    (
-        "no-discard-without-consent",
-        asked(kept(split(), consent(ONE)), agreed=consent(ONE)),
-        f"chosen victim is {ONE}",
-        "--plan",
-    ),
-    ("no-discard-without-consent", asked(AGREED, agreed=consent(shown=(OLD, IDS_2))), "no longer valid", "--plan"),
-    ("no-discard-without-consent", asked(kept(split({"identifiers": None}))), "no longer valid", "--plan"),
-    ("no-discard-without-consent", asked(AGREED, agreed=consent(by=NOTHING_CHANGED)), "now it has changes", "--victim"),
-    ("one-victim", asked(kept(split(), nodes=(ONE,))), f"{OTHER} has no record", "--plan"),
-    (
-        "one-victim",
-        asked(kept(split(), consent(ONE))),
-        f"{ONE} on record as the victim, not {OTHER}",
-        f"--victim {ONE}",
-    ),
-    (
-        "one-victim",
-        asked(UNREAD),
-        f"record on {OTHER} cannot be read: /var/lib/orchestrate/recovery/r0",
-        f"on {OTHER}: mv /var/lib/",
-    ),
-    ("one-victim", asked(kept(split(), consent(shown=(OLD, IDS_2)))), "an earlier recovery", "--plan"),
-    ("victim-is-idle", asked(kept(split(None, {"role": Role.PRIMARY}))), f"{OTHER} is Primary", "drbdadm secondary r0"),
-    ("victim-is-idle", asked(kept(split(None, {"role": Role.UNKNOWN}))), "could not be read", "look again"),
-    (
-        "victim-is-idle",
-        asked(kept(split(None, {"disk": DiskState.DISKLESS, "holders": ("dm-0",)})), Step(Action.SAVE, OTHER, "r0")),
-        "in use by dm-0",
-        "orchestrate explain",
-    ),
-    (
-        "never-discard-the-only-good",
-        asked(kept(split({"disk": DiskState.INCONSISTENT}))),
-        f"{OTHER} has the only good copy",
-        "as the victim instead",
-    ),
-    (
-        "never-discard-the-only-good",
-        asked(kept(split({"disk": DiskState.UNKNOWN}))),
-        "only good copy",
-        "as the victim instead",
-    ),
-    (
-        "never-discard-the-only-good",
-        asked(kept(split({"identifiers": evolve(IDS_1, flags=frozenset({MetadataFlag.CONSISTENT}))}))),
-        "is not complete",
-        "repair it",
-    ),
-    ("never-discard-the-only-good", asked(kept(split({"touched": True}))), "behind DRBD's back", "repair it"),
-    ("never-discard-the-only-good", asked(kept(split({"suspended": True}))), "suspended", "orchestrate status"),
-    ("save-before-discard", asked(AGREED, ledger=RunLedger()), "are not saved", "recover-splitbrain r0"),
-    ("save-before-discard", asked(kept(split(), saved="archive:0")), "has no record", "again"),
-    (
-        "save-before-discard",
-        asked(kept(split(None, {"out_of_sync": None})), ledger=RunLedger()),
-        "are not saved",
-        "recover-splitbrain r0",
-    ),
-    (
-        "discards-the-victim-only",
-        asked(kept(split({"out_of_sync": 0})), **LEAST),
-        "after-sb-0pri discard-least-changes",
-        "drbdadm adjust r0",
-    ),
-    (
-        "discards-the-victim-only",
-        asked(kept(split({"identifiers": LONG_AGO[0]}, {"identifiers": LONG_AGO[1]}))),
-        "parted so long ago",
-        "whole disk",
-    ),
-    (
-        "save-before-discard",
-        asked(
-            kept(split({"identifiers": LONG_AGO[0]}, {"identifiers": LONG_AGO[1], "out_of_sync": 0})),
-            ledger=RunLedger(),
-        ),
-        "are not saved",
-        "recover-splitbrain r0",
-    ),
-    ("discards-the-victim-only", asked(kept(split(None, {"identifiers": IDS_1}))), "in sync", "nothing was connected"),
-    (
-        "discards-the-victim-only",
-        asked(kept(split(None, {"identifiers": Identifiers(0xE0, 0, (0xF0, 0xF2), GOOD)}))),
-        "unrelated",
-        "nothing was connected",
-    ),
-)
-LOSSES = frozenset(name for name, *_ in REFUSES)
 
 
 @pytest.mark.parametrize("rule", sorted(LOSSES))
@@ -202,7 +70,7 @@ def test_it_refuses(rule: str, case: RuleContext, evidence: str, remedy: str) ->
     found = RULES[rule].check(case)
     assert found is not None
     assert evidence in found[0]
-    assert remedy in found[1]
+    assert remedy in str(found[1])
     assert step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger) is not None
 
 
@@ -215,7 +83,11 @@ def broken_off(
     """A discard was sent, and its copying ended half-way: DRBD 9 still has both sides' identifiers of the split."""
     seen = kept(split(None, {"identifiers": evolve(IDS_2, flags=flags)}), saved=saved)
     claim = OperationClaimFact(
-        f"run-001-discard-changes-r0-{consent().identifiers_token}", Action.DISCARD.value, "r0", 0, running=False
+        f"run-001-discard-changes-r0-{consent().identifiers_token}",
+        recovery_steps.DISCARD.value,
+        "r0",
+        0,
+        running=False,
     )
     return seen.with_node(evolve(seen.node(OTHER), claims=(claim,) if claimed else ()))
 
@@ -332,27 +204,13 @@ def test_without_the_rules_a_side_that_serves_would_be_discarded(monkeypatch: py
     case = asked(seen, ledger=RunLedger())
     assert step_violation(seen, DISCARD, case.wanted, case.goal) is not None
     for name in LOSSES:
-        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
+        monkeypatch.setitem(invariants.RULES, name, evolve(RULES[name], check=lambda _: None))
     assert step_violation(seen, DISCARD, case.wanted, case.goal) is None
 
 
 # -- a victim that hangs -------------------------------------------------------------------------------------------------
 
-HANGS = "fence-the-hung-victim-only"
-CYCLE = Step(Action.POWER_CYCLE, ONE, "r0", says=OTHER)
-
-
-def hung(*nodes: str, one: dict[str, Any] | None = None) -> ClusterFacts:
-    """Agreed, on record, and a mount hangs on these nodes."""
-    from fixtures.situations.stacked import read_stack, with_stack
-
-    seen = kept(split(one))
-    for name in NAMES:
-        node = with_stack(seen.node(name), read_stack({}, NAMES), None)
-        seen = seen.with_node(
-            node.with_layer(LayerFact("mount opt", Layer.HUNG, "lockspaces stopped")) if name in nodes else node
-        )
-    return seen
+CYCLE = Step(POWER_CYCLE, ONE, "r0", victim=OTHER)
 
 
 def ask_power(seen: ClusterFacts, step: Step = CYCLE, agreed: Consent | None = None) -> RuleViolation | None:
@@ -370,7 +228,7 @@ def test_a_victim_that_hangs_may_be_switched_off_and_on() -> None:
     ("seen", "step", "agreed", "evidence", "remedy"),
     [
         (hung(OTHER), CYCLE, None, "only the chosen victim", "--plan"),
-        (hung(OTHER), evolve(CYCLE, says=ONE), consent(), "only the chosen victim", "--plan"),
+        (hung(OTHER), evolve(CYCLE, victim=ONE), consent(), "only the chosen victim", "--plan"),
         (hung(OTHER), evolve(CYCLE, node=OTHER), consent(), "only by the other node", "--plan"),
         (hung(OTHER), CYCLE, consent(shown=(OLD, IDS_2)), "no longer valid", "--plan"),
         (
@@ -404,7 +262,7 @@ def test_nobody_else_is(
     found = ask_power(seen, step, agreed)
     assert found is not None
     assert (found.rule, evidence in found.evidence, remedy in found.advice_text) == (HANGS, True, True), found
-    monkeypatch.setitem(invariants.RULES, HANGS, SafetyRule(HANGS, RULES[HANGS].judges, lambda _: None))
+    monkeypatch.setitem(invariants.RULES, HANGS, evolve(RULES[HANGS], check=lambda _: None))
     assert ask_power(seen, step, agreed) is None, "nothing else stands in the way"
 
 
@@ -442,7 +300,7 @@ def test_a_consent_holds_for_what_was_shown_and_a_demotion(one: Identifiers, oth
 
 
 def test_a_claim_of_another_recovery_does_not_count_as_armed() -> None:
-    from states.machines.split_brain_recovery import current_recovery_stage, recovery_case_for
+    from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
     from states.model.state_enums import Recovery
 
     for token, expected in (
@@ -463,22 +321,22 @@ def test_a_claim_of_another_recovery_does_not_count_as_armed() -> None:
 @pytest.mark.parametrize(
     "do",
     sorted(
-        (*(one for one in Action if one.kind.destructive), Action.SAVE, Action.RECORD_CONSENT, Action.RECORD_ARCHIVE),
+        (*(one for one in STEP_KINDS.values() if one.destructive), SAVE, RECORD_CONSENT, RECORD_ARCHIVE),
         key=str,
     ),
 )
 def test_nothing_is_ended_for_ever_beside_a_record_that_cannot_be_read(
-    do: Action, monkeypatch: pytest.MonkeyPatch
+    do: StepKind, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Of that resource: another one's record says nothing about this one. And the rule alone is what forbids it."""
     check = RULES["one-victim"].check
     found = [check(asked(UNREAD, Step(do, name, "r0"))) for name in NAMES]
     assert all(one is not None and "cannot be read" in one[0] for one in found)
-    about_another = AGREED.with_node(evolve(AGREED.node(OTHER), unread=("r1",)))
+    about_another = AGREED.with_node(evolve(AGREED.node(OTHER), unreadable_recoveries=("r1",)))
     assert check(asked(about_another, Step(do, OTHER, "r0"))) is None
-    assert do in RULES["one-victim"].judges
+    assert "one-victim" in do.rule_names
     for name in RULES.keys() - {"one-victim"}:
-        monkeypatch.setitem(invariants.RULES, name, SafetyRule(name, RULES[name].judges, lambda _: None))
+        monkeypatch.setitem(invariants.RULES, name, evolve(RULES[name], check=lambda _: None))
     case = asked(UNREAD, Step(do, OTHER, "r0"))
     refused = step_violation(case.facts, case.step, case.wanted, case.goal, ledger=case.ledger)
     assert refused is not None
@@ -490,5 +348,7 @@ def test_a_survivor_does_not_open_the_way_beside_a_record_that_cannot_be_read() 
     flagged = split(None, {"connection": ConnectionState.CONNECTING, "role": Role.SECONDARY})
     case = asked(kept(flagged), Step(Action.CONNECT, ONE, "r0"))
     assert RULES["look-before-connect"].check(case) is None
-    unread = evolve(case, facts=UNREAD.with_node(evolve(kept(flagged).node(OTHER), recoveries=(), unread=("r0",))))
+    unread = evolve(
+        case, facts=UNREAD.with_node(evolve(kept(flagged).node(OTHER), recoveries=(), unreadable_recoveries=("r0",)))
+    )
     assert RULES["look-before-connect"].check(unread) is not None

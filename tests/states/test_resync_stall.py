@@ -8,9 +8,9 @@ from attrs import evolve
 from fixtures.situations import HEALTHY, WANTED, pair
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
-from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
+from states.model.problem import Problem, Severity
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, ReplicationState, Role
 from states.watch.resync_progress import ResyncProgress
@@ -42,7 +42,7 @@ def sides(
     return worst_pair(seen, WANTED, RunLedger()), seen
 
 
-def after(seconds: float, both: Pair, facts: ClusterFacts, progress: ResyncProgress | None = None) -> Alarm | None:
+def after(seconds: float, both: Pair, facts: ClusterFacts, progress: ResyncProgress | None = None) -> Problem | None:
     """What is said when both sides have looked like that for so long."""
     known = {"r0": progress} if progress is not None else {}
     stalls = StallTracker()
@@ -65,7 +65,7 @@ def test_known_signatures_count_when_they_last(both: tuple[Pair, ClusterFacts], 
     assert after(SYMPTOM_GRACE_SECONDS - 0.1, *both) is None
     alarm = after(SYMPTOM_GRACE_SECONDS, *both)
     assert alarm is not None
-    assert (alarm.name, alarm.about, alarm.severity) == ("resync-stuck", "r0", Severity.WARNING)
+    assert (alarm.code, alarm.about, alarm.severity) == ("resync-stuck", "r0", Severity.WARNING)
     assert sign.value in alarm.evidence
     assert all(node in alarm.evidence for node in WANTED.nodes), "both sides are evidence"
     assert "drbdadm disconnect r0" in alarm.remedy

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from states.advice.rhcs_migration import (
+from states.health.rhcs_migration import (
     NO_UNDO,
     STEPS,
     MigrationParameters,
@@ -164,11 +164,11 @@ def test_every_step_waits_for_earlier_ones_only() -> None:
 
 
 def test_nobody_is_served_from_down_to_serve_and_at_no_other_time() -> None:
-    still = [step.name for step in STEPS if step.still is ServingDuringStep.ALL]
+    still = [step.name for step in STEPS if step.serving is ServingDuringStep.ALL]
     names = [step.name for step in STEPS]
     assert still == names[names.index("down") : names.index("serve") + 1]
     assert all(step.lasts for step in STEPS)
-    assert [step.name for step in STEPS if step.still is ServingDuringStep.SPARE] == ["try", "install-second", "join"]
+    assert [step.name for step in STEPS if step.serving is ServingDuringStep.SPARE] == ["try", "install-second", "join"]
 
 
 def lines(found: MigrationPlan, name: str) -> tuple[str, ...]:
@@ -201,7 +201,7 @@ def test_what_has_no_line_is_left_out_and_the_order_stays() -> None:
     assert set(STEP) - set(needs) == {"compare", "copy", "compare-again", "convert"}
     assert needs["serve"] == ("start-first",)
     assert needs["unwatch"] == ("look", "describe")
-    assert (bare.still, plan_migration(SITE).still) == ((4, 8), (6, 11))
+    assert (bare.outage_steps, plan_migration(SITE).outage_steps) == ((4, 8), (6, 11))
 
 
 def test_a_name_is_spoken_of_where_there_is_one() -> None:

@@ -10,7 +10,7 @@ from attrs import evolve
 from fixtures.situations import ONE, OTHER, Situation, pair, situations
 from orchestrator.cli.status import status_to_json
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
-from states.advice.serving_summary import ServingState, ServingSummary, summarize_serving
+from states.health.serving_summary import ServingState, ServingSummary, summarize_serving
 from states.model.facts import ClusterFacts, PendingFenceFact
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import PLAIN, away, blank, facts_of, goal_of, loaded, off, with_layer, with_side

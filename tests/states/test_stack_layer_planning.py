@@ -236,7 +236,7 @@ def test_what_a_boot_script_started_too_early_is_stopped_from_the_top(config: Co
     early = with_layer(with_layer(seen, "samba", L.UP), "lvmlockd", L.UP, nodes=(ONE,))
     answer = decide_stack(RunState(goal_of(config), early))
     assert isinstance(answer, ReadySteps)
-    assert {(step.do, step.layer, step.node) for step in answer.steps} == {
+    assert {(step.kind, step.layer, step.node) for step in answer.steps} == {
         (START, "corosync", ONE),
         (START, "corosync", OTHER),
         (STOP, "samba", ONE),
@@ -245,8 +245,8 @@ def test_what_a_boot_script_started_too_early_is_stopped_from_the_top(config: Co
     stopped = with_layer(early, "samba", L.DOWN)
     answer = decide_stack(RunState(goal_of(config), stopped))
     assert isinstance(answer, ReadySteps)
-    assert (STOP, "lvmlockd", ONE) in {(step.do, step.layer, step.node) for step in answer.steps}
-    assert "before what it needs" in next(step.because for step in answer.steps if step.do is STOP)
+    assert (STOP, "lvmlockd", ONE) in {(step.kind, step.layer, step.node) for step in answer.steps}
+    assert "before what it needs" in next(step.because for step in answer.steps if step.kind is STOP)
 
 
 def test_corosync_with_older_files_is_started_anew_only_when_nothing_stands_on_it(config: Config) -> None:
@@ -322,7 +322,7 @@ def test_an_old_look_is_looked_at_again_before_anything_is_said_of_it(config: Co
     ("way", "layer", "state", "rule", "kind"),
     [
         (UP, "packages", L.FAILED, "layer-failed", RefusalKind.FAILED),
-        (UP, "samba", L.FAILED, "layer-failed", RefusalKind.FAILED),
+        (UP, "lvmlockd", L.FAILED, "layer-failed", RefusalKind.FAILED),
         (UP, "active opt", L.FAILED, "layer-failed", RefusalKind.FAILED),
         (UP, "samba", L.UNKNOWN, "fresh-facts", RefusalKind.FAILED),
         (UP, "lv opt", L.UNKNOWN, "fresh-facts", RefusalKind.FAILED),

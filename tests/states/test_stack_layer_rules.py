@@ -14,6 +14,7 @@ from orchestrator.config import Config
 from states.model.facts import ClusterFacts, OtherManagerFact
 from states.model.goal import Step
 from states.model.state_enums import Direction, DiskState, Layer, Role
+from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.rules import stack_layers as stack_rules
 from states.rules.stack_layers import LAYER_RULES
@@ -48,7 +49,7 @@ def config(tmp_path: Path) -> Config:
     return loaded(tmp_path, CTDB)
 
 
-def step(layer: str, do: Action = START, node: str = ONE) -> Step:
+def step(layer: str, do: StepKind = START, node: str = ONE) -> Step:
     return Step(do, node, "", layer)
 
 
@@ -150,7 +151,7 @@ REFUSES: tuple[tuple[str, str, Any, Step, str, str], ...] = (
         lambda c: with_layer(blank(c), "files", L.UP, "config_version 3;", (ONE,)),
         step("cman"),
         f"{OTHER} is not ready: files there is Down",
-        "remove the cause",
+        "ready, as",
     ),
     (
         "other-manager",
@@ -174,7 +175,7 @@ REFUSES: tuple[tuple[str, str, Any, Step, str, str], ...] = (
         lambda c: with_layer(with_layer(blank(c), "files", L.UP), "cman", L.HUNG, "disallowed", (OTHER,)),
         step("cman"),
         "cman there is Hung: disallowed",
-        "remove the cause",
+        "ready, as",
     ),
     (
         "start-together",
@@ -294,7 +295,8 @@ REFUSES: tuple[tuple[str, str, Any, Step, str, str], ...] = (
 
 
 def test_every_rule_is_asked_about_here() -> None:
-    assert {name for name, *_ in REFUSES} | {"nobody-asked"} == {rule.name for rule in LAYER_RULES}
+    elsewhere = {"nobody-asked", "no-mount-over-files"}  # below, and tests/sim/test_as_found.py
+    assert {name for name, *_ in REFUSES} | elsewhere == {rule.name for rule in LAYER_RULES}
 
 
 def test_what_nobody_asked_for_waits_for_a_human(config: Config) -> None:
@@ -319,12 +321,12 @@ def test_what_nobody_asked_for_waits_for_a_human(config: Config) -> None:
 )
 def test_it_refuses(tmp_path: Path, rule: str, text: str, seen: Any, what: Step, evidence: str, remedy: str) -> None:
     config = loaded(tmp_path, text)
-    goal = goal_of(config, DOWN if what.do is STOP else UP)
+    goal = goal_of(config, DOWN if what.kind is STOP else UP)
     assert goal.stack is not None
     asked = stack_rules.LayerRuleContext(seen(config), what, goal, goal.stack)
     found = [
         said
-        for said in (each.check(asked) for each in LAYER_RULES if each.name == rule and each.judges is what.do)
+        for said in (each.check(asked) for each in LAYER_RULES if each.name == rule and each.judges is what.kind)
         if said is not None
     ]
     assert found
@@ -366,7 +368,7 @@ def test_only_a_node_that_is_known_to_be_off_need_not_be_seen_and_only_where_tha
 def test_drift_may_be_replaced_when_told_but_not_what_is_no_file(config: Config) -> None:
     goal = goal_of(config, apply_config=True)
     assert layer_step_violation(with_layer(low(config), "files", L.FAILED), step("files"), goal) is None
-    found = layer_step_violation(with_layer(facts_of(config), "samba", L.FAILED, "broken"), step("samba"), goal)
+    found = layer_step_violation(with_layer(facts_of(config), "dlm", L.FAILED, "broken"), step("dlm"), goal)
     assert found is not None
     assert found.rule == "config-drift"
 

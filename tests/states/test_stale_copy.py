@@ -7,9 +7,10 @@ import io
 import pytest
 from attrs import evolve
 
+from fixtures.situations import WANTED
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
-from states.advice.cluster_findings import collect_findings
+from states.health.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes
 from states.model.generation_identifiers import MetadataFlag
 from states.model.goal import GoalReached, RunLedger
@@ -18,8 +19,8 @@ from states.model.state_enums import DiskState, Role
 from states.model.step_kinds import Action
 from states.planning.plan import build_plan
 from states.rules.stale_copy import first_manual_promote_advice
-from tests.cli.test_cli import UNREACHABLE, typed
-from tests.states.test_invariants import ALONE, BOOTED, DEGRADED, DOWN, NEWER, ONE, OTHER, WANTED, changed, goal
+from tests.cli.cli_support import UNREACHABLE, typed
+from tests.states.invariants_support import ALONE, BOOTED, DEGRADED, DOWN, NEWER, ONE, OTHER, changed, goal
 
 PROMOTE = ("drbdadm", "primary", "r0")
 
@@ -81,26 +82,25 @@ def test_check_does_not_lead_past_the_record_of_a_mounted_disk():
         for one in collect_findings(goal(), changed(DOWN, {"holders": ("mount:/srv",)}))
         if "mount:/srv" in one.evidence
     ]
-    assert len(found) == 2
-    assert all(one.remedy.endswith("To record it: orchestrate up") for one in found)
+    assert [one.code for one in found] == ["disk-in-use"]
+    assert (found[0].advice.first, found[0].advice.command) == (None, ("orchestrate", "up"))
 
 
 def test_check_names_a_policy_that_discards():
     seen = changed(DOWN, {"filed": (("after-sb-1pri", "discard-secondary"),)})
     assert any(
-        "discards one side" in one.what and "discard-secondary" in one.evidence
-        for one in collect_findings(goal(), seen)
+        one.code == "auto-discard" and "discard-secondary" in one.evidence for one in collect_findings(goal(), seen)
     )
 
 
-@pytest.mark.parametrize(("prefers_first", "promoted"), [(False, OTHER), (True, ONE)])
-def test_the_plan_promotes_the_last_primary_unless_a_node_is_preferred(prefers_first, promoted):
+@pytest.mark.parametrize("prefers_first", [False, True])
+def test_the_plan_promotes_a_crashed_primary_because_it_is_the_source_of_the_resync(prefers_first):
     known = DOWN.node(OTHER).side("r0").identifiers
     seen = changed(DOWN, None, {"identifiers": evolve(known, flags=known.flags | {MetadataFlag.PRIMARY})})
     asked = evolve(goal(), resources=(evolve(WANTED, primaries=1, prefers_first=prefers_first),))
     assert [
-        item.step.node for item in build_plan(asked, seen).items if item.step and item.step.do is Action.PROMOTE
-    ] == [promoted]
+        item.step.node for item in build_plan(asked, seen).items if item.step and item.step.kind is Action.PROMOTE
+    ] == [OTHER]
 
 
 class Terminal(io.StringIO):
@@ -121,7 +121,7 @@ class Terminal(io.StringIO):
 def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flags, risked, ends_well):
     goals = []
 
-    def go(config, asked, journal, screen):
+    def go(config, asked, journal, screen, **_):
         goals.append(asked.risks_old_data)
         if not asked.risks_old_data:
             raise RefusedError(build_plan(DEGRADED, BOOTED).refused)

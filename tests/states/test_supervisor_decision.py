@@ -11,14 +11,17 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, situations
 from orchestrator.supervisor.supervisor import unreachable_nodes_to_skip
-from states.model.alarm import Severity
-from states.model.discard_consent import NOTHING_CHANGED
+from states.abilities.recovery.facts import NOTHING_CHANGED
+from states.abilities.repair.limits import RETRY_PAUSES_SECONDS, RepairHistory
+from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
+from states.model.problem import Severity
+from states.model.profiles import PlacedLayer, layer_spec_by_name
 from states.model.state_enums import Direction, Layer, Node, Role
+from states.planning.decide import decide
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.repair_limits import RETRY_PAUSES_SECONDS, RepairHistory
-from states.watch.supervisor_decision import RepairPolicies, SupervisorDecision, decide_alarms_and_repair
+from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.support.stack_cluster import FENCED, facts_of, loaded, with_layer
 
 ONE, OTHER = NAMES
@@ -78,7 +81,8 @@ def test_what_is_only_watched_is_not_repaired(policy: str, alarmed: bool, by: di
 
 def test_a_kind_of_layer_or_one_layer_may_be_named() -> None:
     policies = RepairPolicies("repair", {"r1": "off"}, {"mount": "observe", "mount opt": "off"})
-    assert [policies.of_layer(name) for name in ("mount opt", "mount srv", "samba")] == ["off", "observe", "repair"]
+    layers = [PlacedLayer(name, layer_spec_by_name(name), (), ()) for name in ("mount opt", "mount srv", "samba")]
+    assert list(map(policies.of_layer, layers)) == ["off", "observe", "repair"]
     assert [policies.of_resource(name) for name in ("r0", "r1")] == ["repair", "off"]
 
 
@@ -159,7 +163,7 @@ def test_somebodys_data_in_danger_is_said_even_of_a_node_in_maintenance() -> Non
         ("suspect-out-of-sync", "suspect:r0", Severity.CRITICAL, "decide which side"),
         ("frozen", "frozen:r0", Severity.CRITICAL, "drbdadm resume-io r0"),
         ("unrelated", "unrelated:r0", Severity.CRITICAL, "orchestrate explain"),
-        ("stack-withdrawn", f"layer-failed:mount opt on {OTHER}", Severity.WARNING, "remove the cause"),
+        ("stack-withdrawn", f"layer-failed:mount opt on {OTHER}", Severity.WARNING, "why GFS2 has given up"),
         ("stack-hung-mount", f"layer-down:corosync on {ONE}", Severity.WARNING, f"orchestrate fence {ONE}"),
     ],
 )
@@ -173,7 +177,7 @@ def test_what_a_human_has_to_decide_is_alarmed_and_left_alone(
 
 
 def test_the_assessment_of_a_split_brain_is_ready() -> None:
-    found = next(alarm for alarm in judged("split-brain-both-wrote").alarms if alarm.name == "split-brain")
+    found = next(alarm for alarm in judged("split-brain-both-wrote").alarms if alarm.code == "split-brain")
     assert all(f"{name} (" in found.evidence for name in NAMES)
     assert "KiB" in found.evidence
 
@@ -199,7 +203,7 @@ def test_a_peer_that_is_known_to_be_off_is_done_without() -> None:
 
 def test_a_peer_that_may_be_off_is_not() -> None:
     verdict = judged("stack-degraded-not-known-off")
-    found = next(alarm for alarm in verdict.alarms if alarm.name == "node-unreachable")
+    found = next(alarm for alarm in verdict.alarms if alarm.code == "node-unreachable")
     assert (found.about, found.severity) == (OTHER, Severity.CRITICAL)
     assert "fence" in found.remedy
     assert verdict.repair is None
@@ -266,7 +270,9 @@ def test_a_repair_that_came_to_nothing_is_not_begun_again_at_once() -> None:
 def test_the_judge_has_an_answer_to_everything(name: str) -> None:
     """Whatever is seen: no exception, an alarm where a repair is needed, and nothing that ends something for ever."""
     verdict = judged(name)
-    assert not (verdict.repair is not None and not verdict.alarms), verdict.repair
+    if verdict.repair is not None and not verdict.alarms and not verdict.repair.hands_over:  # a reboot is no alarm
+        steps = decide(verdict.repair.goal, CASES[name].facts, CASES[name].ledger).steps
+        assert all(step.kind.only_records or step.event == "copy_new_part" for step in steps), verdict.repair
     assert all(alarm.what and alarm.remedy for alarm in verdict.alarms)
     assert len(names(verdict)) == len(verdict.alarms), "one cause, one alarm"
     assert not any("same command" in alarm.remedy for alarm in verdict.alarms), "nobody has typed one yet"
@@ -306,11 +312,11 @@ def test_a_silent_node_holds_up_no_repair() -> None:
         (shoots, (OTHER,), {ONE}, [OTHER]),
     ):
         facts = ClusterFacts((evolve(seen, off=known_off), silent))
-        picture = ClusterSnapshot("nas", NOW, repair.goal, facts, followed=frozenset(followed))
-        assert [node.name for node in unreachable_nodes_to_skip(picture, who, silent.seen_at + 10)] == left, (
+        snapshot = ClusterSnapshot("nas", NOW, repair.goal, facts, followed=frozenset(followed))
+        assert [node.name for node in unreachable_nodes_to_skip(snapshot, who, silent.seen_at + 10)] == left, (
             known_off,
             followed,
         )
-        assert [node.name for node in unreachable_nodes_to_skip(picture, who, silent.seen_at + 1)] == [OTHER][
+        assert [node.name for node in unreachable_nodes_to_skip(snapshot, who, silent.seen_at + 1)] == [OTHER][
             len(followed) - 1 :
         ], (known_off, followed)

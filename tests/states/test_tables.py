@@ -171,7 +171,7 @@ def test_of_the_rows_that_lead_on_one_holds(way: Direction) -> None:
             and row.way in (None, way)
             and row.on is not OnNodes.EACH
             and row.target is not state
-            and row.condition_holds(pair)
+            and (row.when is None or row.when(pair))
         ]
         assert len(rows) <= 1, f"{state.value}: {[row.event for row in rows]}; {pair.sides}"
 
@@ -246,7 +246,7 @@ def test_what_is_drawn_of_a_side_alone_is_what_it_does() -> None:
         build_plan(each.goal, each.facts, each.ledger) for each in situations() if each.goal.degraded or each.goal.only
     )
     steps = {
-        item.step.event: item.step.do
+        item.step.event: item.step.kind
         for each in plans
         for item in each.items
         if item.step and item.step.event.startswith("alone_")

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from states.model.state_enums import DiskState, Layer, Role
-from states.watch.supervisor_decision import OBSERVE, RepairPolicies
-from states.watch.take_over_readiness import TakeOver, take_over_readiness
+from states.abilities.repair.plan import OBSERVE, RepairPolicies
+from states.health.take_over_readiness import TakeOver, take_over_readiness
+from states.model.state_enums import DiskState, Layer
+from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
 from tests.support.stack_cluster import (
-    FENCE,
     FENCED,
     ONE,
     OTHER,
@@ -22,17 +22,7 @@ from tests.support.stack_cluster import (
     with_side,
 )
 
-FENCED_SERVICE = SERVICE + FENCE.format(name=ONE, port=6231) + FENCE.format(name=OTHER, port=6232)
 REPAIRS = RepairPolicies()
-
-
-def service_on_one(config):
-    """The first node serves, and the other one has the same data."""
-    facts = with_side(with_side(facts_of(config), OTHER, role=Role.SECONDARY), ONE, peer_role=Role.SECONDARY)
-    for placed in config.build_layer_stack().layers:
-        if placed.spec.single and placed.spec.stop:
-            facts = with_layer(facts, placed.name, Layer.DOWN, nodes=(OTHER,))
-    return facts
 
 
 @pytest.mark.parametrize(

@@ -3,105 +3,30 @@
 from __future__ import annotations
 
 import io
-from pathlib import Path
 
 import pytest
 
-from fixtures.looks import parse_node_facts
 from fixtures.rules import step_violation
 from fixtures.situations import situations
 from orchestrator.cli.status import status_to_json
-from orchestrator.config import Config, load
+from orchestrator.config import Config
 from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
-from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import print_status_and_next_step
+from states.arbiters.quorum.steps import TIE, UNTIE
 from states.diagnosis import diagnose
 from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_log import ConnectionLog
-from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
+from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import Decision, GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step, Waiting
+from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, Step, Waiting
 from states.model.state_enums import ConnectionState, Direction, Node, Resource
 from states.model.step_kinds import Action
-from states.planning.decide import decide
 from states.planning.plan import build_plan
+from tests.states.tie_breaker_support import NAMES, ONE, OTHER, THIRD, config, says, seen, steps
 
-RECORDED = Path(__file__).parents[2] / "fixtures/captures/tie-breaker"
-ONE, OTHER, THIRD = NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
-TOML = (
-    "[cluster]\nname = 'nas'\n"
-    + "".join(
-        f"[node.{name}]\naddress = '10.98.0.{11 + at}'\n{'storage = false' if at == 2 else ''}\n"
-        for at, name in enumerate(NAMES)
-    )
-    + "[resource.r0]\ndisk = '/dev/ubdb'\nminor = 1\nprimaries = 1\n[resource.r0.resync]\nc_plan_ahead = 0\n"
-)
-
-
-@pytest.fixture(scope="module")
-def config(tmp_path_factory: pytest.TempPathFactory) -> Config:
-    path = tmp_path_factory.mktemp("tie") / "cluster.toml"
-    path.write_text(TOML)
-    return load(path)
-
-
-def look(config: Config, state: str, name: str) -> NodeFacts:
-    """As if `look.sh` had run there; of `get-gi` it prints the line about the other disk."""
-    folder = RECORDED / state
-    if not (folder / f"{name}.events2.txt").exists():
-        return NodeFacts(name, Node.UNREACHABLE, why="timed out")
-    gi = "" if name == THIRD else f"gi {(folder / f'{name}.gi.txt').read_text().splitlines()[0]}\nsectors 262144\n"
-    file = render_resource_file(config, "r0", DrbdGeneration.V9)
-    text = (
-        "\n"
-        "==node\n"
-        "uptime 50.00\n"
-        f"boot_id boot-{name}\n"
-        f"hostname {name}\n"
-        "\n"
-        "==proc-drbd\n"
-        "version: 9.2.18 (api:2/proto:118-124)\n"
-        "\n"
-        "==boot\n"
-        "\n"
-        "==firewall\n"
-        "\n"
-        "==resource r0\n"
-        "\n"
-        "==file r0\n"
-        f"{file}\n"
-        "\n"
-        "==events r0\n"
-        f"{(folder / f'{name}.events2.txt').read_text()}\n"
-        "==show r0\n"
-        f"{(folder / f'{name}.show.txt').read_text()}\n"
-        "==disk r0\n"
-        f"{gi}disk /dev/ubdb\n"
-        "\n"
-        "==end 50.50\n"
-    )
-    return parse_node_facts(name, text, NodeScriptRunner(config, None, lambda: 0.0).expected_resources(name), 10.0)  # type: ignore[arg-type]  # it reaches nobody
-
-
-def seen(config: Config, state: str) -> ClusterFacts:
-    facts = ClusterFacts(tuple(look(config, state, name) for name in NAMES))
-    for node in facts.nodes:  # recorded with the settings of somebody else's file
-        for name, side in node.sides:
-            facts = facts.with_node(
-                node.with_side(name, evolve(side, running=config.wanted_resource_state("r0").net, due=()))
-            )
-    return facts
-
-
-def says(config: Config, facts: ClusterFacts, way: Direction = Direction.UP) -> Decision:
-    return decide(config.build_goal(way), facts, RunLedger())
-
-
-def steps(decision: Decision) -> list[tuple[Action, str]]:
-    assert isinstance(decision, ReadySteps), decision
-    return [(step.do, step.node) for step in decision.steps]
+__all__ = ["config"]  # fixtures
 
 
 @pytest.mark.parametrize(
@@ -145,7 +70,7 @@ def test_the_survivor_of_a_lost_primary_takes_over(config: Config) -> None:
     for less in (side.changed(quorum=False), evolve(side, on_no_quorum=""), side.with_tie(None)):
         without = facts.with_node(facts.node(OTHER).with_side("r0", less))
         said = says(config, without)
-        assert not isinstance(said, ReadySteps) or Action.PROMOTE_ALONE not in {step.do for step in said.steps}
+        assert not isinstance(said, ReadySteps) or Action.PROMOTE_ALONE not in {step.kind for step in said.steps}
         step = Step(Action.PROMOTE_ALONE, OTHER, "r0")
         refused = step_violation(without, step, config.wanted_resource_state("r0"), config.build_goal(Direction.UP))
         assert refused is not None
@@ -166,10 +91,10 @@ def test_the_primary_that_was_cut_off_steps_down(config: Config, state: str) -> 
 def test_up_leads_back_after_a_cut(config: Config) -> None:
     found = build_plan(config.build_goal(Direction.UP), seen(config, "08-cable-back-both-were-primary"))
     assert found.refused is None, found.refused
-    done = [(item.step.do, item.step.node) for item in found.items if item.step is not None]
+    done = [(item.step.kind, item.step.node) for item in found.items if item.step is not None]
     assert (Action.CONNECT, OTHER) in done
-    assert (Action.TIE, ONE) in done  # it had given up the tie-breaker, too
-    assert (Action.TIE, THIRD) in done
+    assert (TIE, ONE) in done  # it had given up the tie-breaker, too
+    assert (TIE, THIRD) in done
     assert (Action.DEMOTE, OTHER) not in done
 
 
@@ -185,8 +110,10 @@ def test_from_nothing_it_is_joined_before_a_side_is_promoted(config: Config) -> 
         facts = facts.with_node(node.with_side("r0", side))
     one = facts.node(ONE).side("r0")
     facts = facts.with_node(facts.node(ONE).with_side("r0", evolve(one, role=facts.node(OTHER).side("r0").role)))
-    done = [item.step.do for item in build_plan(config.build_goal(Direction.UP), facts).items if item.step is not None]
-    assert done == [Action.TIE, Action.TIE, Action.TIE, Action.PROMOTE]
+    done = [
+        item.step.kind for item in build_plan(config.build_goal(Direction.UP), facts).items if item.step is not None
+    ]
+    assert done == [TIE, TIE, TIE, Action.PROMOTE]
 
 
 def test_a_primary_that_serves_alone_is_not_asked_for_a_quorum(config: Config) -> None:
@@ -197,16 +124,16 @@ def test_a_primary_that_serves_alone_is_not_asked_for_a_quorum(config: Config) -
         NodeFacts(OTHER, Node.UNREACHABLE, why="timed out")
     )
     said = says(config, facts)
-    assert not isinstance(said, ReadySteps) or (Action.TIE, ONE) not in steps(said)
+    assert not isinstance(said, ReadySteps) or (TIE, ONE) not in steps(said)
 
 
 def test_it_goes_down_last(config: Config) -> None:
     done = [
-        (item.step.do, item.step.node)
+        (item.step.kind, item.step.node)
         for item in build_plan(config.build_goal(Direction.DOWN), seen(config, "02-healthy")).items
         if item.step
     ]
-    assert done[-1] == (Action.UNTIE, THIRD)
+    assert done[-1] == (UNTIE, THIRD)
     assert {Action.DEMOTE, Action.TAKE_DOWN} == {do for do, _ in done[:-1]}
 
 

@@ -8,9 +8,9 @@ import pytest
 from attrs import asdict, evolve
 
 from orchestrator.config.supervise import SuperviseSection, supervise_problems
-from orchestrator.node.verify_records import parse_verify_record
-from states.rules.online_verify import VerifyResult
-from states.watch.verify_schedule import DAY_SECONDS, VerifyRecord, VerifySchedule
+from states.abilities.verify.record import VerifyRecord, parse_verify_record
+from states.abilities.verify.rules import VerifyResult
+from states.abilities.verify.schedule import DAY_SECONDS, VerifySchedule
 
 BEGIN = 20000 * DAY_SECONDS
 

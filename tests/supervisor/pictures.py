@@ -8,23 +8,19 @@ from typing import Any
 from attrs import evolve
 
 from orchestrator.config import Config
+from states.health.problem_kinds import SPLIT_BRAIN
 from states.machines.resource import classify_pair, worst_pair
-from states.model.alarm import Alarm, Severity
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from tests.support.stack_cluster import FENCED, facts_of, loaded
 
-SPLIT = Alarm(
-    "split-brain",
-    "r0",
-    Severity.CRITICAL,
-    "r0 is split",
-    "identifiers differ",
-    "orchestrate recover-splitbrain r0 --plan",
+SPLIT = Problem(SPLIT_BRAIN, "r0", "r0 is split", "identifiers differ", "orchestrate recover-splitbrain r0 --plan")
+AWAY = Problem(
+    ProblemKind("node-away", Severity.WARNING), "linux-nas02", "linux-nas02 does not answer", "no route", "look at it"
 )
-AWAY = Alarm("node-away", "linux-nas02", Severity.WARNING, "linux-nas02 does not answer", "no route", "look at it")
 START = 1_700_000_000.0
 """When the first picture was made: seconds since the epoch."""
 
@@ -34,7 +30,7 @@ def cluster(folder: Path, more: str = "") -> Config:
     return loaded(folder, FENCED + more)
 
 
-def picture(config: Config, facts: ClusterFacts | None = None, **changes: Any) -> ClusterSnapshot:
+def snapshot(config: Config, facts: ClusterFacts | None = None, **changes: Any) -> ClusterSnapshot:
     """One picture, every machine in it classified from the facts; healthy if nothing is said."""
     facts = facts or facts_of(config)
     goal = config.build_goal(Direction.UP)

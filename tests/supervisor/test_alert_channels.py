@@ -41,9 +41,9 @@ from orchestrator.supervisor.listeners.alert_channels import (
     webhook_signature,
 )
 from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener, AlertMessage, NotDeliveredError, Send
-from states.model.alarm import Severity
+from states.model.problem import Severity
 from states.watch.alert_schedule import Alert, AlertPhase
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 
 pytestmark = pytest.mark.anyio
 MESSAGE = AlertMessage(
@@ -224,7 +224,7 @@ async def test_a_webhook_that_never_answers_delays_nobody(
     monkeypatch.setattr(alerts, "PAUSES", (0.05,))
     receiver.answer = None
     heard, now = tmp_path / "heard", START
-    split = evolve(picture(cluster(tmp_path)), alarms=(SPLIT,))
+    split = evolve(snapshot(cluster(tmp_path)), alarms=(SPLIT,))
     with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
         ways: dict[str, Send] = {
             "webhook": Webhook(receiver.url(), None),
@@ -237,7 +237,7 @@ async def test_a_webhook_that_never_answers_delays_nobody(
         )
         async with anyio.create_task_group() as group:
             group.start_soon(listener.run)
-            listener.on_picture(split)
+            listener.on_snapshot(split)
             assert (len(receiver.got), heard.exists()) == (0, False), "the call itself sends nothing"
             with anyio.fail_after(40):
                 while not (heard.exists() and heard.read_bytes()) or len(receiver.got) < 2:  # noqa: ASYNC110 - other processes' to say
@@ -348,14 +348,17 @@ async def test_a_command_that_leaves_a_daemon_behind_has_delivered(tmp_path: Pat
     os.kill(int(pid), signal.SIGKILL)
 
 
-async def test_a_command_that_is_cancelled_is_ended_with_all_it_started(tmp_path: Path) -> None:
+@pytest.mark.parametrize("child", ["sleep 600 &", "trap '' TERM; sleep 600 & trap - TERM;"])
+@pytest.mark.parametrize("busy_seconds", [0, 0.1], ids=["running", "starting"])
+async def test_a_command_that_is_cancelled_is_ended_with_all_it_started(tmp_path, child, busy_seconds):
     file = tmp_path / "pids"
-    script = f"sleep 600 & echo $$ $! >{file}.new; mv {file}.new {file}; sleep 600"
+    script = f"{child} echo $$ $! >{file}.new; mv {file}.new {file}; sleep 600"
     with anyio.fail_after(30):
         async with anyio.create_task_group() as group:
             group.start_soon(send_by_command, ("sh", "-c", script), MESSAGE)
-            while not file.exists():  # noqa: ASYNC110 - another process writes it
-                await anyio.sleep(0.01)
+            while not file.exists():
+                await anyio.lowlevel.checkpoint()
+                time.sleep(busy_seconds)  # noqa: ASYNC251 - a busy loop learns late that the process has started
             group.cancel_scope.cancel()
         while any(map(_runs, file.read_text().split())):  # noqa: ASYNC110 - it is the kernel's to say
             await anyio.sleep(0.01)
@@ -411,7 +414,7 @@ def test_words_of_a_kernel_log_make_no_headers() -> None:
     rude = evolve(
         SPLIT,
         what="r0\r\nBcc: everybody@example.org\n\x00 is split " + "x" * 500,
-        about="r0\n",
+        subject="r0\n",
         severity=Severity.WARNING,
     )
     made = build_mail(
@@ -424,7 +427,7 @@ def test_words_of_a_kernel_log_make_no_headers() -> None:
 
 def test_an_alarm_with_a_long_name_keeps_its_mails_together() -> None:
     about = "lockspace " + "a-volume-group-with-a-name-" * 4 + " on a-node-with-a-long-name.example.org"
-    alerts = (MESSAGE.alerts[0], Alert(evolve(SPLIT, about=about), AlertPhase.RAISED, START, START))
+    alerts = (MESSAGE.alerts[0], Alert(evolve(SPLIT, subject=about), AlertPhase.RAISED, START, START))
     raw = bytes(build_mail("a", ("b",), evolve(MESSAGE, cluster="file-servers-of-the-house", alerts=alerts)))
     assert b"=?" not in raw.partition(b"References:")[2].partition(b"Auto-Submitted")[0]
     assert (

@@ -4,57 +4,21 @@ nothing of ours."""
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
-from io import StringIO
 from pathlib import Path
-from unittest.mock import patch
 
-import anyio
 import pytest
 import trio
 from attrs import evolve
-from trio.testing import MockClock
 
 from orchestrator.advice_output import advice_to_json
-from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners import alerts
-from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener, AlertMessage, NotDeliveredError, Send
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.listeners.alerts import AlertMessage
+from states.model.problem import Severity
 from states.model.remedy import Advice, orchestrate_command
 from states.watch.alert_schedule import CLEAR_DELAY_SECONDS, STARTUP_GRACE_SECONDS, Alert, AlertPhase
 from states.watch.cluster_snapshot import ClusterSnapshot
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
-
-Heard = list[tuple[float, str, str]]
-"""When, which alarm, which phase."""
-
-
-def clock() -> float:
-    """Seconds since the epoch on the virtual clock, which begins with START."""
-    return START + trio.current_time()
-
-
-class Endpoint:
-    """A way out of this machine: remembers what it was given, when it lets itself be told anything."""
-
-    def __init__(self, works: Callable[[float], bool] = lambda _: True) -> None:
-        self.messages: list[AlertMessage] = []
-        self.tries: list[AlertMessage] = []
-        self._works = works
-
-    async def take(self, message: AlertMessage) -> None:
-        self.tries.append(message)
-        if not self._works(trio.current_time()):
-            raise NotDeliveredError("it is closed today")
-        self.messages.append(message)
-
-    @property
-    def heard(self) -> Heard:
-        return [
-            (round(one.at - START, 3), one.alarm.name, one.phase.value)
-            for message in self.messages
-            for one in message.alerts
-        ]
+from tests.supervisor.alerts_support import Endpoint, having, scene
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 
 
 async def silence(_: AlertMessage) -> None:
@@ -62,42 +26,9 @@ async def silence(_: AlertMessage) -> None:
     await trio.sleep_forever()
 
 
-def scene(
-    ways: dict[str, Send],
-    steps: Sequence[tuple[float, ClusterSnapshot]],
-    until: float,
-    repeat: float = 0.0,
-    memory: Path | None = None,
-) -> AlertListener:
-    """Show pictures at their times, and wait until `until`."""
-
-    async def main() -> AlertListener:
-        with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
-            channels = tuple(AlertChannel(name, "nas", send, clock, told.log) for name, send in ways.items())
-            listener = AlertListener(channels, clock, told.log, repeat, memory)
-            async with anyio.create_task_group() as group:
-                group.start_soon(listener.run)
-                for at, one in steps:
-                    await trio.sleep(at - trio.current_time())
-                    listener.on_picture(one)
-                await trio.sleep(until - trio.current_time())
-                group.cancel_scope.cancel()
-            return listener
-
-    async def without_thread(work):  # the clock would jump ahead while a thread runs
-        return work()
-
-    with patch("anyio.to_thread.run_sync", without_thread):
-        return trio.run(main, clock=MockClock(autojump_threshold=0))
-
-
 @pytest.fixture
 def calm(tmp_path: Path) -> ClusterSnapshot:
-    return picture(cluster(tmp_path))
-
-
-def having(calm: ClusterSnapshot, *alarms: Alarm) -> ClusterSnapshot:
-    return evolve(calm, alarms=alarms)
+    return snapshot(cluster(tmp_path))
 
 
 def test_raised_repeated_cleared(calm: ClusterSnapshot) -> None:
@@ -114,7 +45,7 @@ def test_raised_repeated_cleared(calm: ClusterSnapshot) -> None:
 def test_a_burst_is_a_few_messages(calm: ClusterSnapshot) -> None:
     """Five hundred alarms, one every 20 ms: the first is told at once, the rest together."""
     endpoint = Endpoint()
-    many = [evolve(AWAY, about=f"node{number}") for number in range(500)]
+    many = [evolve(AWAY, subject=f"node{number}") for number in range(500)]
     steps = [(number * 0.02, having(calm, *many[: number + 1])) for number in range(500)]
     listener = scene({"webhook": endpoint.take}, steps, 400)
     assert endpoint.messages[0].sent == START
@@ -128,7 +59,7 @@ def test_a_burst_is_a_few_messages(calm: ClusterSnapshot) -> None:
 
 def test_the_worst_is_never_dropped_for_the_many(calm: ClusterSnapshot) -> None:
     late = Endpoint(lambda now: now > 100)
-    many = [evolve(AWAY, about=f"node{number}") for number in range(2 * alerts.MAX_QUEUED_ALERTS)]
+    many = [evolve(AWAY, subject=f"node{number}") for number in range(2 * alerts.MAX_QUEUED_ALERTS)]
     listener = scene({"webhook": late.take}, [(0, having(calm, SPLIT)), (1, having(calm, SPLIT, *many))], 300)
     assert "split-brain" in [name for _, name, _ in late.heard]
     assert len(late.heard) == alerts.MAX_QUEUED_ALERTS
@@ -184,7 +115,7 @@ def test_an_endpoint_in_trouble_is_an_alarm_until_it_takes_something(calm: Clust
     dead = Endpoint(lambda now: now > 30)
     listener = scene({"webhook": dead.take}, [(0, having(calm, SPLIT))], 20)
     (alarm,) = listener.alarms
-    assert (alarm.name, alarm.about, alarm.severity) == ("alerts-not-delivered", "webhook", Severity.WARNING)
+    assert (alarm.code, alarm.about, alarm.severity) == ("alerts-not-delivered", "webhook", Severity.WARNING)
     assert listener.counts["alerts_failures"] == len(dead.tries) > 2
     dead = Endpoint(lambda now: now > 30)
     listener = scene({"webhook": dead.take}, [(0, having(calm, SPLIT))], 60)
@@ -300,7 +231,7 @@ def test_the_document_says_everything() -> None:
 
 
 def test_its_commands_name_the_file() -> None:
-    alarm = evolve(SPLIT, remedy=Advice(command=orchestrate_command("up")))
+    alarm = evolve(SPLIT, advice=Advice(command=orchestrate_command("up")))
     (told,) = json.loads(
         AlertMessage(
             "nas", "n", START, (Alert(alarm, AlertPhase.RAISED, START, START),), file=Path("/etc/b.toml")

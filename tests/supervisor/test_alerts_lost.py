@@ -17,13 +17,13 @@ from trio.testing import MockClock
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener, AlertMessage, DeliveryUnknownError
 from states.watch.cluster_snapshot import ClusterSnapshot
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
-from tests.supervisor.test_alerts import Endpoint, clock, having, scene
+from tests.supervisor.alerts_support import Endpoint, clock, having, scene
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 
 
 @pytest.fixture
 def calm(tmp_path: Path) -> ClusterSnapshot:
-    return picture(cluster(tmp_path))
+    return snapshot(cluster(tmp_path))
 
 
 @pytest.fixture
@@ -103,7 +103,7 @@ def test_what_waits_is_delivered_after_a_bug(calm: ClusterSnapshot) -> None:
     async def main() -> None:
         with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
             listener = AlertListener((AlertChannel("webhook", "nas", send, clock, told.log),), clock, told.log)
-            listener.on_picture(having(calm, SPLIT))
+            listener.on_snapshot(having(calm, SPLIT))
             with pytest.RaisesGroup(RuntimeError, flatten_subgroups=True):
                 await listener.run()
             await trio.sleep(5)

@@ -68,7 +68,7 @@ def posted(monkeypatch):
     ],
 )
 def test_text_is_no_markup_and_mentions_nobody(posted, url, escaped):
-    text = json.dumps(posted(url, message(evolve(SPLIT, about=MARKUP, what=MARKUP))))
+    text = json.dumps(posted(url, message(evolve(SPLIT, subject=MARKUP, what=MARKUP))))
     assert escaped in text
     for markup in ("<!channel>", "@everyone", "<b>x"):
         assert markup not in text
@@ -77,7 +77,7 @@ def test_text_is_no_markup_and_mentions_nobody(posted, url, escaped):
 
 
 def test_a_long_message_is_cut_and_begins_with_the_worst(posted):
-    (document,) = posted(TELEGRAM, message(*(evolve(AWAY, about=f"node{number}") for number in range(199)), SPLIT))
+    (document,) = posted(TELEGRAM, message(*(evolve(AWAY, subject=f"node{number}") for number in range(199)), SPLIT))
     assert document["text"].startswith("<b>[nas] CRITICAL: split-brain r0 (and 199 more)</b>")
     assert "orchestrate recover-splitbrain r0 --plan" in document["text"]
     assert len(document["text"]) <= 4096 + len("<b></b>")

@@ -17,11 +17,11 @@ from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.daemon import create_all_listeners
 from orchestrator.supervisor.listeners.alerts import AlertListener
 from orchestrator.supervisor.listeners.create import create_listeners
-from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 from orchestrator.supervisor.listeners.resync_stall_alarms import ResyncStallAlarms
 from states.model.state_enums import DiskState, ReplicationState
 from states.watch.resync_stall import SYMPTOM_GRACE_SECONDS
-from tests.supervisor.pictures import SPLIT, START, cluster, picture
+from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import ONE, OTHER, facts_of, with_side
 
 ALERTS = '\n[supervise.alerts]\ncommand = ["cat"]\n'
@@ -30,14 +30,19 @@ ALERTS = '\n[supervise.alerts]\ncommand = ["cat"]\n'
 def test_who_is_told(tmp_path: Path) -> None:
     with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
 
-        def kinds(more: str, board: PictureBoard | None) -> list[str]:
+        def kinds(more: str, board: SnapshotBoard | None) -> list[str]:
             return [
                 type(one).__name__ for one in create_listeners(cluster(tmp_path, more), board, lambda: START, told.log)
             ]
 
         assert kinds("", None) == ["LogListener", "ResyncStallAlarms"]
-        assert kinds("", PictureBoard()) == ["LogListener", "ResyncStallAlarms", "MetricsListener"]
-        assert kinds(ALERTS, PictureBoard()) == ["LogListener", "ResyncStallAlarms", "MetricsListener", "AlertListener"]
+        assert kinds("", SnapshotBoard()) == ["LogListener", "ResyncStallAlarms", "MetricsListener"]
+        assert kinds(ALERTS, SnapshotBoard()) == [
+            "LogListener",
+            "ResyncStallAlarms",
+            "MetricsListener",
+            "AlertListener",
+        ]
 
 
 def test_two_clusters_with_their_journals_in_one_folder_share_no_memory(tmp_path: Path) -> None:
@@ -45,7 +50,7 @@ def test_two_clusters_with_their_journals_in_one_folder_share_no_memory(tmp_path
     config, memories = cluster(tmp_path, ALERTS), set()
     with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
         for name in ("nas", "lab"):
-            found = create_all_listeners(config, PictureBoard(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
+            found = create_all_listeners(config, SnapshotBoard(), lambda: START, told.log, tmp_path / f"{name}.jsonl")
             memories |= {one._memory for one in found if isinstance(one, AlertListener)}
     assert memories == {tmp_path / "nas.alarms.json", tmp_path / "lab.alarms.json"}
 
@@ -58,19 +63,19 @@ def test_what_is_not_asked_for_is_not_even_loaded() -> None:
     assert done.stdout == "[]\n"
 
 
-def test_one_picture_reaches_all_of_them(tmp_path: Path) -> None:
+def test_one_snapshot_reaches_all_of_them(tmp_path: Path) -> None:
     config = cluster(
         tmp_path,
         '\n[supervise.alerts]\ncommand = ["cp", "/dev/stdin", "heard"]\n'.replace("heard", str(tmp_path / "heard")),
     )
-    out, board = StringIO(), PictureBoard()
+    out, board = StringIO(), SnapshotBoard()
 
     async def main() -> None:
         with BackgroundLogWriter(out, LogFormat.JSON) as told:
             async with trio.open_nursery() as nursery:
                 for one in create_listeners(config, board, lambda: START, told.log, tmp_path / "alarms.json"):
                     nursery.start_soon(one.run)
-                    one.on_picture(evolve(picture(config), alarms=(SPLIT,)))
+                    one.on_snapshot(evolve(snapshot(config), alarms=(SPLIT,)))
                 with trio.fail_after(30):
                     while not (tmp_path / "heard").exists() or not (tmp_path / "alarms.json").exists():  # noqa: ASYNC110 - a process's to say
                         await trio.sleep(0.01)
@@ -83,7 +88,7 @@ def test_one_picture_reaches_all_of_them(tmp_path: Path) -> None:
     assert board.shown == {}, "who has left is on no board"
 
 
-def test_a_resync_that_is_stuck_is_an_alarm_of_the_next_picture(tmp_path: Path) -> None:
+def test_a_resync_that_is_stuck_is_an_alarm_of_the_next_snapshot(tmp_path: Path) -> None:
     config = cluster(tmp_path)
     facts = with_side(facts_of(config), ONE, peer_disk=DiskState.INCONSISTENT, out_of_sync=0)
     facts = with_side(
@@ -92,14 +97,14 @@ def test_a_resync_that_is_stuck_is_an_alarm_of_the_next_picture(tmp_path: Path) 
 
     async def main() -> None:
         resyncs = ResyncStallAlarms()
-        resyncs.on_picture(picture(config, facts))
+        resyncs.on_snapshot(snapshot(config, facts))
         assert not resyncs.alarms
         await trio.sleep(SYMPTOM_GRACE_SECONDS)
-        resyncs.on_picture(picture(config, facts))
-        assert [(alarm.name, alarm.about) for alarm in resyncs.alarms] == [("resync-stuck", "r0")]
-        resyncs.on_picture(evolve(picture(config, facts), maintenance=frozenset({OTHER})))
+        resyncs.on_snapshot(snapshot(config, facts))
+        assert [(alarm.code, alarm.about) for alarm in resyncs.alarms] == [("resync-stuck", "r0")]
+        resyncs.on_snapshot(evolve(snapshot(config, facts), maintenance=frozenset({OTHER})))
         assert not resyncs.alarms, "a node in maintenance is nobody's alarm"
-        resyncs.on_picture(picture(config))
+        resyncs.on_snapshot(snapshot(config))
         assert not resyncs.alarms
 
     trio.run(main, clock=MockClock(autojump_threshold=0))

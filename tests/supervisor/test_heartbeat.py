@@ -13,7 +13,7 @@ from orchestrator.supervisor.listeners.alerts import NotDeliveredError
 from orchestrator.supervisor.listeners.create import create_listeners
 from orchestrator.supervisor.observe.observer import unreachable_node_facts
 from states.model.facts import ClusterFacts
-from tests.supervisor.pictures import SPLIT, START, cluster, picture
+from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import away, facts_of
 
 
@@ -48,10 +48,14 @@ def test_it_beats_only_while_this_supervisor_watches_a_node(config, monkeypatch)
 
     async def scene(listener):
         await trio.sleep(500)  # a standby gets no picture
-        for seen in (picture(config), picture(config, away(facts_of(config)), alarms=(SPLIT,)), picture(config, dark)):
-            listener.on_picture(seen)
+        for seen in (
+            snapshot(config),
+            snapshot(config, away(facts_of(config)), alarms=(SPLIT,)),
+            snapshot(config, dark),
+        ):
+            listener.on_snapshot(seen)
             await trio.sleep(175)
-        listener.on_picture(picture(config))
+        listener.on_snapshot(snapshot(config))
         await trio.sleep(1)
 
     assert beats(config, monkeypatch, scene) == [500, 600, 700, 800, 1025]
@@ -59,7 +63,7 @@ def test_it_beats_only_while_this_supervisor_watches_a_node(config, monkeypatch)
 
 def test_a_failure_is_tried_again_soon_and_raises_an_alarm_until_it_ends(config, monkeypatch):
     async def scene(listener):
-        listener.on_picture(picture(config))
+        listener.on_snapshot(snapshot(config))
         await trio.sleep(10)
         assert listener.alarms == ()
         await trio.sleep(10)

@@ -21,9 +21,9 @@ from attrs import define, evolve
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners import http_server
 from orchestrator.supervisor.listeners.http_server import HttpServer
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from states.watch.cluster_snapshot import ClusterSnapshot
-from tests.supervisor.pictures import START, cluster, picture
+from tests.supervisor.pictures import START, cluster, snapshot
 from tests.support.stack_cluster import OTHER, away, facts_of, off
 
 pytestmark = pytest.mark.anyio
@@ -39,7 +39,7 @@ class Serving:
     """A server that serves. `now` is its clock."""
 
     pages: HttpServer
-    board: PictureBoard
+    board: SnapshotBoard
     show: Callable[[ClusterSnapshot], None]
     said: StringIO
     now: float = START
@@ -57,10 +57,10 @@ class Serving:
 @asynccontextmanager
 async def serving(folder: Path, listen: str = "127.0.0.1:0") -> AsyncIterator[Serving]:
     config = cluster(folder)
-    board, said = PictureBoard(), StringIO()
+    board, said = SnapshotBoard(), StringIO()
     with BackgroundLogWriter(said, LogFormat.JSON) as told:
         pages = HttpServer(listen, board, lambda: server.now, told.log)
-        server = Serving(pages, board, MetricsListener(board, config).on_picture, said)
+        server = Serving(pages, board, MetricsListener(board, config).on_snapshot, said)
         async with anyio.create_task_group() as group:
             group.start_soon(pages.run)
             await until(lambda: pages.address is not None)
@@ -79,7 +79,7 @@ async def test_what_is_answered(tmp_path: Path) -> None:
         early = await server.get("/readyz")
         assert (early.status_code, early.text) == (503, "NASCluster: no picture yet\n")
         assert (await server.get("/healthz")).status_code == 200, "the process turns, though it has seen nothing yet"
-        server.show(picture(cluster(tmp_path)))
+        server.show(snapshot(cluster(tmp_path)))
         assert (await server.get("/readyz")).text == "ok\n"
         metrics = await server.get("/metrics?x=y")
         assert metrics.headers["content-type"].startswith("text/plain; version=0.0.4")
@@ -93,19 +93,19 @@ async def test_what_is_answered(tmp_path: Path) -> None:
 
 async def test_ready_means_seen_or_known_to_be_off_or_in_maintenance(tmp_path: Path) -> None:
     config = cluster(tmp_path)
-    gone = picture(config, away(facts_of(config)))
+    gone = snapshot(config, away(facts_of(config)))
     async with serving(tmp_path) as server:
         server.show(gone)
         answer = await server.get("/readyz")
         assert (answer.status_code, answer.text) == (503, f"NASCluster: {OTHER} is not seen: no route\n")
-        for one in (picture(config, off(facts_of(config))), evolve(gone, maintenance=frozenset({OTHER}))):
+        for one in (snapshot(config, off(facts_of(config))), evolve(gone, maintenance=frozenset({OTHER}))):
             server.show(one)
             assert (await server.get("/readyz")).status_code == 200
 
 
-async def test_healthy_means_that_pictures_come(tmp_path: Path) -> None:
+async def test_healthy_means_that_snapshots_come(tmp_path: Path) -> None:
     async with serving(tmp_path) as server:
-        server.show(picture(cluster(tmp_path)))
+        server.show(snapshot(cluster(tmp_path)))
         server.now = START + 660
         assert (await server.get("/healthz")).status_code == 200, "two looks may fail"
         server.now = START + 661
@@ -113,13 +113,13 @@ async def test_healthy_means_that_pictures_come(tmp_path: Path) -> None:
         assert (answer.status_code, answer.text) == (503, "NASCluster: no new picture for 661 s\n")
 
 
-async def test_a_new_picture_is_told_a_moment_later(tmp_path: Path) -> None:
+async def test_a_new_snapshot_is_told_a_moment_later(tmp_path: Path) -> None:
     """Within a second the same page is handed out: asking a thousand times costs one."""
     config = cluster(tmp_path)
     async with serving(tmp_path) as server:
-        server.show(picture(config))
+        server.show(snapshot(config))
         await server.get("/metrics")
-        server.show(picture(config, away(facts_of(config))))
+        server.show(snapshot(config, away(facts_of(config))))
         wanted = f'orchestrate_node_state{{cluster="NASCluster",node="{OTHER}",state="Unreachable"}} 1.0'
         with anyio.fail_after(http_server.METRICS_CACHE_SECONDS + 20):
             while wanted not in (await server.get("/metrics")).text:  # noqa: ASYNC110 - asked as Prometheus would
@@ -129,7 +129,7 @@ async def test_a_new_picture_is_told_a_moment_later(tmp_path: Path) -> None:
 async def test_silent_and_slow_and_many_clients_hold_up_nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_server, "PATIENCE", 4.0)
     async with serving(tmp_path) as server, AsyncExitStack() as streams:
-        server.show(picture(cluster(tmp_path)))
+        server.show(snapshot(cluster(tmp_path)))
 
         async def connect() -> SocketStream:
             return await streams.enter_async_context(await anyio.connect_tcp(*server.address))
@@ -153,10 +153,10 @@ async def test_a_client_that_does_not_read_its_answer_is_cut_off(
     monkeypatch.setattr(http_server, "PATIENCE", 4.0)
     config = cluster(tmp_path)
     async with serving(tmp_path) as server:
-        shown = picture(config)
+        shown = snapshot(config)
         for number in range(200):  # some megabytes
             one = evolve(config, cluster=evolve(config.cluster, name=f"c{number}"))
-            MetricsListener(server.board, one).on_picture(evolve(shown, cluster=f"c{number}"))
+            MetricsListener(server.board, one).on_snapshot(evolve(shown, cluster=f"c{number}"))
         with socket.socket() as lazy:
             lazy.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             lazy.connect(server.address)
@@ -209,7 +209,7 @@ async def test_an_address_that_is_taken_is_had_when_it_is_free(tmp_path: Path, m
         taken.listen()
         host, port = taken.getsockname()
         with BackgroundLogWriter(out, LogFormat.JSON) as told:
-            pages = HttpServer(f"{host}:{port}", PictureBoard(), lambda: START, told.log)
+            pages = HttpServer(f"{host}:{port}", SnapshotBoard(), lambda: START, told.log)
             async with anyio.create_task_group() as group:
                 group.start_soon(pages.run)
                 await until(lambda: "not_listening" in out.getvalue())

@@ -15,9 +15,11 @@ from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener
 from orchestrator.supervisor.listeners.leader_alerts import HAND_OVER_SECONDS, LeaderAlerts
 from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from orchestrator.transport import CommandExited
-from states.model.alarm import Alarm, Severity
+from states.health.problem_kinds import NODE_OFF
+from states.model.problem import Problem
+from states.watch.alert_schedule import STARTUP_GRACE_SECONDS
 
-OFF = Alarm("node-off", "a", Severity.WARNING, "a is off", "its agent says so", "switch it on")
+OFF = Problem(NODE_OFF, "a", "a is off", "its agent says so", "switch it on")
 NODES = ("a", "b")
 SEND_SECONDS, COMMAND_SECONDS = 1.5, 0.2
 
@@ -52,7 +54,7 @@ class Pair:
         return [phase for phase, _ in self.received]
 
 
-def picture(*alarms, followed=NODES):
+def snapshot(*alarms, followed=NODES):
     nodes = [SimpleNamespace(name=name, reachable=True) for name in NODES]
     return SimpleNamespace(alarms=alarms, followed=followed, facts=SimpleNamespace(nodes=nodes))
 
@@ -82,23 +84,23 @@ def play(tmp_path, monkeypatch):
 def test_whenever_the_lead_changes_the_start_and_the_end_are_sent_once(play, lock_taken_at, noticed_after):
     async def act(pair, group):
         old, new = pair.supervisor("old"), pair.supervisor("new", replaces_leader=True)
-        leading, now = [old], [picture()]
+        leading, now = [old], [snapshot()]
 
         async def show():
-            for seconds, shown in ((2, picture(OFF)), (8, picture())):
+            for seconds, shown in ((2, snapshot(OFF)), (8, snapshot())):
                 await anyio.sleep(seconds)
                 now[0] = shown
                 for one in leading:
-                    one.on_picture(shown)
+                    one.on_snapshot(shown)
 
         group.start_soon(show)
         async with anyio.create_task_group() as first:
             first.start_soon(old.run)
-            old.on_picture(now[0])
+            old.on_snapshot(now[0])
             await anyio.sleep(lock_taken_at)
             leading.append(new)
             group.start_soon(new.run)
-            new.on_picture(now[0])
+            new.on_snapshot(now[0])
             await anyio.sleep(noticed_after)
             leading.remove(old)
             await old.hand_over()
@@ -107,14 +109,16 @@ def test_whenever_the_lead_changes_the_start_and_the_end_are_sent_once(play, loc
 
     pair = play(act)
     assert pair.phases == ["raised", "cleared"]
-    assert pair.received[-1][1] < 30
+    # If the cause ends during the hand-over, neither leader sees it end, and the new one waits as after a start.
+    ends_in_between = 9 < lock_taken_at + noticed_after <= 10
+    assert pair.received[-1][1] < 30 + STARTUP_GRACE_SECONDS * ends_in_between
 
 
 def test_a_supervisor_that_does_not_get_the_lock_sends_nothing_of_the_leaders_queue(play):
     async def act(pair, group):
         leader, booted = pair.supervisor("leader"), pair.supervisor("booted")
         group.start_soon(leader.run)
-        leader.on_picture(picture(OFF))
+        leader.on_snapshot(snapshot(OFF))
         await anyio.sleep(SEND_SECONDS / 2)
         async with anyio.create_task_group() as refused:
             refused.start_soon(booted.run)
@@ -133,7 +137,7 @@ def test_alerts_are_sent_after_all_if_nobody_hands_over(play, followed):
     async def act(pair, group):
         new = pair.supervisor("new", replaces_leader=bool(followed))
         group.start_soon(new.run)
-        new.on_picture(picture(OFF, followed=followed))
+        new.on_snapshot(snapshot(OFF, followed=followed))
         await anyio.sleep(HAND_OVER_SECONDS + 2)
 
     assert play(act).phases == ["raised"]

@@ -20,10 +20,10 @@ from attrs import evolve
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.daemon import listener_failure_logger
 from orchestrator.supervisor.listeners.log import LogListener
-from states.model.alarm import Severity
+from states.model.problem import Severity
 from states.model.state_enums import Layer, Node, Resource
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 
 SEEN = StateTransition(START, "r0", None, Resource.DUAL_PRIMARY, "seen")
 LOST = StateTransition(START + 1, "linux-nas02", Node.REACHABLE, Node.UNREACHABLE, "lost", "no answer for 5 s")
@@ -31,21 +31,21 @@ BACK = StateTransition(START + 60, "linux-nas02", Node.UNREACHABLE, Node.REACHAB
 ODD = StateTransition(START + 61, "mount opt on linux-nas01", Layer.DOWN, Layer.STOPPING, None, "umount runs")
 
 
-def told(pictures: list[ClusterSnapshot], form: LogFormat = LogFormat.JSON, *, priorities: bool | None = None) -> str:
+def told(snapshots: list[ClusterSnapshot], form: LogFormat = LogFormat.JSON, *, priorities: bool | None = None) -> str:
     out = io.StringIO()
     with BackgroundLogWriter(out, form, priorities=priorities) as stream:
-        listener = LogListener(pictures[0].cluster, stream.log)
-        for one in pictures:
-            listener.on_picture(one)
+        listener = LogListener(snapshots[0].cluster, stream.log)
+        for one in snapshots:
+            listener.on_snapshot(one)
     return out.getvalue()
 
 
-def lines(pictures: list[ClusterSnapshot]) -> list[dict[str, Any]]:
-    return [json.loads(line) for line in told(pictures).splitlines()]
+def lines(snapshots: list[ClusterSnapshot]) -> list[dict[str, Any]]:
+    return [json.loads(line) for line in told(snapshots).splitlines()]
 
 
 def test_every_move_once_with_its_row_and_its_why(tmp_path: Path) -> None:
-    base = picture(cluster(tmp_path))
+    base = snapshot(cluster(tmp_path))
     said = lines([evolve(base, moves=moves) for moves in ((SEEN,), (SEEN, LOST), (SEEN, LOST), (LOST, BACK, ODD))])
     assert [(line["event"], line["machine"], line["before"], line["after"]) for line in said] == [
         ("first_seen", "r0", "", "DualPrimary"),
@@ -72,15 +72,15 @@ def test_a_listeners_bug_comes_with_its_traceback(form: LogFormat) -> None:
     assert "test_log.py" in text
 
 
-def test_moves_that_fell_out_of_the_picture_are_not_told_twice(tmp_path: Path) -> None:
-    base = picture(cluster(tmp_path))
+def test_moves_that_fell_out_of_the_snapshot_are_not_told_twice(tmp_path: Path) -> None:
+    base = snapshot(cluster(tmp_path))
     assert [line["machine"] for line in lines([evolve(base, moves=(SEEN, LOST)), evolve(base, moves=(ODD,))])][2:] == [
         ODD.machine
     ]
 
 
 def test_alarms_doing_and_maintenance_are_told_when_they_change(tmp_path: Path) -> None:
-    base = picture(cluster(tmp_path))
+    base = snapshot(cluster(tmp_path))
     worse = evolve(AWAY, severity=Severity.CRITICAL)
     said = lines(
         [
@@ -105,7 +105,7 @@ def test_alarms_doing_and_maintenance_are_told_when_they_change(tmp_path: Path) 
 
 
 def test_for_people(tmp_path: Path) -> None:
-    text = told([evolve(picture(cluster(tmp_path)), moves=(SEEN, LOST))], LogFormat.CONSOLE)
+    text = told([evolve(snapshot(cluster(tmp_path)), moves=(SEEN, LOST))], LogFormat.CONSOLE)
     assert len(text.splitlines()) == 2
     assert "linux-nas02" in text
     assert "\x1b" not in text, "colour belongs to terminals"
@@ -117,8 +117,8 @@ def test_the_system_journal_is_told_how_bad_it_is(tmp_path: Path, monkeypatch: p
         about = os.fstat(file.fileno())
         monkeypatch.setenv("JOURNAL_STREAM", f"{about.st_dev}:{about.st_ino}")
         with BackgroundLogWriter(file, LogFormat.JSON) as stream:
-            LogListener("c", stream.log).on_picture(
-                evolve(picture(cluster(tmp_path)), moves=(SEEN, ODD), alarms=(SPLIT,))
+            LogListener("c", stream.log).on_snapshot(
+                evolve(snapshot(cluster(tmp_path)), moves=(SEEN, ODD), alarms=(SPLIT,))
             )
         assert [line[:3] for line in path.read_text().splitlines()] == ["<6>", "<4>", "<3>"]
         monkeypatch.setenv("JOURNAL_STREAM", "1:1")

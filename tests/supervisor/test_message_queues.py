@@ -11,6 +11,7 @@ from functools import partial
 from itertools import pairwise
 
 import anyio
+import pytest
 
 from fixtures.sim.clock import on_virtual_clock
 from orchestrator.node.follow.follower_messages import Heartbeat, LeaseChanged, StreamBroken, wrap_unparsed_drbd_line
@@ -118,6 +119,19 @@ def test_a_node_is_looked_at_once_at_a_time_and_not_too_often() -> None:
         assert looks.take_due_nodes() == ("one",)
         looks.record_look_finished("one", settled=True)
         assert looks.next_due_time == anyio.current_time() + 300
+
+    virtually(act)
+
+
+@pytest.mark.parametrize(("took", "rest"), [(0.2, 0), (1, 5), (60, 15)])
+def test_only_a_slow_node_gets_a_rest_while_a_run_works_there(took, rest):
+    async def act():
+        looks = LookSchedule(every=300)
+        looks.rest_after_slow_look("one", took)
+        looks.request_look("one")
+        assert looks.next_due_time == anyio.current_time() + rest
+        looks.end_rests()
+        assert looks.take_due_nodes() == ("one",)
 
     virtually(act)
 

@@ -12,12 +12,14 @@ import pytest
 from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, PictureBoard
+from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, SnapshotBoard
+from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.abilities.verify.rules import VerifyResult
+from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
-from states.rules.online_verify import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus
 from states.watch.resync_progress import ResyncProgress
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, with_layer, with_side
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
@@ -45,11 +47,11 @@ REACTOR = {
 }
 
 
-def samples(*pictures: ClusterSnapshot, folder: Path) -> Samples:
+def samples(*snapshots: ClusterSnapshot, folder: Path) -> Samples:
     """Every sample of what is exported, read as Prometheus reads it."""
-    board = PictureBoard()
-    for one in pictures:
-        MetricsListener(board, cluster(folder)).on_picture(one)
+    board = SnapshotBoard()
+    for one in snapshots:
+        MetricsListener(board, cluster(folder)).on_snapshot(one)
     families = text_string_to_metric_families(board.prometheus_text().decode())
     return {
         (sample.name, frozenset(sample.labels.items())): sample.value
@@ -66,7 +68,7 @@ def of(found: Samples, metric: str, /, **labels: str) -> float:
 
 
 def test_a_healthy_cluster(tmp_path: Path) -> None:
-    found = samples(picture(cluster(tmp_path)), folder=tmp_path)
+    found = samples(snapshot(cluster(tmp_path)), folder=tmp_path)
     assert of(found, "orchestrate_resource_state", name="r0", state="DualPrimary") == 1
     assert not any(name == "orchestrate_resource_state" and ("state", "SplitBrain") in labels for name, labels in found)
     assert of(found, "orchestrate_resource_state_since_timestamp_seconds", name="r0") == START - 60
@@ -92,7 +94,11 @@ def test_a_healthy_cluster(tmp_path: Path) -> None:
 
 
 def test_everything_there_is_to_say(tmp_path: Path) -> None:
-    found = samples(picture(cluster(tmp_path), **FULL), folder=tmp_path)
+    config, drill = cluster(tmp_path), DrillRecord(int(START), DrillResult.PASSED, ONE, OTHER, 12.0)
+    facts = facts_of(config)
+    facts = facts.with_node(evolve(facts.node(ONE), records=RecordsOnNode(drill=drill)))
+    found = samples(snapshot(config, facts, **FULL), folder=tmp_path)
+    assert of(found, "orchestrate_drill_timestamp_seconds", result="passed") == drill.at
     assert {name for name, _ in found} >= set(GAUGES) | {f"orchestrate_{name}_total" for name in COUNTERS}
     assert of(found, "orchestrate_node_load1", node=ONE) == 0.5
     assert of(found, "orchestrate_node_smb_sessions", node=ONE) == 7
@@ -112,8 +118,8 @@ def test_everything_there_is_to_say(tmp_path: Path) -> None:
 def test_what_is_not_known_has_no_sample(tmp_path: Path) -> None:
     """A node that is not seen says nothing of DRBD, and least of all what it said before; its peer goes on."""
     config = cluster(tmp_path)
-    gone = picture(config, with_side(away(facts_of(config)), ONE, out_of_sync=None))
-    found = samples(picture(config), gone, folder=tmp_path)
+    gone = snapshot(config, with_side(away(facts_of(config)), ONE, out_of_sync=None))
+    found = samples(snapshot(config), gone, folder=tmp_path)
     assert of(found, "orchestrate_node_state", node=OTHER, state="Unreachable") == 1
     about_drbd = {dict(labels)["node"] for name, labels in found if name.startswith("drbd_")}
     assert about_drbd == {ONE}
@@ -134,7 +140,7 @@ def test_a_bad_day(tmp_path: Path) -> None:
         out_of_sync=12,
     )
     facts = with_side(with_layer(facts, "mount opt", Layer.HUNG), OTHER, connection=ConnectionState.MISSING)
-    bad = picture(config, facts)
+    bad = snapshot(config, facts)
     bad = evolve(
         bad,
         machines=(*[one for one in bad.machines if one.name != OTHER], StateMachineStatus(OTHER, Node.FENCED, START)),
@@ -159,10 +165,10 @@ def test_names_and_labels_are_drbd_reactors_where_the_meaning_is() -> None:
 def test_several_clusters_share_a_board_and_leave_it(tmp_path: Path) -> None:
     one = cluster(tmp_path)
     other = evolve(one, cluster=evolve(one.cluster, name="other"))
-    board = PictureBoard()
+    board = SnapshotBoard()
     listeners = [MetricsListener(board, config) for config in (one, other)]
     for listener, config in zip(listeners, (one, other), strict=True):
-        listener.on_picture(picture(config))
+        listener.on_snapshot(snapshot(config))
 
     async def leave() -> None:
         with anyio.CancelScope() as scope:
@@ -178,23 +184,23 @@ def test_several_clusters_share_a_board_and_leave_it(tmp_path: Path) -> None:
 
 def test_a_cluster_that_fails_at_each_attempt_is_not_healthy(tmp_path: Path) -> None:
     """It is tried every ten seconds, and was never seen: no alarm tells of that."""
-    board, config = PictureBoard(), cluster(tmp_path)
-    board.publish_picture("NASCluster", None)
-    assert board.stale_picture_messages(START) == [], "it may have begun just now"
-    board.remove_picture("NASCluster")
-    board.publish_picture("NASCluster", None)
-    assert board.stale_picture_messages(START + 3600) == ["NASCluster: no new picture for 3600 s"]
-    MetricsListener(board, config).on_picture(picture(config, at=START + 3600))
-    assert board.stale_picture_messages(START + 3600) == []
-    board.publish_picture("NASCluster", None)
-    assert board.stale_picture_messages(START + 3700) == []
+    board, config = SnapshotBoard(), cluster(tmp_path)
+    board.publish_snapshot("NASCluster", None)
+    assert board.stale_snapshot_messages(START) == [], "it may have begun just now"
+    board.remove_snapshot("NASCluster")
+    board.publish_snapshot("NASCluster", None)
+    assert board.stale_snapshot_messages(START + 3600) == ["NASCluster: no new picture for 3600 s"]
+    MetricsListener(board, config).on_snapshot(snapshot(config, at=START + 3600))
+    assert board.stale_snapshot_messages(START + 3600) == []
+    board.publish_snapshot("NASCluster", None)
+    assert board.stale_snapshot_messages(START + 3700) == []
 
 
 def test_promtool_finds_nothing_to_object_to(tmp_path: Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here (Debian: prometheus)")
-    board = PictureBoard()
-    MetricsListener(board, cluster(tmp_path)).on_picture(picture(cluster(tmp_path), **FULL))
+    board = SnapshotBoard()
+    MetricsListener(board, cluster(tmp_path)).on_snapshot(snapshot(cluster(tmp_path), **FULL))
     done = subprocess.run(
         ("promtool", "check", "metrics"), input=board.prometheus_text(), capture_output=True, timeout=60
     )

@@ -20,9 +20,9 @@ from orchestrator.supervisor.listeners.alerts import AlertMessage
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES
 from states.model.state_enums import Layer, Node, Resource
 from states.watch.alert_schedule import Alert, AlertPhase
+from tests.supervisor.monitoring_docs_support import ROOT, names_of_alarms
 from tests.supervisor.pictures import SPLIT, START
 
-ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 RULES = DOCS / "prometheus-rules.yaml"
 TABLE = re.compile(r"(?<=^<!-- metrics -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
@@ -146,19 +146,11 @@ def test_the_examples_for_prometheus_are_good(tmp_path: Path) -> None:
 # -- alarms ------------------------------------------------------------------------------------------------------------
 
 
-def names_of_alarms() -> set[str]:
-    """Every name an alarm can have: where one is made, or in a table of name, severity, words."""
-    sources = [path.read_text() for room in ("states", "orchestrator") for path in sorted((ROOT / room).rglob("*.py"))]
-    made = re.compile(r'Alarm\(\s*"([a-z-]+)"')
-    rows = re.compile(r'\("([a-z-]+)",\s+(?:Severity\.)?(?:NOTICE|WARNING|CRITICAL),')
-    return {name for text in sources for pattern in (made, rows) for name in pattern.findall(text)}
-
-
 def test_every_alarm_is_described() -> None:
     row = r"^\| `([a-z-]+)` \| (?:resource|layer|node|node, layer or resource|supervisor|name|channel|cluster|service|witness) \|"
     described = re.findall(row, (DOCS / "alarms.md").read_text(), re.MULTILINE)
     assert len(described) == len(set(described))
-    assert {"resync-stuck", "alerts-not-delivered"} <= names_of_alarms() <= set(described)
+    assert names_of_alarms() == set(described)
 
 
 def test_the_example_of_a_document_is_one() -> None:

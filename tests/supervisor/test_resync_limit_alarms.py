@@ -10,8 +10,8 @@ import pytest
 from fixtures.sim.clock import on_virtual_clock, sleep
 from fixtures.sim.seeds import config_for
 from orchestrator.supervisor.listeners import resync_limit_alarms as module
-from states.model.alarm import Severity
 from states.model.facts import ClusterFacts
+from states.model.problem import Severity
 from states.model.remedy import Advice
 from states.watch.resync_limit import LimitKind, ResyncLimit
 
@@ -29,15 +29,15 @@ def alarms_after(monkeypatch, measured):
     async def live():
         listener = module.ResyncLimitAlarms(SimpleNamespace(config=config_for()))
         without_resync = SimpleNamespace(facts=ClusterFacts(), maintenance=frozenset())
-        listener.on_picture(without_resync)
+        listener.on_snapshot(without_resync)
         async with anyio.create_task_group() as group:
             group.start_soon(listener.run)
             await sleep(1)
             for _ in measured:
                 await sleep(module.MEASURE_SECONDS)
-                seen.append([one.severity for one in listener.alarms if one.name == "resync-slow"])
+                seen.append([one.severity for one in listener.alarms if one.code == "resync-slow"])
             group.cancel_scope.cancel()
-        listener.on_picture(without_resync)
+        listener.on_snapshot(without_resync)
         seen.append(list(listener.alarms))
 
     monkeypatch.setattr(module, "measure_resync_limits", measure)

@@ -9,10 +9,12 @@ import trio
 from trio.testing import MockClock
 
 from orchestrator.supervisor.listeners.alerts import AlertListener, load_alert_state, load_standing_alarms
-from states.model.alarm import Alarm, Severity
+from states.health import problem_kinds
+from states.health.problem_kinds import SPLIT_BRAIN
+from states.model.problem import Problem
 
-FROZEN = Alarm("frozen", "r0", Severity.CRITICAL, "r0 is frozen", "seen", "repair the network")
-APART = Alarm("split-brain", "r0", Severity.CRITICAL, "r0 has a split brain", "seen", "recover")
+FROZEN = Problem(problem_kinds.FROZEN, "r0", "r0 is frozen", "seen", "repair the network")
+APART = Problem(SPLIT_BRAIN, "r0", "r0 has a split brain", "seen", "recover")
 
 
 def test_an_alarm_whose_cause_was_seen_gone_is_not_raised_again_but_its_end_is_still_told(tmp_path):

@@ -7,9 +7,10 @@ from typing import Any
 
 from attrs import evolve
 
+from fixtures.layer_facts import example_layer_fact
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
-from states.model.facts import ClusterFacts, LayerFact, OperationClaimFact
+from states.model.facts import ClusterFacts, OperationClaimFact
 from states.model.goal import Goal
 from states.model.state_enums import Direction, Layer, Node, Role
 
@@ -107,7 +108,7 @@ def with_layer(
 ) -> ClusterFacts:
     """The same facts with one layer in another state."""
     for node in nodes:
-        seen = seen.with_node(seen.node(node).with_layer(LayerFact(name, state, detail)))
+        seen = seen.with_node(seen.node(node).with_layer(example_layer_fact(name, state, detail)))
     return seen
 
 

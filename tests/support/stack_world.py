@@ -29,6 +29,7 @@ MOVED = (
     "/run/orchestrate",
     "/etc/ctdb",
     "/etc/corosync",
+    "/etc/fstab",
     "/etc/lvm",
     "/etc/dlm",
     "/etc/samba",
@@ -41,7 +42,7 @@ MOVED = (
     "/opt/",
 )
 """Paths of a node that are below `root` here."""
-SYSTEM = ("base64", "cat", "cmp", "dd", "grep", "mv", "rm", "sed", "sleep", "tail", "timeout", "tr")
+SYSTEM = ("base64", "cat", "cmp", "dd", "find", "grep", "head", "mv", "rm", "sed", "sleep", "tail", "timeout", "tr")
 """Of this machine's own programs, nothing else is there."""
 
 
@@ -143,6 +144,7 @@ class World:
         calls = stack_probe_shell_text(expected)
         for path in MOVED:
             script, calls = script.replace(path, f"{self.root}{path}"), calls.replace(path, f"{self.root}{path}")
+        script = script.replace('look_mount_point "$4" "$4"', f'look_mount_point "$4" "{self.root}$4"')
         calls = calls.replace(f"{self.root}/dev/drbd", "/dev/drbd")
         done = subprocess.run(
             ["/bin/sh", "-c", f"{script}\n{calls}\nabove"],

@@ -19,7 +19,7 @@ from fixtures.torture.judge import (
     untold_outages,
     untrue_statuses,
 )
-from tests.project.test_rooms import named
+from tests.project.rooms_support import named
 
 ROOT = Path(__file__).parents[2]
 SERVES = KernelState("Primary", "Connected", "UpToDate", True, ("10.99.0.50",))

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from itertools import islice
 
+import pytest
+
 from fixtures.torture import __main__ as torture
 from fixtures.torture.events import DECKS, dealt
+from fixtures.torture.file_server import FileServer
 from fixtures.torture.owner import Step, step_from_advice, steps_from_text
+from fixtures.torture.pair import WITH_SHARES
 from fixtures.torture.rounds import Outcome, Round
+from orchestrator.config import load
 
 
 def sequence(seed, events):
@@ -23,6 +28,7 @@ def test_the_default_run_has_both_kinds():
     plans = torture.rounds_of(300, None, 1)
     assert [sum(plan.events for plan in plans if plan.kind == kind) for kind in ("service", "gfs2")] == [220, 80]
     assert [plan.events for plan in torture.rounds_of(25, "gfs2", 7)] == [20, 5]
+    assert [plan.events for plan in torture.rounds_of(60, "office", 1)] == [30, 30]
 
 
 def test_a_failed_round_is_recorded_told_with_its_seed_and_not_played_again(tmp_path, monkeypatch, capsys):
@@ -39,6 +45,13 @@ def test_a_failed_round_is_recorded_told_with_its_seed_and_not_played_again(tmp_
     assert torture.finished(state, ("another",)) == {}
     assert torture.report(run, [plan], None) == 1
     assert "To repeat it: make torture KIND=gfs2 SEED=17 EVENTS=5 ONLY=hang\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("kind", WITH_SHARES)
+def test_the_file_servers_have_a_valid_cluster_toml(kind, tmp_path):
+    server = FileServer(kind, tmp_path, (), None)
+    server.write_config()
+    assert bool(load(tmp_path / "cluster.toml").share) is not server.by_hand
 
 
 def test_a_round_that_was_not_finished_is_no_pass(tmp_path):

@@ -12,15 +12,16 @@ from attrs import define, evolve
 from fixtures.web.browser import Browser
 from fixtures.web.serving import Show, serving
 from orchestrator.config import Config
-from orchestrator.config.stack_sections import ShareSection
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.config.share import ShareSection
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
+from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
 from states.model.facts import ClusterFacts
 from states.model.state_enums import ConnectionState, Layer
 from states.watch.cluster_snapshot import StateTransition
-from tests.states.test_incidents import STOPPED, WELL, watch
-from tests.states.test_take_over_readiness import FENCED_SERVICE, service_on_one
-from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, picture
+from tests.states.incidents_support import STOPPED, WELL, watch
+from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
+from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import ONE, OTHER, facts_of, loaded, off, with_layer, with_side
 
 EVIL = "<img src=x onerror=alert(1)>"
@@ -33,13 +34,13 @@ class Opened:
     browser: Browser
     config: Config
     put: Show
-    board: PictureBoard
+    board: SnapshotBoard
     url: str
 
     def see(self, facts: ClusterFacts | None = None, **changes: Any) -> None:
         """The supervisor has a new picture."""
-        found = picture(self.config, facts, **changes)
-        MetricsListener(self.board, self.config).on_picture(found)
+        found = snapshot(self.config, facts, **changes)
+        MetricsListener(self.board, self.config).on_snapshot(found)
         self.put(found.cluster, self.board.shown[found.cluster])
 
     def until(self, text: str) -> None:
@@ -56,8 +57,8 @@ def browser() -> Iterator[Browser]:
 @pytest.fixture
 def page(browser: Browser, tmp_path: Path) -> Iterator[Opened]:
     config = cluster(tmp_path)
-    board = PictureBoard()
-    MetricsListener(board, config).on_picture(picture(config))
+    board = SnapshotBoard()
+    MetricsListener(board, config).on_snapshot(snapshot(config))
     with serving({"NASCluster": board.shown["NASCluster"]}, lambda: START) as (url, put):
         browser.open(url)
         found = Opened(browser, config, put, board, url)
@@ -73,7 +74,7 @@ def test_what_is_said_is_text_wherever_it_comes_from(page: Opened) -> None:
     move = StateTransition(START, f"{EVIL} on {ONE}", Layer.UP, Layer.DOWN, EVIL, EVIL)
     page.see(
         facts,
-        alarms=(evolve(SPLIT, what=EVIL, evidence=EVIL, remedy=f"{EVIL}: `orchestrate {EVIL}`"),),
+        alarms=(evolve(SPLIT, what=EVIL, evidence=EVIL, advice=f"{EVIL}: `orchestrate {EVIL}`"),),
         moves=(move,),
         doing=EVIL,
         marks=((ONE, EVIL),),
@@ -143,7 +144,7 @@ def test_the_state_machine_of_a_layer_closes_when_its_node_is_lost(page: Opened)
 
 
 def test_a_split_brain_shows_both_sides(page: Opened) -> None:
-    from tests.web.test_document import UP, shown
+    from tests.web.document_support import UP, shown
 
     found = shown(next(each for each in UP if each.name == "split-brain-both-wrote"))
     page.put("NASCluster", found)
@@ -157,11 +158,11 @@ def test_a_split_brain_shows_both_sides(page: Opened) -> None:
 
 def test_a_command_is_shown_only_when_it_can_be_typed(page: Opened) -> None:
     """While a supervisor repairs or another command runs, it would be refused."""
-    from tests.web.test_document import UP, shown
+    from tests.web.document_support import UP, shown
 
     found = shown(next(each for each in UP if each.name == "split-brain-both-wrote"))
-    down = evolve(SPLIT, name="not-served", what="r0 is not served", remedy="orchestrate up")
-    hung = evolve(SPLIT, name="fencing", what="one waits", remedy=f"orchestrate fence {OTHER}")
+    down = evolve(SPLIT, kind=NOT_SERVED, what="r0 is not served", advice="orchestrate up")
+    hung = evolve(SPLIT, kind=FENCING, what="one waits", advice=f"orchestrate fence {OTHER}")
     commands = (
         "[...document.querySelectorAll('.command code')].map((one) => one.textContent.split(' ').slice(3).join(' '))"
     )
@@ -171,7 +172,7 @@ def test_a_command_is_shown_only_when_it_can_be_typed(page: Opened) -> None:
         (((ONE, "b:3:4"),), "Another command is running"),
         ((), ""),
     ):
-        page.put("NASCluster", evolve(found, picture=evolve(found.picture, alarms=(down, hung), leases=work)))
+        page.put("NASCluster", evolve(found, snapshot=evolve(found.snapshot, alarms=(down, hung), leases=work)))
         page.until("Which one stays?")
         page.browser.until(f"(document.querySelector('.held')?.textContent ?? '').split('.')[0] == {words!r}")
         typed = page.browser.run(commands)
@@ -181,12 +182,12 @@ def test_a_command_is_shown_only_when_it_can_be_typed(page: Opened) -> None:
 
 
 def test_many_clusters_are_a_line_each_and_the_sick_come_first(page: Opened) -> None:
-    well = picture(page.config)
+    well = snapshot(page.config)
     for number in range(500):
         alarms = (SPLIT,) if number == 321 else ()
         name = f"customer-{number}"
         one = evolve(page.config, cluster=evolve(page.config.cluster, name=name))
-        MetricsListener(page.board, one).on_picture(evolve(well, cluster=name, alarms=alarms))
+        MetricsListener(page.board, one).on_snapshot(evolve(well, cluster=name, alarms=alarms))
         page.put(name, page.board.shown[name])
     page.browser.until("document.querySelectorAll('.row').length == 501")
     assert page.browser.run("document.querySelector('.row b').textContent") == "customer-321"
@@ -290,7 +291,7 @@ def test_an_outage_looks_different_from_a_lost_spare(page: Opened) -> None:
     facts = facts_of(page.config)
     for name, seen in (("a-spare", off(facts)), ("z-outage", with_layer(facts, "samba", Layer.DOWN, "", (ONE, OTHER)))):
         one = evolve(page.config, cluster=evolve(page.config.cluster, name=name))
-        MetricsListener(page.board, one).on_picture(picture(one, seen, alarms=(evolve(SPLIT, name="other"),)))
+        MetricsListener(page.board, one).on_snapshot(snapshot(one, seen, alarms=(evolve(SPLIT, kind=DIVERGED),)))
         page.put(name, page.board.shown[name])
     page.browser.until("document.querySelectorAll('.row').length == 3")
     rows = page.browser.run("""[...document.querySelectorAll('.row')].map((row) =>

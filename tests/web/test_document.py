@@ -10,72 +10,19 @@ from pathlib import Path
 
 import pytest
 
-from fixtures.situations import Situation, situations
-from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard, PublishedPicture
-from orchestrator.web.cluster_json import cluster_list_row, cluster_page_sections, command_with_config_path
+from fixtures.situations import Situation
+from orchestrator.config import ClusterSection, Config
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
+from orchestrator.web.cluster_json import cluster_page_sections, command_with_config_path
 from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
 from orchestrator.web.state_diagram_layout import state_diagrams_json
-from states.machines.resource import classify_pair, worst_pair
 from states.machines.state_tracker import TABLES
-from states.model.alarm import Severity
 from states.model.facts import ClusterFacts
-from states.model.goal import RunLedger, RunState
-from states.model.state_enums import Direction, Layer, Role
-from states.watch.alarms import cluster_alarms
-from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
-from tests.supervisor.pictures import picture
+from states.model.problem import Severity
+from states.model.state_enums import Layer, Role
+from tests.supervisor.pictures import snapshot
 from tests.support.stack_cluster import ONE, OTHER, SERVICE, facts_of, loaded, with_layer, with_side
-
-GOLDEN = Path(__file__).with_name("situations.txt")
-UP = [each for each in situations() if each.goal.direction is Direction.UP]
-
-
-def shown(situation: Situation) -> PublishedPicture:
-    """The situation as a supervisor would put it on the board."""
-    goal, facts = situation.goal, situation.facts
-    machines = tuple(
-        StateMachineStatus(one.name, classify_pair(worst_pair(facts, one, RunLedger())), 100.0)
-        for one in goal.resources
-    )
-    alarms = cluster_alarms(RunState(goal, facts), frozenset(), frozenset())
-    picture = ClusterSnapshot("nas", 100.0, goal, facts, machines, alarms=alarms)
-    voters = {*(goal.stack.voters if goal.stack is not None else ()), *(one.tie_breaker for one in goal.resources)}
-    config = Config(
-        ClusterSection("nas"),
-        {node.name: NodeSection("192.0.2.1", storage=node.name not in voters) for node in facts.nodes},
-        {one.name: ResourceSection("/dev/vdb") for one in goal.resources},
-        path=Path("/etc/nas.toml"),
-    )
-    times = FirstSeenTimes()
-    times.update_from_picture(picture)
-    return PublishedPicture(picture, {}, 60.0, config, times)
-
-
-def line(situation: Situation) -> str:
-    """What somebody sees at a glance: the answers, and the signs of the picture."""
-    found = shown(situation)
-    told = json.loads(
-        json.dumps(
-            {
-                **cluster_page_sections("nas", found),
-                "splits": split_brains_to_json(found, WallAndMonotonicTime(100.0, 100.0)),
-            },
-            allow_nan=False,
-        )
-    )
-    assert json.dumps(cluster_list_row("nas", found), allow_nan=False)
-    head = told["head"]
-    drawn = "; ".join(
-        f"{one['name']} {' '.join(disk['holds'] for disk in one['disks'])} "
-        f"{' '.join(link['sign'] for link in one['links'])}"
-        for one in told["resources"]
-    )
-    split = " [split]" if told["splits"] else ""
-    return (
-        f"{situation.name}: {head['need']}, {head['served']}, {head['copies']} ({drawn}){split} {head['copies_words']}"
-    )
+from tests.web.document_support import GOLDEN, UP, line, shown
 
 
 def test_every_situation_is_told_as_it_was_read() -> None:
@@ -99,13 +46,13 @@ def test_a_split_brain_has_both_sides_and_a_command_for_each_choice(situation: S
 def test_a_side_without_the_service_does_not_serve_files(tmp_path: Path) -> None:
     """Else somebody keeps the side that no client has written to."""
     config = loaded(tmp_path, SERVICE)
-    board, stack, facts = PictureBoard(), config.build_layer_stack(), facts_of(config)
+    board, stack, facts = SnapshotBoard(), config.build_layer_stack(), facts_of(config)
     assert stack is not None
     for node in next(each for each in UP if each.name == "split-brain-both-wrote").facts.nodes:
         facts = facts.with_node(facts.node(node.name).with_side("r0", node.side("r0")))
 
     def serving(seen: ClusterFacts) -> list[str]:
-        MetricsListener(board, config).on_picture(picture(config, seen))
+        MetricsListener(board, config).on_snapshot(snapshot(config, seen))
         found = board.shown["NASCluster"]
         assert found is not None
         return [
@@ -143,8 +90,3 @@ def test_every_state_has_a_place_in_its_drawing() -> None:
         assert {*table["places"], *table["aside"]} == {state.value for state in states}
         places = [tuple(place) for place in table["places"].values()]
         assert len(set(places)) == len(places)
-
-
-def write() -> None:
-    """Write what every situation looks like now."""
-    GOLDEN.write_text("".join(f"{line(each)}\n" for each in UP))

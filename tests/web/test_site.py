@@ -27,10 +27,10 @@ from orchestrator.config.supervise import PageSection
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners import http_server
 from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServer, is_loopback
-from orchestrator.supervisor.listeners.metrics import MetricsListener, PictureBoard
+from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from orchestrator.web.site import static_file_names
-from tests.supervisor.pictures import SPLIT, START, cluster, picture
+from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import away, facts_of
 
 pytestmark = pytest.mark.anyio
@@ -47,7 +47,7 @@ class Serving:
     """A server that serves one cluster. `verify`: what its clients trust."""
 
     metrics: MetricsListener
-    board: PictureBoard
+    board: SnapshotBoard
     url: str
     verify: Any = True
 
@@ -57,7 +57,7 @@ class Serving:
 
 @asynccontextmanager
 async def serving(folder: Path, doorman: PageAccessGuard | None = None, verify: Any = True) -> AsyncIterator[Serving]:
-    config, board, doorman = cluster(folder), PictureBoard(), doorman or PageAccessGuard()
+    config, board, doorman = cluster(folder), SnapshotBoard(), doorman or PageAccessGuard()
     with BackgroundLogWriter(StringIO(), LogFormat.JSON) as told:
         site = StatusWebSite(board, lambda: START, doorman)
         async with anyio.create_task_group() as group:
@@ -65,7 +65,7 @@ async def serving(folder: Path, doorman: PageAccessGuard | None = None, verify: 
                 HttpServer("127.0.0.1:0", board, lambda: START, told.log, site, doorman.tls_context_factory).run
             )
             metrics = MetricsListener(board, config)
-            metrics.on_picture(picture(config))
+            metrics.on_snapshot(snapshot(config))
             yield Serving(
                 metrics, board, f"{'https' if doorman.tls_context_factory else 'http'}://127.0.0.1:{port}", verify
             )
@@ -129,7 +129,7 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
         with anyio.fail_after(30):
             assert [(await page.next())[0] for _ in range(3)] == ["clusters", "cluster", "now"]
             began = anyio.current_time()
-            server.metrics.on_picture(picture(config, away(facts_of(config)), alarms=(SPLIT,)))
+            server.metrics.on_snapshot(snapshot(config, away(facts_of(config)), alarms=(SPLIT,)))
             name, rows = await page.next()
             assert anyio.current_time() - began < 3, "it has waited for the heartbeat"
             assert (name, rows["rows"][0]["need"]) == ("clusters", "now")
@@ -138,7 +138,7 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
             assert [one["key"] for one in seen["alarms"]] == [SPLIT.key]
             assert "moves" not in seen, "nothing has moved"
             assert (await page.next())[0] == "now"
-            server.board.remove_picture(config.cluster.name)
+            server.board.remove_snapshot(config.cluster.name)
             assert (await page.next())[1]["gone"] == [config.cluster.name]
 
 
@@ -222,7 +222,7 @@ async def test_check_says_what_keeps_the_page_from_others(tmp_path: Path) -> Non
     def found(listen: str, *page: str) -> list[str]:
         section = evolve(config.supervise, listen=listen, page=PageSection(*page))
         return [
-            f"{one.weight.value} {one.evidence}"
+            f"{one.severity.weight} {one.evidence}"
             for one in status_page_access_findings(evolve(config, supervise=section))
         ]
 

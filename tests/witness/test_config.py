@@ -4,29 +4,20 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.config import load
+from orchestrator.arbiters.witness.files import guard_digest
+from orchestrator.arbiters.witness.parse import witness_facts
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
-from orchestrator.witness.files import guard_digest
-from orchestrator.witness.parse import witness_facts
-from states.model.installation import Installed
-from states.model.witness import NO_WITNESS, Guard, RoundOutcome, WatchdogKind
-from tests.installation.test_settings import GFS2, NODES, SERVICE, on_a_node, written
-
-SECTION = '[witness]\naddress = "router.example.org"\nuser = "nas"\n'
-WITNESSED = NODES + SERVICE + SECTION
-
-
-def loaded(folder, text):
-    (folder / "owner").mkdir()
-    (folder / "owner/cluster.toml").write_text(text)
-    return load(folder / "owner/cluster.toml")
+from states.abilities.installation.facts import Installed
+from states.arbiters.witness.facts import NO_WITNESS, Guard, RoundOutcome, WatchdogKind
+from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
+from tests.witness.config_support import SECTION, WITNESSED, loaded
 
 
 def test_the_nodes_get_the_same_witness(tmp_path):
     config = written(tmp_path, SERVICE + SECTION + "port = 2222\n")
     wanted = config.wanted_resource_state("r0")
-    assert (wanted.witnessed, wanted.fencing) == (True, "resource-and-stonith")
+    assert (wanted.arbiter.name, wanted.fencing) == ("witness", "resource-and-stonith")
     assert config_digest(on_a_node(tmp_path / "node", config)) == config_digest(config)
 
 

@@ -5,27 +5,37 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from states.advice.witness_findings import witness_findings
-from states.machines import failover, witness
+from fixtures.rules import row_named
+from states.abilities.installation.facts import Installed
+from states.abilities.repair.plan import RepairPolicies
+from states.arbiters.witness.arbiter import WITNESS
+from states.arbiters.witness.facts import (
+    NO_WITNESS,
+    Guard,
+    RoundOutcome,
+    WatchdogKind,
+    WatchdogLimit,
+    WitnessFault,
+    WitnessOnNode,
+    winners_wait_seconds,
+)
+from states.arbiters.witness.steps import Round
+from states.health.take_over_alarms import lost_node_and_successor
+from states.health.what_if import Forecaster
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger, Step
-from states.model.installation import Installed
 from states.model.running_config import KernelSettings
 from states.model.state_enums import ConnectionState, DiskState, Layer, Role
-from states.model.witness import NO_WITNESS, Guard, RoundOutcome, WatchdogKind, WitnessOnNode, winners_wait_seconds
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
-from states.watch.supervisor_decision import RepairPolicies
-from states.watch.take_over_alarms import lost_node_and_successor
-from states.watch.what_if import Forecaster
-from tests.states import test_on_nodes
-from tests.states.test_on_nodes import ONE, OTHER, SERVING, bare, changed, installed, lost, with_tickets
+from tests.states import on_nodes_support
+from tests.states.on_nodes_support import ONE, OTHER, SERVING, bare, changed, installed, lost, with_tickets
 
 GOAL = evolve(
-    test_on_nodes.GOAL,
-    resources=(evolve(test_on_nodes.GOAL.resources[0], witnessed=True),),
-    stack=evolve(test_on_nodes.GOAL.stack, fencing="witness"),
+    on_nodes_support.GOAL,
+    resources=(evolve(on_nodes_support.GOAL.resources[0], arbiter=WITNESS),),
+    stack=evolve(on_nodes_support.GOAL.stack, arbiter=WITNESS),
 )
 GUARD = Guard(WatchdogKind.HARDWARE, 5.0)
 OPEN = WitnessOnNode(
@@ -44,7 +54,7 @@ def pair(first=OPEN, second=OPEN):
 
 
 def repaired(facts):
-    keys, alarms = test_on_nodes.repaired(facts, GOAL)
+    keys, alarms = on_nodes_support.repaired(facts, GOAL)
     return [key.replace(":r0", "") for key in keys], alarms
 
 
@@ -52,8 +62,15 @@ def with_old_handler(facts):
     return facts.with_node(facts.node(OTHER).with_layer(LayerFact("files", Layer.DOWN)))
 
 
-def broken_rule(facts, row, node, says=""):
-    found = find_step_violation(facts, Step.from_row(row, node, "r0", says=says), GOAL.resources[0], GOAL)
+def broken_rule(facts, row, node, round_name=""):
+    found = find_step_violation(
+        facts,
+        Step.from_row(
+            row_named(row), node, "r0", args=Round(round_name, 18) if row_named(row).step.takes is Round else None
+        ),
+        GOAL.resources[0],
+        GOAL,
+    )
     return found and found.rule
 
 
@@ -75,6 +92,7 @@ RENEWAL = [f"leave-round:{OTHER}", f"open-round:{ONE}", f"join-round:{OTHER}"]
         (evolve(SILENT, round=""), GIVEN, [f"leave-round:{OTHER}", f"give-round:{ONE}"]),
         (GIVEN, evolve(SILENT, round=""), []),
         (evolve(OPEN, guard=evolve(GUARD, watchdog_seconds=30)), OPEN, [f"join-round:{OTHER}"]),
+        (OPEN, evolve(OPEN, guard=evolve(GUARD, watchdog_seconds=30)), [f"join-round:{ONE}"]),
     ],
     ids=lambda value: "" if isinstance(value, list) else f"{value.round}-{value.outcome.value}-{value.answers}",
 )
@@ -90,17 +108,17 @@ def test_the_wait_follows_from_the_losers_values(guard, seconds):
 @pytest.mark.parametrize(
     ("facts", "row", "node", "rule"),
     [
-        (pair(), witness.OPEN, ONE, "one-round"),
-        (pair(), witness.GIVE, ONE, "one-round"),
-        (pair(NONE, NONE), witness.GIVE, OTHER, "one-round"),
-        (pair(evolve(OPEN, round="other"), NONE), witness.JOIN, OTHER, "one-round"),
-        (changed(pair(WON, NONE), ONE, {"connection": ConnectionState.CONNECTING}), witness.LEAVE, ONE, "round-needs-connection"),
-        (changed(pair(OPEN, NONE), ONE, {"peer_disk": DiskState.DISKLESS}), witness.JOIN, OTHER, "round-needs-connection"),
-        (with_old_handler(pair(NONE, NONE)), witness.GIVE, ONE, "round-needs-connection"),
-        (lost(pair(), ONE), failover.FENCE_LOST, OTHER, "witness-decides"),
-        (lost(pair(), OTHER), witness.START_ALONE, ONE, "shut-out-after-boot"),
-        (lost(pair(OPEN, LOST), ONE), witness.ASK_LOST, OTHER, "take-over-needs-round"),
-        (pair(), witness.ASK_LOST, OTHER, "fence-the-lost-only"),
+        (pair(), "open_round", ONE, "one-round"),
+        (pair(), "give_round", ONE, "one-round"),
+        (pair(NONE, NONE), "give_round", OTHER, "one-round"),
+        (pair(evolve(OPEN, round="other"), NONE), "join_round", OTHER, "one-round"),
+        (changed(pair(WON, NONE), ONE, {"connection": ConnectionState.CONNECTING}), "leave_round", ONE, "round-needs-connection"),
+        (changed(pair(OPEN, NONE), ONE, {"peer_disk": DiskState.DISKLESS}), "join_round", OTHER, "round-needs-connection"),
+        (with_old_handler(pair(NONE, NONE)), "give_round", ONE, "round-needs-connection"),
+        (lost(pair(), ONE), "fence_peer", OTHER, "witness-decides"),
+        (lost(pair(), OTHER), "start_alone", ONE, "shut-out-after-boot"),
+        (lost(pair(OPEN, LOST), ONE), "ask_witness", OTHER, "take-over-needs-round"),
+        (pair(), "ask_witness", OTHER, "fence-the-lost-only"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )  # fmt: skip
@@ -133,6 +151,11 @@ def test_a_witness_that_does_not_answer_is_not_advised(off):
     assert advice.first.kind.value == "decide"
 
 
+def test_a_node_that_has_won_needs_no_further_answer():
+    facts = lost(pair(OPEN, evolve(WON, answers=False)), ONE)
+    assert advice_for_lost_node(GOAL, facts, RunLedger()).command == ("orchestrate", "up", "--degraded")
+
+
 def test_the_node_that_served_last_starts_alone_without_the_witness():
     identifiers = evolve(SERVING.node(ONE).side("r0").identifiers, bitmap=0x1234)
     side = {"role": Role.SECONDARY, "identifiers": identifiers, "alone_since": 0x1234}
@@ -142,11 +165,11 @@ def test_the_node_that_served_last_starts_alone_without_the_witness():
 
 
 def test_up_installs_the_witness_last_and_removes_it_again():
-    kinds = [item.step.do.value for item in build_plan(GOAL, bare(SERVING)).items]
+    kinds = [item.step.kind.value for item in build_plan(GOAL, bare(SERVING)).items]
     assert kinds[-4:] == ["start-guard"] * 2 + ["enrol-at-witness"] * 2
     assert build_plan(GOAL, pair()).items == ()
-    removal = build_plan(test_on_nodes.GOAL, pair())
-    assert [item.step.do.value for item in removal.items] == ["remove-witness"] * 2
+    removal = build_plan(on_nodes_support.GOAL, pair())
+    assert [item.step.kind.value for item in removal.items] == ["remove-witness"] * 2
     assert {node.witness for node in removal.after.nodes} == {NO_WITNESS}
 
 
@@ -170,10 +193,14 @@ def test_forecasts_and_alarms_know_the_witness():
         ({"boot_id": "0123abcd"}, f"the witness runs on {ONE}"),
         ({"routed_through_peer": True}, f"{ONE} reaches the witness through {OTHER}"),
         ({"guard": Guard(WatchdogKind.SOFTWARE, 5.0)}, "its watchdog is softdog"),
-        ({"guard": None}, "its guard does not run"),
+        ({"guard": evolve(GUARD, limit=WatchdogLimit.NOWAYOUT)}, "its watchdog cannot be stopped"),
+        ({"answers": False, "fault": WitnessFault.REFUSES}, f"the witness refuses the login of {ONE}"),
+        ({"answers": False, "fault": WitnessFault.UNFIT}, "the witness cannot record a decision"),
+        ({"rewrites_keys": True}, "the witness forgets the nodes' keys"),
+        ({"guard": None}, "no guard runs"),
     ],
 )
 def test_check_names_a_weak_set_up(change, said):
-    assert list(witness_findings(GOAL, pair())) == []
-    (finding,) = witness_findings(GOAL, changed(pair(evolve(OPEN, **change)), ONE, boot_id="0123-abcd"))
+    assert list(WITNESS.findings(pair())) == []
+    (finding,) = WITNESS.findings(changed(pair(evolve(OPEN, **change)), ONE, boot_id="0123-abcd"))
     assert said in finding.what

@@ -2,43 +2,15 @@
 
 from __future__ import annotations
 
-import re
 import shutil
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from orchestrator.witness.device import admit_script, authorized_lines
-from states.model.installation import NodeLogin
+from orchestrator.arbiters.witness.device import authorized_lines
+from tests.witness.device_support import LOGINS, Device
 
-LOGINS = [NodeLogin(name, "root", (), 22, "", f"ssh-ed25519 AAAA{name}") for name in ("one", "two")]
 SHELLS = [name for name in ("dash", "bash") if shutil.which(name)]
-
-
-class Device:
-    """Its /tmp, its home and its boot id are below `root`."""
-
-    def __init__(self, root, shell="sh"):
-        self.root, self.shell, self.keys = root, shell, root / ".ssh/authorized_keys"
-        (root / "tmp").mkdir(parents=True)
-        self.boot("1")
-
-    def boot(self, digit):
-        (self.root / "boot_id").write_text(f"{digit * 8}-{digit * 4}\n")
-
-    def command(self, node):
-        text = re.search(r'command="([^"]*)" ', authorized_lines(LOGINS)[node])[1]
-        text = text.replace("/tmp/", f"{self.root}/tmp/").replace("/proc/sys/kernel/random", str(self.root))
-        return text.replace("sh -c", f"{self.shell} -c", 1)
-
-    def ask(self, node, words):
-        environment = {"SSH_ORIGINAL_COMMAND": words, "HOME": str(self.root), "PATH": "/usr/bin:/bin"}
-        done = subprocess.run(["sh", "-c", self.command(node)], env=environment, capture_output=True, text=True)
-        return " ".join(done.stdout.split()[:2]).removeprefix("round ")
-
-    def admit(self):
-        subprocess.run([self.shell], input=admit_script(LOGINS), text=True, env={"HOME": str(self.root)}, check=True)
 
 
 @pytest.fixture(params=SHELLS)
@@ -78,21 +50,52 @@ def test_a_node_can_touch_only_its_rounds(device, words):
     assert len(list(device.root.glob("tmp/*"))) == 1
 
 
-def test_a_link_in_place_of_its_folder_is_not_followed(device):
+def test_a_link_in_place_of_its_folder_is_passed_over(device):
     device.ask(0, "show a")
     (folder,) = device.root.glob("tmp/*")
     folder.rmdir()
     folder.symlink_to(device.root)
-    assert device.ask(0, "open a") == ""
+    assert [device.ask(0, "open a"), device.ask(1, "take a"), device.ask(0, "take a")] == ["open", "won", "lost"]
+    folder.unlink()
+    assert device.ask(0, "take a") == "gone"
     assert (device.root / "boot_id").exists()
 
 
-def test_admitting_twice_and_forgetting_keep_the_owners_keys(device):
+@pytest.mark.parametrize("tool", ["touch", "mv"])
+def test_a_try_finds_a_witness_that_cannot_write(device, tool):
+    device.ask(0, "open a")
+    device.break_tool(tool)
+    assert device.ask(0, "show a").startswith("unfit")
+
+
+def test_a_round_stays_where_earlier_releases_look_for_it(device):
+    device.ask(0, "open a")
+    device.ask(0, "show a")
+    device.ask(1, "take a")
+    assert [str(path.relative_to(device.root)) for path in device.root.glob("tmp/*/*")] == [
+        "tmp/orchestrate-witness-757c36b1f026a248/111111111111.a.by-757c36b13486"
+    ]
+
+
+@pytest.mark.parametrize("kind", ["plain", "a link", "OpenWrt"])
+def test_admitting_twice_and_forgetting_keep_the_owners_keys(device, kind):
+    if kind == "a link":
+        device.keys.parent.mkdir()
+        device.keys.symlink_to("../shared keys/file")
+        device.keys = device.root / "shared keys/file"
+    elif kind == "OpenWrt":
+        device.keys = device.root / "etc/dropbear/authorized_keys"
+        for name in ("etc/openwrt_release", "usr/sbin/dropbear"):
+            (device.root / name).parent.mkdir(parents=True)
+            (device.root / name).touch(0o755)
     device.keys.parent.mkdir()
     device.keys.write_text("ssh-rsa OWNER without a line end")
     device.admit()
     device.admit()
-    assert device.keys.read_text().splitlines() == ["ssh-rsa OWNER without a line end", *authorized_lines(LOGINS)]
+    assert device.keys.read_text().splitlines() == [
+        "ssh-rsa OWNER without a line end",
+        *map(device.with_own_files, authorized_lines(LOGINS)),
+    ]
     device.keys.write_text(device.keys.read_text().replace("/tmp/", f"{device.root}/tmp/"))
     device.ask(1, "forget")
     assert device.keys.read_text() == "ssh-rsa OWNER without a line end\n"

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.witness import guard
-from orchestrator.witness.guard import Guard, Service, open_watchdog
+from orchestrator.arbiters.witness import guard
+from orchestrator.arbiters.witness.guard import Guard, Service
 
 SERVING = "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----"
 FROZEN = "cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-"
 ALONE = "cs:WFConnection ro:Primary/Unknown ds:UpToDate/Outdated C r-----"
 DEMOTED = "cs:StandAlone ro:Secondary/Unknown ds:UpToDate/DUnknown r-----"
 ADDRESS = "192.0.2.50/24"
+ROOT_MOUNT = "1 0 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n"
+NODE_MOUNTS = ROOT_MOUNT + "2 1 147:1 / /srv/my\\040vms rw - ext4 /dev/drbd1 rw\n"
+CONTAINER_ROOT = "1 0 0:50 / / rw - overlay overlay rw,upperdir=/var/lib/docker/a\n"
 
 
 class Node:
@@ -42,9 +45,10 @@ class Node:
     def state(self):
         return self.addresses, self.freeze.read_text()
 
-    def watchdog(self, name, *, hardware):
-        (self.root / "sys/class/watchdog" / name / ("device" if hardware else "power")).mkdir(parents=True)
-        (self.root / "dev" / name).touch()
+    def write(self, path, text):
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text)
+        return self.root / path
 
 
 @pytest.fixture
@@ -94,18 +98,57 @@ def test_drbd_9_is_asked(node, suspended, addresses):
     assert node.addresses == addresses
 
 
-def test_hardware_goes_before_softdog_and_its_own_time_counts(node, monkeypatch):
-    monkeypatch.setattr(guard.Watchdog, "_ask", lambda _, request, value: 6)
-    node.watchdog("watchdog0", hardware=False)
-    assert open_watchdog("auto", 5, node.root)[0] == "software"
-    node.watchdog("watchdog1", hardware=True)
-    kind, found, _ = open_watchdog("auto", 5, node.root)
-    assert (kind, found.device.name, found.seconds) == ("hardware", "watchdog1", 6)
+def test_a_withdrawn_service_costs_no_process_until_its_address_is_back(node):
+    assert withdrawn(node)
+    node.calls.clear()
+    node.write("proc/net/fib_trie", "     |-- 192.0.2.5\n        /32 host LOCAL\n")
+    assert (withdrawn(node), node.calls) == (True, [])
+    node.addresses.append(ADDRESS)
+    node.write("proc/net/fib_trie", "     |-- 192.0.2.50\n        /32 host LOCAL\n")
+    assert (withdrawn(node), node.addresses) == (True, [])
 
 
-def test_a_device_that_cannot_tell_its_time_counts_only_if_it_is_named(node):
-    node.watchdog("watchdog0", hardware=True)
-    kind, found, words = open_watchdog("auto", 5, node.root)
-    assert (kind, found, words.endswith("it cannot tell its time")) == ("none", None, True)
-    assert (node.root / "dev/watchdog0").read_text() == "V"
-    assert open_watchdog("/dev/watchdog0", 5, node.root)[1].seconds == 5
+@pytest.mark.parametrize("version", [8, 9])
+@pytest.mark.parametrize(
+    ("disk", "peer_disk", "addresses"),
+    [("Diskless", "UpToDate", [ADDRESS]), ("UpToDate", "Inconsistent", [ADDRESS]), ("Diskless", "DUnknown", [])],
+)
+def test_a_primary_that_reaches_no_data_gives_up_its_address(node, version, disk, peer_disk, addresses):
+    node.drbd(f"cs:WFConnection ro:Primary/Unknown ds:{disk}/{peer_disk} C r-----")
+    if version == 9:
+        node.write("proc/drbd", "version: 9.2.18\n")
+        node.events = (
+            "exists resource name:r0 role:Primary suspended:no\n"
+            f"exists device name:r0 volume:0 minor:1 disk:{disk}\n"
+            f"exists peer-device name:r0 peer-node-id:1 conn-name:b volume:0 peer-disk:{peer_disk}\n"
+        )
+    one = node.new_guard()
+    assert [one.keep_safe(0.0), one.keep_safe(1.0), one.is_primary] == [True] * 3
+    assert node.state() == (addresses, "0")
+
+
+@pytest.mark.parametrize(
+    ("group", "mounts", "file", "states"),
+    [
+        ("machine.slice/a.scope", NODE_MOUNTS, "/srv/my vms/web.qcow2", "010"),
+        ("machine.slice/a.scope", NODE_MOUNTS, "/srv/my vms2/web.qcow2", "000"),
+        ("machine.slice/a.scope", NODE_MOUNTS, "/srv/my vms/paused.qcow2", "111"),
+        ("qemu.slice/100.scope", NODE_MOUNTS, "/dev/dm-3", "010"),
+        ("system.slice/docker-a.scope", CONTAINER_ROOT + "2 1 147:1 /a /data rw - ext4 /dev/drbd1 rw\n", "/a", "010"),
+        ("system.slice/docker-a.scope", CONTAINER_ROOT.replace("/var/lib", "/srv/my\\040vms"), "/a", "010"),
+        ("system.slice/docker-a.scope", CONTAINER_ROOT, "/a", "000"),
+    ],
+    ids=["image", "another's image", "paused", "logical volume", "bind mount", "layers", "another's container"],
+)
+def test_guests_on_the_device_are_frozen_with_the_service(node, group, mounts, file, states):
+    before, during, after = states
+    switch = node.write(f"sys/fs/cgroup/{group}/cgroup.freeze", before)
+    node.write(f"sys/fs/cgroup/{group}/inner/cgroup.procs", "77\n")
+    node.write("sys/class/block/drbd1/holders/dm-3", "")
+    node.write("proc/self/mountinfo", NODE_MOUNTS)
+    node.write("proc/77/mountinfo", mounts)
+    (node.root / "proc/77/fd").mkdir()
+    (node.root / "proc/77/fd/9").symlink_to(file)
+    assert (withdrawn(node), withdrawn(node), switch.read_text()) == (True, True, during)
+    node.drbd(ALONE)
+    assert (node.new_guard().keep_safe(0.0), switch.read_text()) == (True, after)

@@ -7,11 +7,13 @@ import shlex
 
 import pytest
 
+from orchestrator.arbiters.witness.parse import witness_facts
 from orchestrator.layers.fencing.files import fence_script
-from tests.layers.fencing.test_fence_script import VICTIM, until
-from tests.layers.fencing.test_fence_script_for_service import Service
-from tests.witness.test_config import WITNESSED, loaded
-from tests.witness.test_device import Device
+from states.arbiters.witness.facts import WitnessFault
+from tests.layers.fencing.fence_script_for_service_support import Service
+from tests.layers.fencing.fence_script_support import VICTIM, until, uptime
+from tests.witness.config_support import WITNESSED, loaded
+from tests.witness.device_support import Device
 
 SHARED, NEWER = "A" * 16, "B" * 16
 
@@ -20,11 +22,13 @@ class Node(Service):
     def __init__(self, root):
         super().__init__(root)
         self.run.mkdir()
-        text = fence_script(loaded(root, WITNESSED))
+        self.config = loaded(root, WITNESSED)
+        text = fence_script(self.config)
         for old, new in (
             ("/etc/orchestrate/fence", str(self.home)),
             ("/run/orchestrate", str(self.run)),
             ("/etc/orchestrate/node", str(root)),
+            ("PATH=/usr/local/sbin:", f"PATH={self._bin}:"),
             (">/dev/kmsg", f">>{root}/kmsg"),
             ("echo b >/proc/sysrq-trigger\n\treboot -f -n", f": >{root}/reset; sleep 60"),
             ("timeout 3 journalctl --sync", ":"),
@@ -36,6 +40,7 @@ class Node(Service):
         assert "reboot -" not in text
         self.script.write_text(text)
         self.nodes(f"1 {os.uname().nodename} manual - off 20 0", f"2 {VICTIM} manual - off 20 0")
+        self.program("renice", "#!/bin/sh\n")
         self.device = Device(root / "device")
         (root / "witness.ssh").write_text("HostName 127.0.0.1\n")
         self.program(
@@ -45,7 +50,8 @@ case $* in *--give-way*) echo "$*" >{root}/ssh.call; cat {root}/ssh.says; exit ;
 echo x >>{root}/witness.calls
 [ ! -e {root}/away ] || {{ echo 'No route to host' >&2; exit 255; }}
 [ ! -e {root}/meanwhile ] || . {root}/meanwhile
-SSH_ORIGINAL_COMMAND="$5 $6" sh -c {shlex.quote(self.device.command(0))}
+shift $(($# - 2))
+PATH={self.device.root}/bin:$PATH SSH_ORIGINAL_COMMAND="$*" sh -c {shlex.quote(self.device.command(0))}
 """,
         )
         self.drbd_says(**{"get-gi": f"{SHARED}:{'0' * 16}:1:1", "outdate": ""})
@@ -193,3 +199,33 @@ def test_a_try_keeps_its_result_and_finds_a_forgotten_round(node):
     node.lose_witness()
     assert node.start("--try-witness").wait(30) == 1
     assert (node.run / "witness").read_text() == "silent No route to host\n"
+
+
+def test_a_login_that_is_too_slow_for_the_first_limit_gets_more_time(node):
+    (node.root / "meanwhile").write_text("case $* in *ConnectTimeout=5*) exit 255 ;; esac\n")
+    assert node.handler().wait(30) in (4, 7)
+
+
+def test_a_refused_login_is_not_repeated_at_once(node):
+    words = "nas@witness: Permission denied (publickey)."
+    (node.root / "meanwhile").write_text(f"echo '{words}' >&2; exit 255\n")
+    assert [node.start(word, VICTIM).wait(30) for word in ("--try-witness", "--ask-witness")] == [1, 1]
+    assert (node.run / "witness").read_text() == f"refuses {words}\n"
+    assert (node.root / "witness.calls").read_text() == "x\n"
+    (node.root / "meanwhile").unlink()
+    (node.run / "refused").write_text(f"{uptime() // 100 - 60} {words}\n")
+    assert node.start("--try-witness").wait(30) == 0
+
+
+def test_a_try_tells_of_a_router_that_rewrites_its_keys_and_of_one_that_cannot_write(node):
+    def tried():
+        node.start("--try-witness").wait(30)
+        said = {"witness": (node.run / "witness").read_text().strip(), "witness-runs": ""}
+        found = witness_facts(said, node.config, node.config.storage_nodes[0])
+        return found.answers or found.fault, found.rewrites_keys
+
+    assert tried() == (True, False)
+    (node.device.root / "conf/config.xml").mkdir(parents=True)
+    assert tried() == (True, True)
+    node.device.break_tool("mv")
+    assert tried() == (WitnessFault.UNFIT, False)

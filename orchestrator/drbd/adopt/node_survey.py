@@ -6,16 +6,16 @@ The far-side script is `survey.sh` beside this file.
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 from attrs import frozen
 
 from orchestrator.drbd.definitions.parse_dump import DefinedResource, parse_definitions
 from orchestrator.node import look
 from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.distributions import DEBIAN, Distribution, parse_os_release
 
-SCRIPT = "\n".join((look.SCRIPT, Path(__file__).with_name("survey.sh").read_text("utf-8"), "survey"))
+SCRIPT = "\n".join((look.SCRIPT, read_scripts("drbd/adopt/survey.sh"), "survey"))
 
 MANAGERS = {
     "pacemaker": "Pacemaker",

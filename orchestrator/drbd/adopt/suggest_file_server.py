@@ -13,7 +13,8 @@ from attrs import Factory, define, evolve, frozen
 from orchestrator.config import Config, NodeSection
 from orchestrator.config.own_files import OWNABLE_FILES
 from orchestrator.config.sections import DLM_CONF
-from orchestrator.config.stack_sections import NAME, SHARE, SMB_SPECIAL, SambaSection
+from orchestrator.config.stack_sections import NAME, SambaSection
+from orchestrator.config.validate_shares import SMB_SPECIAL, why_no_share_name
 from orchestrator.drbd.adopt.generate_config import quote_toml_key, quote_toml_string
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.adopt.suggest_services import split_device_mapper_name
@@ -192,7 +193,7 @@ def _share_lines(said: OutputSections, systems: list[_FileSystem], left_out: lis
         system = next((one for one in systems if f"{path}/".startswith(f"{one.mount}/")), None)
         if system is None or name.lower() in SMB_SPECIAL:
             continue
-        if not SHARE.fullmatch(name):
+        if why_no_share_name(name):
             left_out.append(f"the share {name} is served, but left out: cluster.toml cannot have its name")
             continue
         inside = path.removeprefix(system.mount).strip("/")

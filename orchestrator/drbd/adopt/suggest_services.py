@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator
 from orchestrator.config import Config
 from orchestrator.config.service import FILE_SYSTEMS, ServiceSection
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
+from states.rules.other_cluster_managers import MANAGER_COMMANDS
 
 KINDS = (*FILE_SYSTEMS, "ext3")
 SHARED = {"smbd": "Samba share ", "nfs-server": "NFS export "}
@@ -16,8 +17,8 @@ SHARED = {"smbd": "Samba share ", "nfs-server": "NFS export "}
 INTRODUCTION = """\
 # This runs on {node} today{by}. To have `orchestrate` start it, move it and take it over, remove the # below, then type: orchestrate plan.
 # The units are then no longer started at boot: orchestrate explain services"""
-FROM_PACEMAKER = """\
-# This runs on {node} today, under Pacemaker. To have `orchestrate` run it instead: orchestrate explain pacemaker"""
+FROM_MANAGER = """\
+# This runs on {node} today{by}. To have `orchestrate` run it instead: orchestrate explain {page}"""
 
 
 def detect_services(config: Config, surveys: Collection[NodeSurvey]) -> Iterator[tuple[str, str, ServiceSection]]:
@@ -66,8 +67,9 @@ def suggested_service_toml(config: Config, surveys: Collection[NodeSurvey], mana
     """The lines, as comments: what starts at boot changes with them. `manager`: the program that runs it today, "" if
     none does."""
     for node, name, section in detect_services(config, surveys):
-        introduction = FROM_PACEMAKER if manager == "Pacemaker" else INTRODUCTION
-        yield introduction.format(node=node, by=f", under {manager}" if manager else "")
+        page = MANAGER_COMMANDS[manager].page if manager else ""
+        introduction = FROM_MANAGER if page else INTRODUCTION
+        yield introduction.format(node=node, page=page, by=f", under {manager}" if manager else "")
         yield f"#[service.{name}]"
         yield f'#resource = "{section.resource}"'
         if section.vg:

@@ -29,6 +29,7 @@ from orchestrator.drbd.definitions.parse_dump import (
     parse_definitions,
     with_host_names_of,
 )
+from orchestrator.drbd.definitions.tuning import FLUSHES, TUNING_KEYS, with_tuning_of_own_file
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.fast_evolve import evolve
@@ -51,9 +52,10 @@ KEYS: dict[Option, str] = {
     ("disk", "c-fill-target"): "resync.c_fill_target",
     ("options", "quorum"): "quorum",
     ("options", "on-no-quorum"): "on_no_quorum",
+    **TUNING_KEYS,
 }
 """The key of cluster.toml, below [resource.NAME], that sets an option."""
-NUMBERS = frozenset({"ping_timeout", "resync.max_buffers", "resync.c_plan_ahead"})
+NUMBERS = frozenset({"ping_timeout", "resync.max_buffers", "resync.c_plan_ahead", "al_extents", "max_epoch_size"})
 TWO_PRIMARIES, SECRET, HASH = ("net", "allow-two-primaries"), ("net", "shared-secret"), ("net", "cram-hmac-alg")
 FENCING_84, FENCING_9 = ("disk", "fencing"), ("net", "fencing")
 ONLY_IF_CONFIGURED = frozenset(
@@ -120,7 +122,7 @@ def compare_definition(
             option
             for option in mine.options
             if KEYS.get(option, "") in given
-            or (option in DEFAULTS and any(option in one.options for one in filed_by_us))
+            or (option in DEFAULTS and option not in TUNING_KEYS and any(option in one.options for one in filed_by_us))
         )
         return DefinitionComparison(
             _check_layout_is_supported(node, mine, numbers, told),
@@ -146,9 +148,19 @@ def compare_definition(
         return DefinitionComparison(
             missing if hindrance is None else _definition_with_obstacle(Layer.DOWN, missing, hindrance)
         )
-    mine = with_host_names_of(mine, ours)
+    return _compare_with_wanted(node, with_host_names_of(mine, ours), told, wanted, given, as_found)
+
+
+def _compare_with_wanted(
+    node: str, mine: DefinedResource, told: DefinitionTexts, wanted: str, given: frozenset[str], as_found: bool
+) -> DefinitionComparison:
+    ours, filed = parse_definitions(wanted)[0], defined_net_settings(mine)
     # `init` has replaced the cluster.toml that it was written from
     written = _is_written_by_orchestrate(mine, told) and not as_found
+    # the file alone, because the dump also has the options of `common`
+    if written and (own := next((one for one in parse_definitions(told.file) if one.name == mine.name), None)):
+        keyed = frozenset(option for option, key in KEYS.items() if key in given)
+        ours = with_tuning_of_own_file(ours, own, keyed, edited=not is_unchanged(told.file))
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
     if ours.options.get(TWO_PRIMARIES) == "yes":
         named.add(("net", "protocol"))  # two Primaries need C
@@ -265,6 +277,7 @@ def _could_cost_data(change: OptionChange) -> bool:
         return change.wants != "disconnect"
     return (
         not change.wants
+        or (change.option in FLUSHES and change.wants == "no")
         or (name == "protocol" and change.wants != "C")
         or (change.option, change.wants) in ((TWO_PRIMARIES, "yes"), (("options", "on-no-quorum"), "suspend-io"))
     )
@@ -352,4 +365,8 @@ def _toml_line_to_keep_option(change: OptionChange) -> str:
     key = KEYS.get(change.option, "")
     if not key or change.where or change.option == SECRET:
         return ""
+    if change.option in FLUSHES:
+        return f"{key} = {'false' if has == 'no' else 'true'}"
+    if change.option in TUNING_KEYS:
+        has = has.upper()  # DRBD also takes 512k
     return f"{key} = {has}" if key in NUMBERS else f'{key} = "{has}"'

@@ -14,6 +14,7 @@ from orchestrator.drbd.definitions.parse_dump import (
     normalize_option_value,
 )
 from orchestrator.drbd.definitions.parse_syntax import DrbdConfigSection, parse_drbd_config
+from orchestrator.drbd.definitions.tuning import FITTED_TO_THE_DISK
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.resource_on_node import Settings
 from states.model.running_config import (
@@ -40,7 +41,7 @@ def wanted_kernel_options(mine: DefinedResource, ours: DefinedResource, named: f
         sorted(
             (name, value)
             for (kind, name), value in found.items()
-            if kind != "handlers" and name not in MUST_MATCH_DEFAULTS
+            if kind != "handlers" and name not in MUST_MATCH_DEFAULTS and name not in FITTED_TO_THE_DISK
         )
     )
 

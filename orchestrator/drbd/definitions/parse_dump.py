@@ -25,6 +25,7 @@ RELOCATED_OPTIONS: dict[Option, Option] = {
     ("syncer", "c-fill-target"): ("disk", "c-fill-target"),
     ("syncer", "c-max-rate"): ("disk", "c-max-rate"),
     ("syncer", "c-min-rate"): ("disk", "c-min-rate"),
+    ("syncer", "al-extents"): ("disk", "al-extents"),
     ("net", "fencing"): ("disk", "fencing"),
 }
 """Options that 8.3 had in another place, and one that 9 has moved. Each drbdadm reads `fencing` only in its own
@@ -41,6 +42,13 @@ DEFAULTS: dict[Option, str] = {
     ("disk", "c-fill-target"): "100s",
     ("disk", "c-max-rate"): "102400k",
     ("disk", "c-min-rate"): "250k",
+    ("net", "max-epoch-size"): "2048",
+    ("net", "sndbuf-size"): "0",
+    ("net", "rcvbuf-size"): "0",
+    ("disk", "al-extents"): "1237",
+    ("disk", "disk-flushes"): "yes",
+    ("disk", "md-flushes"): "yes",
+    ("disk", "rs-discard-granularity"): "0",
     ("options", "quorum"): "off",
     ("options", "on-no-quorum"): "suspend-io",
 }

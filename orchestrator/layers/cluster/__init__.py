@@ -9,7 +9,9 @@ from orchestrator.text.read_shell_scripts import read_scripts
 
 CLUSTER = Subject(
     layers={
-        "authkey": LayerDriver(fact_reader(parse.corosync_authkey_state), steps.write_authkey_argv),
+        "authkey": LayerDriver(
+            fact_reader(parse.corosync_authkey_state, version=parse.authkey_digest), steps.write_authkey_argv
+        ),
         "corosync": make_systemd_layer_driver(
             debian_unit_of("corosync"), steps.start_corosync_argv, call("stop_corosync"), parse.corosync_state
         ),
@@ -19,6 +21,7 @@ CLUSTER = Subject(
             call("stop_dlm"),
             parse.dlm_state,
             parse.orphaned_lockspaces_state,
+            awaits_fencing=parse.locks_await_fencing,
         ),
     },
     look_script=read_scripts("layers/cluster/look.sh"),

@@ -35,7 +35,7 @@ def render_corosync_conf(config: Config) -> str:
 
 def render_dlm_conf(config: Config) -> str:
     """The lock manager's configuration: whether it has lost nodes fenced, and by which program."""
-    fencing = config.fencing_mode != "none"
+    fencing = config.arbiter.has_handler
     return join_nonempty_lines(
         f"# {GENERATED_FILE_NOTICE}", f"enable_fencing={int(fencing)}", f"fence_all {FENCE_PATH}" if fencing else ""
     )

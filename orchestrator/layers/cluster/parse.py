@@ -62,7 +62,13 @@ def corosync_authkey_state(sections: OutputSections, expected: ExpectedStack) ->
         return UNKNOWN, "not seen"
     if not key.strip():
         return DOWN, "there is none"
-    return UP, f"sha256 {hashlib.sha256(key.strip().encode()).hexdigest()[:16]}"
+    return UP, f"sha256 {authkey_digest(sections)}"
+
+
+def authkey_digest(sections: OutputSections) -> str:
+    """Empty if no key was seen."""
+    key = (sections.get("authkey") or "").strip()
+    return key and hashlib.sha256(key.encode()).hexdigest()[:16]
 
 
 OLD_COROSYNC_CONF_NOTE = (
@@ -83,6 +89,11 @@ def corosync_state(sections: OutputSections) -> StateAndDetail:
     return STARTING, "not quorate" + (": it waits until all nodes were seen together once" if words else "")
 
 
+def locks_await_fencing(sections: OutputSections) -> bool:
+    """dlm keeps a lockspace stopped until a node is off."""
+    return re.search(r"new status\s+.*wait fencing", sections.get("lockspaces") or "") is not None
+
+
 def dlm_state(sections: OutputSections) -> StateAndDetail:
     status = sections.get("dlm") or ""
     if TIMED_OUT_CODE.search(status):
@@ -94,7 +105,7 @@ def dlm_state(sections: OutputSections) -> StateAndDetail:
     if stopped:
         words = sections.get("lockspaces") or ""
         waits = "; ".join(sorted(set(re.findall(r"new status\s+(.+)", words))))
-        if "join" in words and "wait fencing" not in waits and "wait quorum" not in waits:
+        if "join" in words and not locks_await_fencing(sections) and "wait quorum" not in waits:
             return STARTING, f"a lockspace is being joined: {', '.join(stopped)}"
         return HUNG, f"lockspaces stopped: {', '.join(stopped)}" + (f" ({waits})" if waits else "")
     gone = f", gone: node {', '.join(number for number, _ in fencing)}" if fencing else ""

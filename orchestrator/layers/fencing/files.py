@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import ipaddress
-import shlex
-from pathlib import Path
 
+from orchestrator.arbiters.all_arbiters import DRIVERS
 from orchestrator.config import Config
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
-from orchestrator.text.read_shell_scripts import read_scripts
 
-FENCE_SCRIPT = Path(__file__).with_name("fence.sh").read_text("utf-8")
 FENCE_FOLDER = "/etc/orchestrate/fence/"
 
 
@@ -42,13 +39,8 @@ def render_fence_files(config: Config) -> list[NodeFile]:
 
 
 def fence_script(config: Config) -> str:
-    """The fencing program. With a witness, some of its functions are replaced."""
-    if config.witness is None:
-        return FENCE_SCRIPT
-    functions, start, calls = FENCE_SCRIPT.rpartition("uptime_now\ncase ")
-    resources = shlex.quote(" ".join(filter(config.needs_tickets, config.resource)))
-    witness = read_scripts("layers/fencing/round.sh", "layers/fencing/witness.sh")
-    return f"{functions}WITNESSED={resources} TRY_SECONDS={config.witness.interval}\n{witness}\n{start}{calls}"
+    """The fencing program."""
+    return DRIVERS[config.arbiter].handler(config)
 
 
 def _render_fence_node_list(config: Config, *, trusting: bool = False) -> str:

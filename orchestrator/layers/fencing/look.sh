@@ -2,7 +2,7 @@
 say_off() { # $members has "node ID M " for each that is one
 	say off
 	[ -r /etc/orchestrate/fence/nodes ] || return 0
-	for file in /run/orchestrate/off.*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot
+	for file in "$OFF_FILE".*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot
 		[ -r "$file" ] && read -r at <"$file" && is_number "$at" || continue
 		while read -r id name _; do
 			[ "$name" = "${file##*/off.}" ] || continue
@@ -20,15 +20,15 @@ say_off() { # $members has "node ID M " for each that is one
 
 say_fencing() {
 	say fencing
-	for file in /run/orchestrate/asked.*; do # a node that has to be off before this one goes on, since when, and why it is not
+	for file in "$ASKED_FILE".*; do # a node that has to be off before this one goes on, since when, and why it is not
 		[ -r "$file" ] && read -r since who <"$file" && is_number "$since" || continue
 		name=${file##*/asked.}
 		if ! still_waits; then
-			[ -z "${tidy:-}" ] || rm -f "$file" "/run/orchestrate/failed.$name"
+			[ -z "${tidy:-}" ] || rm -f "$file" "$FAILED_FILE.$name"
 			continue
 		fi
 		line='' # after `running`, which reads a line, too
-		[ -r "/run/orchestrate/failed.$name" ] && read -r line <"/run/orchestrate/failed.$name"
+		[ -r "$FAILED_FILE.$name" ] && read -r line <"$FAILED_FILE.$name"
 		printf '%s %s %s\n' "$name" "$since" "$line"
 	done
 }

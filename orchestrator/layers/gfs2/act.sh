@@ -38,27 +38,44 @@ add_disks() { # VG MINOR...: only over nothing
 }
 
 start_lockspace() { at_primary "$2" && vgchange --lock-start "$1" && await 20 test -d "/sys/kernel/dlm/lvm_$1"; } # VG MINOR
+
+# LVM-COMMAND...: the kernel lists a lockspace before lvmlockd has finished its start. Until then LVM refuses, and changes nothing.
+once_locks_started() {
+	await 40 is_past_lock_start "$@" >/dev/null
+	[ -z "$lvm_said" ] || printf '%s\n' "$lvm_said"
+	return "$lvm_code"
+}
+is_past_lock_start() {
+	lvm_said=$("$@" 2>&1)
+	lvm_code=$?
+	case $lvm_code$lvm_said in [1-9]*'lock start in progress'*) return 1 ;; esac
+}
+
 stop_lockspace() { vgchange --lock-stop "$1"; } # VG
 
 create_lv() { # VG LV SIZE MINOR
 	at_primary "$4" || return
 	case $3 in *%*) how=-l ;; *) how=-L ;; esac
-	lvcreate -an -Wn -Zn $how "$3" -n "$2" "$1"
+	once_locks_started lvcreate -an -Wn -Zn $how "$3" -n "$2" "$1"
 }
 
-start_active() { at_primary "$3" && lvchange -asy "$1/$2"; } # VG LV MINOR
+start_active() { at_primary "$3" && once_locks_started lvchange -asy "$1/$2"; } # VG LV MINOR
 stop_active() { lvchange -an "$1/$2"; } # VG LV
 
 make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole device takes longest, and it is blank
 	at_primary "$6" || return
 	seen=$(blkid -p -o export "/dev/$1/$2" 2>&1; first_mib "/dev/$1/$2")
 	[ "$seen" = blank ] || { printf '/dev/%s/%s is no longer blank: %s\n' "$1" "$2" "$seen"; return 76; }
-	mkfs.gfs2 -q -O -K -p lock_dlm -t "$3" -j "$4" -J "$5" "/dev/$1/$2"
+	resolve "/dev/$1/$2"
+	groups='' # mkfs writes the head of each resource group, and each costs an update of DRBD's activity log: from 1 TiB on, the fewest
+	if [ -r "$sys/size" ] && read -r sectors <"$sys/size" && [ "$sectors" -ge 2147483648 ]; then groups=-r2048; fi
+	mkfs.gfs2 -q -O -K $groups -p lock_dlm -t "$3" -j "$4" -J "$5" "/dev/$1/$2"
 }
 
 # VG LV MOUNT OPTIONS MINOR NODES MIB: a GFS2 that was not made here may have fewer journals than nodes that mount it. Only who has
 # it mounted can add some: the first one does, and who finds none free tries again meanwhile.
 start_mount() {
+	forget_prepared "$3"
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
 	! have chattr || seal_mount_point "$3" || echo "$3 can be written to while nothing is mounted there"
 	there=$(journals "/dev/$1/$2")
@@ -71,18 +88,18 @@ start_mount() {
 		return 1
 	}
 	there=$(journals "/dev/$1/$2") # another node may have added them
-	[ "$there" -ge "$6" ] || detached 100 gfs2_jadd -j $(($6 - there)) -J "$7" "$3"
+	[ "$there" -ge "$6" ] || while_writing "/dev/$1/$2" 100 gfs2_jadd -j $(($6 - there)) -J "$7" "$3"
 }
 
 # MOUNT: after an umount by hand, smbd would confirm writes onto the root disk. A mount that ends just now does not change
 # where `.` is, so the shared file system itself is never made immutable.
 seal_mount_point() { (cd "$1" && [ "$(stat -c %d .)" = "$(stat -c %d ..)" ] && chattr +i .); }
 
-mount_gfs2() { (detached 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"); } # a shell of its own: both it and its caller wait
+mount_gfs2() { (while_writing "/dev/$1/$2" 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"); } # a shell of its own: both it and its caller wait
 
 journals() { gfs2_edit -p journals "$1" 2>/dev/null | grep -c '^journal[0-9]'; } # DEVICE: read from the disk, without a lock
 
-stop_mount() { detached 200 umount "$1"; } # MOUNT: gigabytes may still have to be written to both disks
+stop_mount() { while_writing "$(device_at "$1")" 200 umount "$1"; } # MOUNT: gigabytes may still have to be written to both disks
 
 # VG LV SIZE BYTES MINOR: -L is the whole size, and never a smaller one. lvextend takes a shared lock as it is; the other nodes'
 # kernels keep the old size until a refresh (seen: LVM 2.03.16), so who comes second only reads the new one.
@@ -100,7 +117,7 @@ no_room() { # VG BYTES
 	printf 'group %s has room for %s MiB in all: write that or less as `size`\n' "$1" $((($2 + room) / 1048576))
 }
 
-start_grown() { at_primary "$2" && detached 250 gfs2_grow "$1"; } # MOUNT MINOR
+start_grown() { at_primary "$2" && while_writing "$(device_at "$1")" 250 gfs2_grow "$1"; } # MOUNT MINOR
 
 in_fstab() { # VG LV MOUNT OPTIONS: for people and tools that look there; noauto: only orchestrate mounts it
 	grep -q "^[^#]*[[:space:]]$3[[:space:]]" /etc/fstab 2>/dev/null && return

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from orchestrator.config import Config
 from orchestrator.layers.node_file import LVM_CONF, NO_DEVICES_FILE, NodeFile
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
-from states.advice.boot_order import lvm_reject_pattern
+from states.health.boot_order import lvm_reject_pattern
 
 WHY_HIDDEN = """\
 # The disks below DRBD are DRBD's: who activates a volume on one of them changes data behind its back. No "a" pattern

@@ -1,10 +1,12 @@
 # The volume group, the logical volume and the GFS2 of a shared file system. After `say_locks`, which sets $stopped.
 look_volume() { # NAME VG LV MOUNT MINOR DISK SIZE: 0: nobody asks how large it is
-	say volume "$1"
-	active=no mounted=no
+	active=no mounted=no mounted_as=''
 	while read -r what where type _; do
-		[ "$where" = "$4" ] && printf 'mounted %s %s\n' "$type" "$what" && mounted=yes
+		[ "$where" != "$4" ] || mounted_as=${mounted_as:-"$type $what"} mounted=yes
 	done </proc/mounts
+	[ $mounted = yes ] || was_mounted "$4" || look_mount_point "$4" "$4"
+	say volume "$1"
+	[ $mounted = no ] || printf 'mounted %s\n' "$mounted_as"
 	for dm in /sys/block/dm-*; do
 		[ -r "$dm/dm/name" ] && read -r line <"$dm/dm/name" && [ "$line" = "$(mapped "$2")-$(mapped "$3")" ] || continue
 		active=yes
@@ -33,6 +35,13 @@ look_volume() { # NAME VG LV MOUNT MINOR DISK SIZE: 0: nobody asks how large it 
 	[ "$held" = lvm ] || return
 	rows pv
 	rows lv
+}
+
+was_mounted() { # MOUNT: its first mount has left a line in fstab
+	[ -r /etc/fstab ] && while read -r what where type _; do
+		case "$what $where $type" in "#"*) ;; *" $1 gfs2") return 0 ;; esac
+	done </etc/fstab
+	return 1
 }
 
 # VG MINOR DISK: after `look_volume`. A disk that was seen in the group is not read again while the file system is mounted, because a

@@ -10,11 +10,13 @@ from attrs import evolve, frozen
 from orchestrator.layers.cluster.parse import stopped_lockspaces
 from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
 from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.mount_point_files import parse_mount_point_files
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
+from states.abilities.growth.facts import ActiveVolume
 from states.model.facts import LayerFact
+from states.model.layer_id import layer_id
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
-from states.model.room import ActiveVolume
 
 
 @frozen
@@ -82,7 +84,7 @@ def _parse_volume_section(sections: OutputSections, one: ExpectedVolume) -> _Obs
 
 def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
     """One layer of a file system, as its section of a look says."""
-    kind, _, volume = name.partition(" ")
+    kind, volume = layer_id(name)
     one = next(one for one in expected.volumes if one.name == volume)
     seen = _parse_volume_section(sections, one)
     if seen is None:
@@ -92,6 +94,11 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
         worst = min((state for state, _ in states), key=(FAILED, UNKNOWN, DOWN, UP).index, default=UP)
         return LayerFact(name, worst, "; ".join(words for state, words in states if state is worst))
     fact = LayerFact(name, *VOLUME_READERS[kind](seen, one))
+    if kind == "mount":
+        return evolve(fact, would_hide=parse_mount_point_files(sections, one.mount))
+    if kind == "gfs2" and fact.state is FAILED and "TYPE=gfs2" not in seen.text.splitlines():
+        volume = f"/dev/{one.vg}/{one.lv}"  # a new volume on a used disk has the old bytes
+        return evolve(fact, commands=(f"wipefs -a {volume}", f"dd if=/dev/zero of={volume} bs=1M count=1 conv=fsync"))
     return _with_size_and_disks(fact, seen, one) if kind == "active" and fact.state is UP else fact
 
 

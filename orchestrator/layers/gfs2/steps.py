@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
+from orchestrator.config.mount_options import mount_options
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
@@ -54,7 +55,7 @@ def volume_step_argv(kind: str, to: LayerStep) -> Call:
     one = expected_volume(to.config, to.instance, to.step.node, drbd_disks_on(to.config, to.step.node))
     vg, lv, minor = one.vg, one.lv, str(one.minor)
     journals = str(len(to.config.wanted_resource_state(section.resource).nodes))
-    options, added_mib = section.options or "defaults", str(max(section.journal, MIN_ADDED_JOURNAL_MIB))
+    options, added_mib = mount_options(to.config, to.instance), str(max(section.journal, MIN_ADDED_JOURNAL_MIB))
     starts: dict[str, Call] = {
         "vg": ("create_vg", vg, minor),
         "lockspace": ("start_lockspace", vg, minor),
@@ -71,4 +72,4 @@ def volume_step_argv(kind: str, to: LayerStep) -> Call:
         "active": ("stop_active", vg, lv),
         "lockspace": ("stop_lockspace", vg),
     }
-    return (starts if to.step.do is Action.START_LAYER else stops)[kind]
+    return (starts if to.step.kind is Action.START_LAYER else stops)[kind]

@@ -1,3 +1,3 @@
 # Starting and stopping the NFS server.
 start_nfs() { service start nfs-server; }
-stop_nfs() { service stop nfs-server; }
+stop_nfs() { flush_drbd_mounts; service stop nfs-server; }

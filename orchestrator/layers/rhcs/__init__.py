@@ -10,12 +10,12 @@ from orchestrator.layers.gfs2 import GFS2
 from orchestrator.layers.layer_driver_types import LayerDriver, StepCall, Subject, call
 from orchestrator.layers.rhcs import files, parse, steps
 from orchestrator.layers.samba.steps import start_samba_argv
-from orchestrator.layers.state_reader_helpers import StateReader, fact_reader
+from orchestrator.layers.state_reader_helpers import FieldReader, StateReader, fact_reader
 from orchestrator.text.read_shell_scripts import read_scripts
 
 
-def _make_daemon_layer_driver(layer: str, running: StateReader, start: StepCall) -> LayerDriver:
-    read = fact_reader(parse.rhcs_daemon_state_reader(layer, running))
+def _make_daemon_layer_driver(layer: str, running: StateReader, start: StepCall, **fields: FieldReader) -> LayerDriver:
+    read = fact_reader(parse.rhcs_daemon_state_reader(layer, running), **fields)
     return LayerDriver(read, start, call(f"stop_{layer}"), parse.PROCESSES[layer])
 
 
@@ -23,9 +23,14 @@ RHCS = Subject(
     layers={
         "packages": LayerDriver(fact_reader(parse.rhcs_packages_state)),
         "hosts": LayerDriver(fact_reader(parse.host_name_resolution_state)),
-        "files": LayerDriver(fact_reader(parse.rhcs_config_files_state), steps.write_config_files_argv),
+        "files": LayerDriver(
+            fact_reader(parse.rhcs_config_files_state, version=parse.written_config_version),
+            steps.write_config_files_argv,
+        ),
         "lvmconf": LayerDriver(fact_reader(parse.lvm_conf_state), steps.edit_lvm_conf_argv),
-        "cman": _make_daemon_layer_driver("cman", parse.cman_state, steps.start_cman_argv),
+        "cman": _make_daemon_layer_driver(
+            "cman", parse.cman_state, steps.start_cman_argv, version=parse.running_config_version
+        ),
         "version": LayerDriver(fact_reader(parse.config_version_state), call("start_version")),
         "fenced": _make_daemon_layer_driver("fenced", parse.fence_daemon_state, call("start_fenced")),
         "clvmd": _make_daemon_layer_driver("clvmd", parse.clvmd_state, call("start_clvmd")),

@@ -9,7 +9,7 @@ from orchestrator.config.stack_sections import FenceSection
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.layers.samba.files import render_samba_conf
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
-from states.advice.boot_order import lvm_reject_pattern
+from states.health.boot_order import lvm_reject_pattern
 
 FENCE_SCRIPT = Path(__file__).with_name("fence.sh").read_text("utf-8")
 XML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})
@@ -37,7 +37,7 @@ def rhcs_config_files(config: Config) -> tuple[NodeFile, ...]:
     ]
     if config.share and config.samba.clustering != "none":
         found.append(NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config)))
-    if config.fencing_mode != "none":
+    if config.arbiter.has_handler:
         found.append(NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True))
         methods = (
             f"{number} {name} {'manual' if _automatic_fence_agent(config, name) is None else 'agent'}\n"

@@ -22,7 +22,7 @@ from orchestrator.layers.rhcs.cluster_conf import (
     with_config_version,
 )
 from orchestrator.layers.rhcs.cman import CmanStatus, parse_cman_status, parse_fence_domain
-from orchestrator.layers.rhcs.files import render_lvm_filter
+from orchestrator.layers.rhcs.files import CLUSTER_CONF, render_lvm_filter
 from orchestrator.layers.samba.parse import smbd_state
 from orchestrator.layers.setup.parse import installed_packages_state
 from orchestrator.layers.state_reader_helpers import (
@@ -173,6 +173,18 @@ def _cman_status_from_sections(sections: OutputSections) -> CmanStatus | None:
     return parse_cman_status(sections.get("cman") or "")
 
 
+def written_config_version(sections: OutputSections) -> str:
+    """That of the node's cluster.conf; empty if it has none."""
+    text = sections.file_text(CLUSTER_CONF)
+    return str(config_version_of(text) or 0) if text else ""
+
+
+def running_config_version(sections: OutputSections) -> str:
+    """That with which cman runs; empty unless it is a quorate member."""
+    status = _cman_status_from_sections(sections)
+    return str(status.version) if status is not None and status.member and not status.blocked else ""
+
+
 def cman_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
     status = _cman_status_from_sections(sections)
     if status is None or not status.member:
@@ -194,7 +206,7 @@ def config_version_state(sections: OutputSections, expected: ExpectedStack) -> S
     """Compare the version that the cluster runs with, with that of the file."""
     if is_daemon_running(sections, PROCESSES["cman"]) is False:
         return UP, "cman does not run: it will read the file that is there"
-    running, text = _cman_status_from_sections(sections), sections.file_text("/etc/cluster/cluster.conf")
+    running, text = _cman_status_from_sections(sections), sections.file_text(CLUSTER_CONF)
     there = None if text is None else config_version_of(text)
     if running is None or there is None:
         return UNKNOWN, "the version that runs, or that of the file, could not be read"

@@ -13,7 +13,6 @@ from orchestrator.layers.rhcs.cluster_conf import with_config_version
 from orchestrator.layers.rhcs.files import CLUSTER_CONF, render_lvm_filter, rhcs_config_files
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
-from states.rules.stack_layers import parse_cluster_conf_version
 
 
 def rhcs_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
@@ -50,12 +49,7 @@ def start_cman_argv(to: LayerStep) -> Call:
 def next_config_version(facts: ClusterFacts) -> int:
     """The config_version for a new cluster.conf: the version of a node that has this file already, else one more
     than the highest on any node."""
-    seen = [(parse_cluster_conf_version(node.layer("files").detail), node.layer("files").state) for node in facts.nodes]
-    ready = [version for version, state in seen if version is not None and state is Layer.UP]
-    there = [version for version, _ in seen if version is not None]
-    running = [
-        version
-        for node in facts.nodes
-        if (version := parse_cluster_conf_version(node.layer("cman").detail)) is not None
-    ]
-    return max(ready) if ready and max(ready) >= max([*there, *running]) else max([0, *there, *running]) + 1
+    files = [fact for node in facts.nodes if (fact := node.layer("files")).version]
+    running = [fact for node in facts.nodes if (fact := node.layer("cman")).version and fact.state is Layer.UP]
+    highest = max((int(fact.version) for fact in (*files, *running)), default=0)
+    return highest if any(fact.state is Layer.UP and int(fact.version) == highest for fact in files) else highest + 1

@@ -1,4 +1,4 @@
-# Starting and stopping ctdb and smbd, and including our shares in smb.conf.
+# Starting and stopping smbd, and including our shares in smb.conf.
 samba_reads() { # FILE [yes]: yes: it is ours, so that what Samba would only ignore is wrong, too. All it says is on stderr, but for the shares
 	asked testparm -s "$1"
 	case $?$said in
@@ -54,9 +54,16 @@ share_modules() {
 	rm -f $SHARES.plain "$plain"
 }
 
-start_ctdb() { mkdir -p "${1%/*}" && service start ctdb && await 110 ctdb_healthy; } # RECOVERY-LOCK
-ctdb_healthy() { ctdb nodestatus >/dev/null 2>&1; } # 0: this node is OK
-stop_ctdb() { service stop ctdb; }
 start_samba() { include_shares "$@" && start_smbd; } # SMB_CONF MOUNT...
-start_smbd() { service start "$(called_here smbd)" && await 20 running smbd && await 30 smbd_listens; }
-stop_samba() { service stop "$(called_here smbd)"; }
+start_smbd() { end_unfit_smbd && service start "$(called_here smbd)" && await 20 running smbd && await 30 smbd_listens; }
+stop_samba() { flush_drbd_mounts; ! smbd_hangs || kill_smbd; service stop "$(called_here smbd)"; }
+end_unfit_smbd() { # one that runs, and is Failed. Its clients go to the other node first
+	smbd_is_unclustered || smbd_hangs || return 0
+	[ ! -e "$EVENT_SCRIPT" ] || stop_addresses
+	stop_samba
+}
+kill_smbd() { # systemd would wait for 90 s. The processes of the clients get time to close their files
+	kill -s KILL "$smbd_pid"
+	await 5 smbd_has_ended >/dev/null || systemctl kill -s KILL "$(called_here smbd)"
+}
+smbd_has_ended() { ! running smbd; }

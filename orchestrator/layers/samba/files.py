@@ -1,16 +1,17 @@
-"""Writes the files of Samba and ctdb from cluster.toml."""
+"""Writes the files of Samba from cluster.toml."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 
-from orchestrator.config import Config, replication_address
+from orchestrator.config import Config
+from orchestrator.layers.ctdb.files import durable_handle_lines
+from orchestrator.layers.domain.settings import domain_global_lines
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.layers.samba.share_lines import guest_lines, share_lines
+from orchestrator.layers.users.settings import identity_global_lines, restricting_section
+from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
 
-WHY_NOT_REALTIME = (
-    "# with it, a starting ctdb was seen to stall a small node for two seconds, long enough for corosync to lose it"
-)
 SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
 CLUSTERED = (
     "clustering = yes",
@@ -20,30 +21,28 @@ CLUSTERED = (
 )
 
 
-def ctdb_recovery_lock_path(config: Config) -> str:
-    """A file on the first shared file system. The ctdb node that holds its lock leads the others."""
-    first = next(iter(config.share.values()))
-    return f"{config.filesystem[first.filesystem].mount}/.ctdb/recovery"
+def _clustering_lines(config: Config) -> Iterable[str]:
+    return CLUSTERED if config.samba.clustering == "ctdb" else ()
 
 
-def render_ctdb_conf(config: Config) -> str:
-    """ctdb's configuration: the recovery lock, and the services that ctdb leaves to `orchestrate`."""
-    return join_nonempty_lines(
-        f"# {GENERATED_FILE_NOTICE}",
-        ini_section("logging", "location = syslog"),
-        ini_section("cluster", f"recovery lock = {ctdb_recovery_lock_path(config)}"),
-        ini_section("legacy", WHY_NOT_REALTIME, "realtime scheduling = false"),
-    )
+GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
+    _clustering_lines,
+    durable_handle_lines,
+    guest_lines,
+    domain_global_lines,
+    identity_global_lines,
+)
+"""Each gives lines for [global], and none if cluster.toml does not ask for its subject."""
 
 
 def render_samba_conf(config: Config) -> str:
     """Samba's configuration of the shares."""
-    parts = [SAMBA_ORIGIN, ini_section("global", *(CLUSTERED if config.samba.clustering == "ctdb" else ()))]
-    for name, share in config.share.items():
-        path = f"{config.filesystem[share.filesystem].mount}/{share.path}".rstrip("/")
-        options = (f"{key} = {value}" for key, value in share.options.items())
-        parts.append("\n" + ini_section(name, f"path = {path}", "read only = no", *options))
-    return join_nonempty_lines(*parts)
+    return join_nonempty_lines(
+        SAMBA_ORIGIN,
+        ini_section("global", *(line for lines in GLOBAL_LINES for line in lines(config))),
+        *("\n" + ini_section(name, *share_lines(config, share)) for name, share in config.share.items()),
+        restricting_section(config),
+    )
 
 
 def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
@@ -51,10 +50,6 @@ def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
         yield NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config))
-    if clustering == "ctdb":
-        addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
-        yield NodeFile("/etc/ctdb/nodes", addresses)
-        yield NodeFile("/etc/ctdb/ctdb.conf", render_ctdb_conf(config))
 
 
 def samba_programs(config: Config, node: str) -> tuple[str, ...]:

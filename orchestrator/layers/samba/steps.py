@@ -1,14 +1,8 @@
-"""The calls of `act.sh` that start ctdb and smbd."""
+"""The calls of `act.sh` that start smbd."""
 
 from __future__ import annotations
 
 from orchestrator.layers.layer_driver_types import Call, LayerStep
-from orchestrator.layers.samba.files import ctdb_recovery_lock_path
-
-
-def start_ctdb_argv(to: LayerStep) -> Call:
-    """Start ctdb, and make the folder of its recovery lock."""
-    return "start_ctdb", ctdb_recovery_lock_path(to.config)
 
 
 def start_samba_argv(to: LayerStep) -> Call:

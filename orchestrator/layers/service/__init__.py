@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from orchestrator.layers.connections.steps import TICKLE_SCRIPT
 from orchestrator.layers.fencing.files import render_fence_files
 from orchestrator.layers.layer_driver_types import LayerDriver, Subject, systemd_wants_symlink_patterns
 from orchestrator.layers.service import parse, steps
@@ -13,7 +14,9 @@ from orchestrator.text.read_shell_scripts import read_scripts
 
 def _make_service_layer_driver(kind: str) -> LayerDriver:
     step = partial(steps.service_step_argv, kind)
-    return LayerDriver(parse.service_layer_fact_by_name, step, step)
+    return LayerDriver(
+        parse.service_layer_fact_by_name, step, step, scripts=(TICKLE_SCRIPT,) if kind == "address" else ()
+    )
 
 
 SERVICE = Subject(

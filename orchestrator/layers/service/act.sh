@@ -1,11 +1,26 @@
 # Starting and stopping the layers of a service. After node/lease.sh and layers/act.sh. The looks say what came of it.
-first_naps='0.02 0.02 0.02 0.02 0.02' # of `detached`: clients wait for a mount, which mostly takes no longer
-run_again() { for name; do rm -f "/run/orchestrate/off.$name"; done; } # NODE...: they are not off any more
-make_file_system() { # MINOR TYPE: only over nothing
+first_naps='0.02 0.02 0.02 0.02 0.02' # of `while_writing`: clients wait for a mount, which mostly takes no longer
+run_again() { for name; do rm -f "$OFF_FILE.$name"; done; } # NODE...: they are not off any more
+make_file_system() { # MINOR TYPE SECTOR-BYTES: only over nothing
 	at_primary "$1" || return
 	seen=$(signature "/dev/drbd$1"; first_mib "/dev/drbd$1")
 	[ "$seen" = blank ] || { printf '/dev/drbd%s is no longer blank: %s\n' "$1" "$seen"; return 76; }
-	"mkfs.$2" -q "/dev/drbd$1"
+	sectors=$(blockdev --getsz "/dev/drbd$1") && format_device "/dev/drbd$1" "$2" "$sectors" "$3"
+}
+
+# DEVICE TYPE SECTORS SECTOR-BYTES: clients wait for this, beside the first resync, so nothing is discarded. From 1 TiB on, mkfs would also
+# zero a journal of up to 2 GiB. ext4 would write to one place in every 2 GiB, and each place costs an update of DRBD's activity log: -G makes
+# that 32 GiB. SECTOR-BYTES is the largest of all nodes, because mkfs sees only this node's.
+format_device() {
+	case $2 in
+	ext4) mkfs_options='-E nodiscard,lazy_itable_init=1' if_large='-G 256 -J size=256' if_wide="-b $4" ;;
+	xfs) mkfs_options=-K if_large='-l size=256m' if_wide="-s size=$4" ;;
+	btrfs) mkfs_options=-K if_large='' if_wide='' ;;
+	esac
+	[ "$3" -lt 2147483648 ] || mkfs_options="$mkfs_options $if_large"
+	[ "$4" = 512 ] || mkfs_options="$mkfs_options $if_wide"
+	# shellcheck disable=SC2086 # several words
+	"mkfs.$2" -q $mkfs_options "$1"
 }
 
 activate_group() { # MINOR VG DEVICE: all its volumes. DEVICE has to be there afterwards
@@ -46,7 +61,16 @@ on_device() { # MINOR SETTINGS TOOL ARGUMENT...: LVM sees only DRBD's device, an
 }
 
 mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmounts it while DRBD still has its network (systemd.mount(5))
-	at_primary "$1" && real_place "$2" && mkdir -p "$place" && detached 200 mount -o "$3,_netdev" "$4" "$place"
+	forget_prepared "$2"
+	at_primary "$1" && real_place "$2" && mkdir -p "$place" && while_writing "$4" 200 mount -o "$3,_netdev" "$4" "$place"
+}
+
+# If the arbiter has a guard, that arms the watchdog only on a Primary, and has its pid in $UNARMED_FILE until then.
+await_watchdog() {
+	{ [ -e $UNARMED_FILE ] && read -r guard <$UNARMED_FILE && kill -s URG "$guard"; } 2>/dev/null || return 0
+	await 10 test ! -e $UNARMED_FILE >/dev/null && return
+	systemctl kill -s KILL orchestrate-guard # it is stuck, and systemd starts it again
+	await 20 test ! -e $UNARMED_FILE >/dev/null || { printf 'the guard has not armed the watchdog. See: journalctl -u orchestrate-guard\n'; return 1; }
 }
 
 start_units() { # DEVICE MOUNT UNIT...: each has started before the next one begins
@@ -54,10 +78,11 @@ start_units() { # DEVICE MOUNT UNIT...: each has started before the next one beg
 	# systemd makes /run/nologin early in a shutdown, so that a start needs no further question otherwise
 	[ ! -e /run/nologin ] || [ "$(timeout -k 1 10 systemctl is-system-running)" != stopping ] || { printf 'this node is shutting down\n'; return 76; }
 	shift 2
+	await_watchdog || return
 	for unit; do service start "$unit" || return; done
 }
 stop_units() { # MOUNT UNIT...: the last one first. Whoever else uses MOUNT keeps them running
-	nobody_in "$@" || return
+	flush_service "$1" && nobody_in "$@" || return
 	shift
 	for unit in $(reversed "$@"); do service stop "$unit" || return; done
 }
@@ -82,6 +107,7 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 	*dadfailed*) remove_address "${1%/*}" - || return ;; # it stays failed, also when the other node has let go of it
 	?*) return 0 ;;
 	esac
+	await_watchdog || return
 	read -r added _ </proc/uptime
 	printf '%s\n' "$added" >"/run/orchestrate.added.${1%/*}" # for the history only, so a failure does not stop the service
 	case $1 in
@@ -96,7 +122,7 @@ is_settled() { case $(ip -o addr show to "$1") in *tentative*) return 1 ;; esac;
 remove_address() { # ADDRESS MOUNT UNIT...: whoever else uses MOUNT keeps it here
 	leaving=$1
 	shift
-	nobody_in "$@" || return
+	flush_service "$1" && nobody_in "$@" || return
 	ip -o addr show to "$leaving" | while read -r _ interface _ prefix _; do
 		promote=/proc/sys/net/ipv4/conf/$interface/promote_secondaries # or later addresses of its network would go with it
 		[ ! -e "$promote" ] || printf 1 >"$promote"

@@ -103,6 +103,7 @@ is_stranger() { # PID: cgroup v1 (RHEL 8) has a line for each controller, and no
 	for unit in $own_units; do case $group in *"/$unit"*) return 1 ;; esac; done
 	case $group in
 	*/user.slice/* | */ssh.service* | */sshd.service* | */getty@* | */cron.service* | */crond.service* | */atd.service*) return 0 ;;
+	*/orchestrate-connections-* | */orchestrate-nfs-notify.service*) return 1 ;; # they end with the address, and with the NFS server
 	*/init.scope*) return 1 ;; # systemd holds the sockets and logs of units
 	*.service*) unit=${group%%.service*}; ! is_related "${unit##*/}.service" && ! { is_guest_keeper "${unit##*/}" && runs_guests; } ;;
 	*.scope* | */docker/* | */lxc*) ! runs_guests ;;
@@ -126,14 +127,23 @@ runs_guests() { # containers and virtual machines run outside the unit that star
 
 # -- unmounting ----------------------------------------------------------------------------------------------------------
 
-unmount_service() { # MOUNT: what was just stopped may need a moment to let go
+flush_service() { # MOUNT: once a call, before anything is stopped
+	case $1 in - | "${was_flushed:-}") return 0 ;; esac
+	was_flushed=$1
+	is_much_dirty && real_place "$1" && mounted_at "$place" || return 0
+	case $source in /dev/drbd*) ! is_suspended "${source#/dev/drbd}" || return 0 ;; esac
+	flush_mount "$source" "$place" || { printf '%s could not be unmounted now, so nothing was stopped\n' "$1"; return 1; }
+}
+
+unmount_service() { # MOUNT [DEVICE]: what was just stopped may need a moment to let go
 	real_place "$1"
-	await 5 unmounted "$place" >/dev/null && return
+	[ $# = 2 ] || set -- "$1" "$(device_at "$place")"
+	await 5 unmounted "$place" "$2" >/dev/null && return
 	words=$(users_in "$place") words=${words#; }
 	printf '%s is still in use: %s\n' "$1" "${words:-the kernel uses it: an NFS export, a loop device or a mount below it}"
 	return 1
 }
-unmounted() { (detached 200 umount "$1"); } # a shell of its own: both it and its caller wait
+unmounted() { (while_writing "$2" 200 umount "$1"); } # PLACE DEVICE, in a shell of its own: both it and its caller wait
 
 free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the way
 	places_of "$1"
@@ -157,7 +167,7 @@ free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the wa
 all_unmounted() { # DEVICE
 	places_of "$1"
 	for loop in $loops; do losetup -d "$loop"; done # one that is mounted goes with its mount
-	for busy in $places; do unmounted "$(unescaped "$busy")"; done
+	for busy in $places; do unmounted "$(unescaped "$busy")" "$1"; done
 	places_of "$1"
 	[ -z "$places" ]
 }
@@ -200,9 +210,9 @@ below_mount() { # MOUNT +i|-i: in mounts of its own, where it can take away what
 }
 
 record_seal() { # MOUNT STATE: while it is mounted, a look cannot see the folder below
-	mkdir -p "${SEALS%/*}" || return
+	mkdir -p "${SEALED_FILE%/*}" || return
 	{
-		[ ! -r $SEALS ] || while read -r path state; do [ "$path" = "$1" ] || printf '%s %s\n' "$path" "$state"; done <$SEALS
+		[ ! -r $SEALED_FILE ] || while read -r path state; do [ "$path" = "$1" ] || printf '%s %s\n' "$path" "$state"; done <$SEALED_FILE
 		[ -z "$2" ] || printf '%s %s\n' "$1" "$2"
-	} >$SEALS.$$ && mv $SEALS.$$ $SEALS
+	} >$SEALED_FILE.$$ && mv $SEALED_FILE.$$ $SEALED_FILE
 }

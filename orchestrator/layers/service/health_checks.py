@@ -6,15 +6,15 @@ import math
 import re
 import shlex
 import struct
-from pathlib import Path
 
 from attrs import frozen
 
 from orchestrator.config.health_check_section import URL
 from orchestrator.config.service import ServiceSection, full_systemd_unit_name
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
 
-SCRIPT = Path(__file__).with_name("health_checks.sh").read_text("utf-8")
+SCRIPT = read_scripts("layers/service/health_checks.sh")
 SMB_PORT, NFS_PORT = 445, 2049
 PORT_OF_UNIT = {
     "smbd.service": SMB_PORT,
@@ -131,7 +131,7 @@ def parse_health_check_round(text: str, section: ServiceSection, route: CheckRou
         tuple(replies),
         "==pinged" in head,
         "==unresolved" in head,
-        "==witness" in head,
+        "==neighbour" in head,
     )
 
 

@@ -1,32 +1,34 @@
 # What a service needs, on the node that serves it and on the other one. After layers/look.sh and look_mount.sh. Reads only.
-SEALS=/var/lib/orchestrate/sealed
 
 look_serving() { # the nodes that are known to be off
 	say kernel-locks
 	say off
 	off_since=''
-	for file in /run/orchestrate/off.*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot
+	for file in "$OFF_FILE".*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot
 		[ -r "$file" ] && read -r at <"$file" && is_number "$at" || continue
 		if [ "${known:-no}${linked:-no}" = yesyes ] && [ $((${uptime%.*} * 100 - at)) -gt 6000 ]; then # DRBD talks to it: it runs again
 			[ -z "${tidy:-}" ] || rm -f "$file"
 		else printf '%s\n' "${file##*/off.}"; off_since=$at; fi
 	done
 	[ -z "$off_since" ] || { say off-since; printf '%s\n' "$off_since"; }
-	[ ! -s /run/orchestrate/froze ] || { say froze; first /run/orchestrate/froze; }
+	[ ! -s $FROZE_FILE ] || { say froze; first $FROZE_FILE; }
 	[ ! -d /etc/orchestrate/node ] || say_fencing # only there DRBD waits for it
 }
 
 look_service() { # NAME MINOR DISK MOUNT ADDRESS INTERFACE UNIT...: "-" for what it does not have
 	say service "$1"
 	look_volumes "drbd$2"
+	unsealed=''
 	[ "$4" = - ] || look_mount "$2" "$3" "$4"
 	[ "$5" = - ] || look_address "${5%/*}" "$6"
+	[ ! -s /etc/samba/orchestrate.conf ] || printf 'our-shares\n'
 	shift 6
 	[ $# = 0 ] || look_units "$@"
 	for unit; do
 		names_of "${unit%.service}"
 		for each in $names; do [ "$each.service" = "$unit" ] || ! is_unit "$each" || printf 'called %s.service %s\n' "$each" "$unit"; done
 	done
+	[ -z "$unsealed" ] || look_mount_point "$unsealed" "$place"
 }
 
 look_units() { # UNIT...
@@ -76,6 +78,7 @@ look_mount() { # MINOR DISK MOUNT
 	real_place "$3"
 	! mounted_at "$place" || printf 'mounted %s %s %s\n' "$fs_type" "$source" "$fs_options"
 	look_seal "$3"
+	[ "$sealed$source" != no ] || unsealed=$3
 	case $source in "/dev/drbd$1" | /dev/mapper/*) is_suspended "$1" || mount_health "$place" "$source"; return 0 ;; esac
 	if is_suspended "$1"; then printf 'suspended\n'; return; fi
 	resolve "$2"
@@ -91,7 +94,7 @@ look_mount() { # MINOR DISK MOUNT
 
 look_seal() { # MOUNT, after `mounted_at`: what a mount covers cannot be changed, so there the record is enough
 	sealed=no
-	[ ! -r $SEALS ] || while read -r path state; do [ "$path" != "$1" ] || sealed=$state; done <$SEALS
+	[ ! -r $SEALED_FILE ] || while read -r path state; do [ "$path" != "$1" ] || sealed=$state; done <$SEALED_FILE
 	if [ -z "$source" ] && [ "$sealed" = yes ]; then
 		flags=$(timeout -k 1 5 lsattr -d "$place" 2>/dev/null)
 		case ${flags%% *} in *i*) ;; *) sealed=no ;; esac
@@ -107,6 +110,7 @@ look_address() { # ADDRESS INTERFACE: where this node has it, or could have it
 	link_of "$1" "$2" || return 0
 	[ -z "$held" ] || printf '%s\n' "$held" | while read -r _ on _ prefix flags; do printf 'address %s %s %s\n' "$prefix" "$on" "$flags"; done
 	[ -z "$held" ] || [ ! -s "/run/orchestrate.added.$1" ] || { printf 'added '; first "/run/orchestrate.added.$1"; }
+	[ -z "$held" ] || unit_runs "orchestrate-connections-$1" || ! { have systemd-run && have python3; } || printf 'unrecorded\n'
 	[ -e "/sys/class/net/$device" ] || return 0
 	printf 'interface %s\n' "$device"
 	! lacks_carrier "$device" || printf 'no-carrier %s\n' "$device"

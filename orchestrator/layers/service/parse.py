@@ -8,12 +8,16 @@ from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.layers.own_files import OUR_SHARES
+from orchestrator.layers.setup.parse import missing_programs, packages_state
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, STARTING, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections, parse_seconds
-from states.model.distributions import program_providing_unit
+from states.model.distributions import all_unit_names, program_providing_unit
 from states.model.facts import LayerFact
+from states.model.layer_id import layer_id
 from states.model.profiles import NEARLY_FULL_PERCENT
-from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 from states.model.state_enums import Layer
 
 UNIT_TRANSITION_STATES = {"activating": STARTING, "reloading": UP, "deactivating": Layer.STOPPING}
@@ -37,8 +41,10 @@ def service_layer_state(kind: str, sections: OutputSections, one: ExpectedServic
 
 def service_layer_fact(name: str, sections: OutputSections, one: ExpectedService) -> LayerFact:
     """The same, with how full a mount is, and what `check` has to say of the layer."""
-    kind, text = name.partition(" ")[0], sections.get(f"service {one.name}") or ""
+    kind, text = layer_id(name).kind, sections.get(f"service {one.name}") or ""
     state, detail = service_layer_state(kind, sections, one)
+    if kind == "packages" and state is UP and missing_programs(sections.get("packages") or ""):
+        state, detail = packages_state(sections)
     used = _value_after_keyword(text, "used") if kind == "mount" and state is UP else ""
     serves = kind == "address" and state is UP and not one.address_first
     return LayerFact(
@@ -46,7 +52,9 @@ def service_layer_fact(name: str, sections: OutputSections, one: ExpectedService
         state,
         detail,
         used=int(used) if used else None,
-        notes=tuple(_service_layer_warnings(kind, text, one)),
+        notes=(*_service_layer_warnings(kind, text, one), *_share_warnings(kind, text, one)),
+        would_hide=parse_mount_point_files(sections, one.mount) if kind == "mount" else None,
+        unrecorded=kind == "address" and state is UP and "unrecorded" in text.splitlines(),
         serves_since=parse_seconds(_value_after_keyword(text, "added")) if serves else 0.0,
     )
 
@@ -92,6 +100,25 @@ def _service_layer_warnings(kind: str, text: str, one: ExpectedService) -> Itera
                     ManualTaskKind.EDIT_CONFIG,
                     f"if it is one of the units, write address_first = true into [service.{one.name}]",
                 )
+            ),
+        )
+
+
+def _share_warnings(kind: str, text: str, one: ExpectedService) -> Iterator[tuple[str, Advice]]:
+    if kind == "mount" and one.options_for_shares and _mounted_type_and_device(text, one)[1] == one.device_to_mount:
+        has = _value_after_keyword(text, "mounted").rpartition(" ")[2].split(",")
+        for option in (name for name in one.options_for_shares if name not in has):  # Linux cannot add it to a mount
+            yield (
+                f"{one.mount} is mounted without {option}, so a power cut can undo a confirmed rename or delete",
+                Advice("to mount it anew", orchestrate_command("move", one.name)),
+            )
+    is_left = kind == "units" and not one.has_shares and "our-shares" in text.splitlines()
+    if is_left and any(f"{name}.service" in one.units for name in all_unit_names("samba")):
+        yield (
+            f"Samba on {one.node} still has shares that cluster.toml describes no more",
+            advise_repair(
+                one.node,
+                f"on {one.node}, copy what you still need from {OUR_SHARES} into smb.conf, and empty that file",
             ),
         )
 
@@ -276,5 +303,5 @@ READERS: dict[str, Callable[[str, ExpectedService], StateAndDetail]] = {
 
 def service_layer_fact_by_name(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
     """The layer of this name, such as "units files", among all services of a node."""
-    service = name.partition(" ")[2]
+    service = layer_id(name).subject
     return service_layer_fact(name, sections, next(one for one in expected.moving if one.name == service))

@@ -6,7 +6,9 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
+from orchestrator.config.mount_options import mount_options, options_for_shares
 from orchestrator.config.service import full_systemd_unit_name
+from orchestrator.layers.connections.steps import with_tickles
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
 from orchestrator.layers.service.parse import HUNG_SECONDS
@@ -36,6 +38,8 @@ def expected_service(config: Config, name: str, node: str) -> ExpectedService:
         writes="ro" not in section.options.split(","),
         node=node,
         address_first=section.address_first,
+        options_for_shares=options_for_shares(config, name),
+        has_shares=name == config.samba_service,
     )
 
 
@@ -69,6 +73,11 @@ def service_watch_script(config: Config) -> str:
     return "\n".join((WATCH_SCRIPT, *map(shlex.join, calls)))
 
 
+def _largest_sector_bytes(to: LayerStep, resource: str) -> int:
+    sides = (side for node in to.context.facts.nodes for side in node.side(resource).each)
+    return max((side.volume.sector_bytes or 512 for side in sides), default=512)
+
+
 def service_step_argv(kind: str, to: LayerStep) -> Call:
     """The call that starts or stops one layer of a service. Raises KeyError if the layer has none."""
     section, forced = to.config.service[to.instance], to.step.forced
@@ -79,21 +88,19 @@ def service_step_argv(kind: str, to: LayerStep) -> Call:
     vetoed = not forced and not (section.address_first and units)  # only the first step may refuse
     starts: dict[str, Call] = {
         "sealed": ("seal", mount),
-        "formatted": ("make_file_system", minor, section.type),
+        "formatted": ("make_file_system", minor, section.type, str(_largest_sector_bytes(to, section.resource))),
         "group": ("activate_group", minor, section.vg, device),
-        "mount": ("mount_service", minor, mount, section.options or "defaults", device),
+        "mount": ("mount_service", minor, mount, mount_options(to.config, to.instance), device),
         "units": ("start_units", device, mount, *units),
-        "address": (
-            "add_address",
-            section.address,
-            section.interface or NONE,
-            *(() if section.address_first else units),
+        "address": with_tickles(
+            section,
+            ("add_address", section.address, section.interface or NONE, *(() if section.address_first else units)),
         ),
     }
     stops: dict[str, Call] = {
         "group": ("deactivate_group", minor, section.vg),
-        "mount": ("free_device", device) if forced else ("unmount_service", mount),
+        "mount": ("free_device", device) if forced else ("unmount_service", mount, device),
         "units": ("force_units", *units) if forced else ("stop_units", mount, *units),
         "address": ("remove_address", address, *((mount, *units) if vetoed else (NONE,))),
     }
-    return (starts if to.step.do is Action.START_LAYER else stops)[kind]
+    return (starts if to.step.kind is Action.START_LAYER else stops)[kind]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.layers.exports.leftovers import with_leftover_exports
 from orchestrator.layers.layer_driver_types import Call, LayerDriver, LayerStep, Subject, systemd_wants_symlink_patterns
 from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.own_files import is_own_file
@@ -19,7 +20,7 @@ def _write_files_argv(to: LayerStep) -> Call:
 SETUP = Subject(
     layers={
         "packages": LayerDriver(fact_reader(packages_state)),
-        "files": LayerDriver(fact_reader(config_files_state), _write_files_argv),
+        "files": LayerDriver(with_leftover_exports(fact_reader(config_files_state)), _write_files_argv),
     },
     look_script=UNIT_NAMES_SCRIPT + read_scripts("layers/look.sh", "layers/setup/look.sh"),
     act_script=read_scripts("layers/act.sh", "layers/setup/act.sh"),

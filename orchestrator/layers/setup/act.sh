@@ -23,7 +23,8 @@ write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first
 	for path in $paths; do # corosync.conf keeps its time if nothing in it is new: a corosync that began before that has an older one
 		if [ "${path##*/}" = corosync.conf ] && cmp -s "$path.new" "$path"; then rm -f "$path.new"; else mv "$path.new" "$path" || return; fi
 	done
-	sync $folders
+	sync $folders || return
+	case $paths in */nfs-server.service.d/*) systemctl daemon-reload ;; esac # now, so that no take-over has to
 }
 
 unwritten() { # PATH [PATH...]: dash's printf says "I/O error" for whatever it was

@@ -22,6 +22,7 @@ look_files() { # PATH...: a shell reads a file byte by byte, and one tail reads 
 		if [ -r "$path" ]; then there="$there $path"; else say absent "$path"; fi
 	done
 	[ -z "$there" ] || { printf '\n'; tail -v -n +1 $there; }
+	[ ! -e /etc/exports.d/orchestrate.exports ] || say has-exports
 	say devicesfile
 	if uses_devicesfile; then copy /etc/lvm/devices/system.devices; fi
 }

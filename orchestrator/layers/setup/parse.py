@@ -30,7 +30,7 @@ def missing_programs(text: str) -> list[str]:
     return re.findall(r"^missing (\S+)$", text, re.MULTILINE)
 
 
-def packages_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+def packages_state(sections: OutputSections, expected: ExpectedStack | None = None) -> StateAndDetail:
     here = parse_os_release(sections.get("os") or "")
     return installed_packages_state(sections, (here or DEBIAN).package_for_program, "" if here else " (Debian's names)")
 

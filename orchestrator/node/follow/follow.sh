@@ -15,7 +15,7 @@ trap 'exit 143' TERM HUP INT
 
 watching() { # HOLDER OVER WHO DIGEST: one supervisor at a time; a flock goes with the process, whatever ends it
 	[ "$1" != - ] || return 0
-	mkdir -p "${WATCHING%/*}" && exec 8>>"$WATCHING" || return 0
+	mkdir -p "${WATCHING_FILE%/*}" && exec 8>>"$WATCHING_FILE" || return 0
 	tries=0 kills=0
 	until flock -n 8; do
 		claim "$1" "$2" "$tries"
@@ -28,8 +28,8 @@ watching() { # HOLDER OVER WHO DIGEST: one supervisor at a time; a flock goes wi
 		sleep 0.1
 	done
 	read -r uptime _ </proc/uptime
-	printf '%s %s %s\n' "$1" "${uptime%.*}" "$4" >"$WATCHING.alive"
-	printf '%s %s %s\n' "$1" $$ "$3" >"$WATCHING"
+	printf '%s %s %s\n' "$1" "${uptime%.*}" "$4" >"$WATCHING_FILE.alive"
+	printf '%s %s %s\n' "$1" $$ "$3" >"$WATCHING_FILE"
 }
 
 child() { # COMMAND...: writes straight to our stdout, holds nothing of ours, and dies with us, be it by kill -9

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from pathlib import Path
 
 import anyio
 import anyio.lowlevel
@@ -33,13 +32,12 @@ from orchestrator.node.follow.reconnect import reconnect_forever
 from orchestrator.node.lease import is_holder_dead
 from orchestrator.node.supervisor_lock import RENEW_SECONDS, renew_lock_command
 from orchestrator.remote_command import Command
+from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, Transport, TransportFailure
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
 
-SWEEP_SCRIPT = (
-    f"{UNIT_NAMES_SCRIPT}\n{supervisor_lock.SCRIPT}\n{Path(__file__).with_name('sweep.sh').read_text('utf-8')}"
-)
-FOLLOW_SCRIPT = Path(__file__).with_name("follow.sh").read_text("utf-8")
+SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{supervisor_lock.SCRIPT}\n{read_scripts('node/follow/sweep.sh')}"
+FOLLOW_SCRIPT = read_scripts("node/follow/follow.sh")
 SCRIPT = f"{SWEEP_SCRIPT}\n{FOLLOW_SCRIPT}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'
 """bash, if there is one, because it can wait a second without starting a process. Else any sh."""

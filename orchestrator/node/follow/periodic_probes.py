@@ -10,6 +10,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from orchestrator.config import Config
+from orchestrator.layers.ctdb.files import smbd_watch_script
 from orchestrator.layers.service.steps import service_watch_script
 from orchestrator.node import look
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -34,6 +35,8 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
     found: list[PeriodicProbe] = []
     if config.service and node in config.storage_nodes:
         found.append(PeriodicProbe("services", service_watch_script(config), 5))
+    if config.filesystem and config.share and not config.cluster.uses_cman and node in config.storage_nodes:
+        found.append(PeriodicProbe("smbd", smbd_watch_script(), 5))
     guarded = any(
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found
         for one in map(config.wanted_resource_state, config.resource)

@@ -1,7 +1,6 @@
 # What announces nothing, compared again and again with builtins alone: nothing in here forks. Each line that is said begins
 # with "==", and is said when it is not what was said last. Arguments of `sweep`: none; $services are systemd's units, or where
 # there is no systemd the names of processes; $places are where services are mounted.
-STATE=/var/lib/orchestrate
 told() { printf '==%s\n' "$*" || exit 0; } # whoever listened has gone
 
 sweep() {
@@ -29,17 +28,25 @@ claim() { # HOLDER OVER TRIES: into $verdict what to do about the follower that 
 
 forget() { own_was=. lease_was=. mark_was=. drbd_was=. units_was=. mounts_was=. locks_was=. fence_was=. told_beat=-1000 counted=-1000 open=-; }
 
-own_now() { # into $own: the supervisor that leads, and whether this node runs one, or is shutting down
+own_now() { # into $own: the supervisor that leads, whether this node runs one, its rehearsal, and which node is shutting down
 	watcher_now
 	own=$watcher
 	[ -d "/proc/${watcher_pid:-none}" ] && { [ "$watcher_age" = - ] || [ "$watcher_age" -le 8 ]; } || own=-
 	[ ! -d /sys/fs/cgroup/system.slice/orchestrate-node.service ] || own="$own runs"
-	[ ! -e /run/orchestrate/leaving ] || own="$own leaving"
+	[ ! -e $LEAVING_FILE ] || own="$own leaving"
+	if [ -r $REHEARSAL_FILE ] && read -r since word _ <$REHEARSAL_FILE; then
+		case $since in '' | *[!0-9]*) since=0 ;; esac
+		[ $((${uptime%.*} - since)) -le 100 ] || word=stale
+		own="$own $word"
+	fi
+	[ -r $PEER_REBOOTS_FILE ] && read -r _ word since <$PEER_REBOOTS_FILE || return 0
+	case ${since%.*} in '' | *[!0-9]*) return 0 ;; esac
+	own="$own $word $(((${uptime%.*} - ${since%.*} - 1) / 60))" # the minutes cause the look that finds the peer overdue
 }
 
 lease_now() { # into $lease: HOLDER EPOCH of the acting lease (lease.sh writes it); "-" holds what has run out
 	epoch=0 held=- leased='' until=0
-	[ -r $STATE/lease ] && read -r epoch held leased until <$STATE/lease
+	[ -r $LEASE_FILE ] && read -r epoch held leased until <$LEASE_FILE
 	case $epoch$until in *[!0-9]*) epoch=0 held=- until=0 ;; esac
 	[ "$leased" = "$boot_id" ] || until=20 # a reboot of the node does not end a lease at once
 	[ "${until:-0}" -gt "${uptime%.*}" ] || held=-
@@ -48,8 +55,8 @@ lease_now() { # into $lease: HOLDER EPOCH of the acting lease (lease.sh writes i
 
 mark_now() { # into $mark: the first line of the maintenance mark; "down" if only an `orchestrate down` stands; "" without
 	mark=''
-	[ -e $STATE/taken-down ] && mark=down
-	[ -r $STATE/maintenance ] && { read -r mark <$STATE/maintenance; mark=${mark:-yes}; }
+	[ -e $TAKEN_DOWN_FILE ] && mark=down
+	[ -r $MAINTENANCE_FILE ] && { read -r mark <$MAINTENANCE_FILE; mark=${mark:-yes}; }
 	return 0
 }
 
@@ -86,6 +93,9 @@ units_now() { # into $units: UNIT=PID of each, the first process systemd knows o
 				[ -z "$pid" ] && [ -r "$place/$name.service/cgroup.procs" ] && read -r pid <"$place/$name.service/cgroup.procs"
 			done
 		done
+		if [ -z "$pid" ] && [ "$unit" = corosync ] && [ -r /run/corosync.pid ]; then # it may have left its unit
+			read -r pid </run/corosync.pid && is_named "$pid" corosync || pid=''
+		fi
 		units="$units $unit=${pid:--}"
 	done
 }
@@ -129,12 +139,12 @@ locks_now() { # into $locks: each lockspace of the kernel, stopped or not, and f
 	return 0
 }
 
-fence_now() { # into $fence: nodes that are known to be off, that have to be, and that an agent failed on; the witness
+fence_now() { # into $fence: nodes that are known to be off, that have to be, and that an agent failed on; the arbiter's records
 	fence=''
-	for file in /run/orchestrate/off.* /run/orchestrate/asked.* /run/orchestrate/failed.*; do
+	for file in "$OFF_FILE".* "$ASKED_FILE".* "$FAILED_FILE".*; do
 		[ -e "$file" ] && fence="$fence ${file##*/}"
 	done
-	for file in /run/orchestrate/witness /run/orchestrate/round /run/orchestrate/guard; do
+	for file in "$LAST_TRY_FILE" "$ROUND_FILE" "$GUARD_FILE"; do
 		[ -r "$file" ] && read -r word line _ <"$file" && fence="$fence ${file##*/}=$word:$line"
 	done
 	return 0

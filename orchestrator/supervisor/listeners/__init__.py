@@ -1,1 +1,1 @@
-"""Listeners that get every new picture of a cluster: log, metrics, alerts, names."""
+"""Listeners that get every new snapshot of a cluster: log, metrics, alerts, names."""

@@ -48,7 +48,7 @@ from orchestrator.supervisor.listeners.alerts import (
 from orchestrator.supervisor.listeners.subprocess_with_timeout import run_local_program
 from orchestrator.text.redact import redact_secrets
 from orchestrator.text.sanitize import decode_and_sanitize
-from states.model.alarm import Severity
+from states.model.problem import Severity
 from states.watch.alert_schedule import Alert, AlertPhase
 
 if TYPE_CHECKING:
@@ -298,7 +298,7 @@ def mail_subject(message: AlertMessage) -> str:
 
 
 def _urgency(alert: Alert) -> tuple[bool, int]:
-    return alert.phase is not AlertPhase.CLEARED, tuple(Severity).index(alert.alarm.severity)
+    return alert.phase is not AlertPhase.CLEARED, alert.alarm.severity.rank
 
 
 def _headline(message: AlertMessage, text: str) -> str:
@@ -313,7 +313,7 @@ def mail_body(message: AlertMessage) -> str:
     parts = []
     for one in message.alerts:
         status = "CORRECTED" if one.corrected else one.phase.value.upper()
-        lines = [f"{status} ({one.alarm.severity.value}) {one.alarm.name}: {one.alarm.about}", f"  {one.alarm.what}"]
+        lines = [f"{status} ({one.alarm.severity.value}) {one.alarm.code}: {one.alarm.about}", f"  {one.alarm.what}"]
         if one.phase is not AlertPhase.CLEARED:
             lines += [
                 f"  {word}: {said}" for word, said in (("seen", one.alarm.evidence), ("next", one.alarm.remedy)) if said
@@ -379,7 +379,7 @@ def _notification(message: AlertMessage) -> dict[str, str]:
     kind = {Severity.CRITICAL: "failure", Severity.WARNING: "warning", Severity.NOTICE: "info"}[alarm.severity]
     return {
         "id": alert_id(message.cluster, alerts[0]),
-        "title": _headline(message, re.sub(r"[^\w .,/-]", "?", f"{alarm.name} {alarm.about}")),
+        "title": _headline(message, re.sub(r"[^\w .,/-]", "?", f"{alarm.code} {alarm.about}")),
         "body": mail_body(evolve(message, alerts=alerts)),
         "type": "success" if alerts[0].phase is AlertPhase.CLEARED else kind,
     }

@@ -21,7 +21,9 @@ from attrs import evolve, frozen
 from orchestrator.advice_output import add_config_flag_to_commands, advice_to_json
 from orchestrator.backoff import backoff_seconds
 from orchestrator.durable_files import write_atomically
-from states.model.alarm import Alarm, Severity
+from states.health.problem_kinds import alarm_from_record, alarm_to_record
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import advise_edit
 from states.watch.alert_schedule import (
     CLEAR_DELAY_SECONDS,
     STARTUP_GRACE_SECONDS,
@@ -34,6 +36,7 @@ from states.watch.alert_schedule import (
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
 
+ALERTS_NOT_DELIVERED = ProblemKind("alerts-not-delivered", Severity.WARNING)
 MAX_QUEUED_ALERTS = 200
 """Alerts that may wait for one channel. If there are more, the least severe and oldest are dropped, and the next
 message says how many."""
@@ -81,7 +84,7 @@ class AlertMessage:
                 "status": one.phase.value,
                 "since": format_iso_time(one.since),
                 "at": format_iso_time(one.at),
-                **_alarm_as_json(one.alarm),
+                **alarm_to_record(one.alarm),
                 "remedy": add_config_flag_to_commands(one.alarm.remedy, self.file),
                 "advice": advice_to_json(one.alarm.advice, self.file),
                 "corrected": one.corrected,
@@ -111,10 +114,6 @@ def alert_id(cluster: str, alert: Alert | ActiveAlarm) -> str:
 def format_iso_time(at: float) -> str:
     """A time as people and programs read it, UTC."""
     return datetime.fromtimestamp(at, UTC).isoformat(timespec="seconds")
-
-
-def _severity_rank(alert: Alert) -> int:
-    return tuple(Severity).index(alert.alarm.severity)
 
 
 class AlertChannel:
@@ -159,7 +158,7 @@ class AlertChannel:
             }
             self._waiting[name] = alert if before is None else merge_unsent_alerts(before, alert)
         while len(self._waiting) > MAX_QUEUED_ALERTS:
-            self._waiting.pop(min(self._waiting, key=lambda name: _severity_rank(self._waiting[name])))
+            self._waiting.pop(min(self._waiting, key=lambda name: self._waiting[name].alarm.severity.rank))
             self._dropped += 1
             self.counts["alerts_dropped"] += 1
         if self._waiting:
@@ -249,22 +248,21 @@ class AlertChannel:
         return pause
 
     @property
-    def delivery_failure_alarm(self) -> Alarm | None:
+    def delivery_failure_alarm(self) -> Problem | None:
         """The alarm that this channel fails, for the other channels."""
         if self.failures < 3:
             return None
-        return Alarm(
-            "alerts-not-delivered",
+        return Problem(
+            ALERTS_NOT_DELIVERED,
             self.name,
-            Severity.WARNING,
             f"alerts do not get out by {self.name}",
             f"{self.failures} attempts failed, the last: {self.why}",
-            f"correct [supervise.alerts] {self.name}",
+            advise_edit(f"correct [supervise.alerts] {self.name}"),
         )
 
 
 class AlertListener:
-    """A listener that sends alerts. The next picture includes its `alarms` and `counts`.
+    """A listener that sends alerts. The next snapshot includes its `alarms` and `counts`.
 
     `memory`: the file that keeps raised alarms and unsent alerts over a restart, so that none is sent twice or
     lost. `saved` is called after each change of it.
@@ -284,7 +282,7 @@ class AlertListener:
         self._repeat = repeat
         self._memory = memory
         self._standing, waiting = load_alert_state(memory, clock(), log) if memory is not None else ((), {})
-        self._alarms: tuple[Alarm, ...] | None = None
+        self._alarms: tuple[Problem, ...] | None = None
         self._news = anyio.Event()
         self._delivered = False
         self._saved_as_gone: list[str] = []
@@ -301,7 +299,7 @@ class AlertListener:
             channel.delivered = self._on_delivered
 
     @property
-    def alarms(self) -> tuple[Alarm, ...]:
+    def alarms(self) -> tuple[Problem, ...]:
         """Channels that do not deliver."""
         return tuple(
             channel.delivery_failure_alarm for channel in self._channels if channel.delivery_failure_alarm is not None
@@ -312,11 +310,11 @@ class AlertListener:
         """Totals of all channels."""
         return {name: sum(channel.counts[name] for channel in self._channels) for name in COUNTERS}
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        self.set_current_alarms(picture.alarms)
+        self.set_current_alarms(snapshot.alarms)
 
-    def set_current_alarms(self, alarms: tuple[Alarm, ...]) -> None:
+    def set_current_alarms(self, alarms: tuple[Problem, ...]) -> None:
         """Take the alarms that stand now."""
         if alarms != self._alarms:
             self._alarms = alarms
@@ -348,7 +346,7 @@ class AlertListener:
             if self._delivered:
                 self._save_state()
 
-    async def _queue_alerts_for_changes(self, alarms: tuple[Alarm, ...]) -> None:
+    async def _queue_alerts_for_changes(self, alarms: tuple[Problem, ...]) -> None:
         before, now = self._standing, self._clock()
         for channel in self._new:  # it was not there yet when these were told
             keys = {alarm.key for alarm in alarms}
@@ -388,7 +386,7 @@ class AlertListener:
             )
 
     def _seconds_until_due(self) -> float:
-        """Seconds until something may have to be sent without a new picture."""
+        """Seconds until something may have to be sent without a new snapshot."""
         at = next_alert_time(self._standing, self._repeat)
         return math.inf if at is None else max(0.1, at - self._clock())
 
@@ -406,10 +404,10 @@ def save_alert_state(
 ) -> None:
     """Write the raised alarms, and what waits for each channel, to the file. If that fails, it is logged, and
     after a restart an alert may come twice or be missing."""
-    rows = [{"since": one.since, "told": one.told, **_alarm_as_json(one.alarm)} for one in standing]
+    rows = [{"since": one.since, "told": one.told, **alarm_to_record(one.alarm)} for one in standing]
     queues = {
         name: [
-            {"phase": one.phase.value, "since": one.since, "at": one.at, **_alarm_as_json(one.alarm)} for one in alerts
+            {"phase": one.phase.value, "since": one.since, "at": one.at, **alarm_to_record(one.alarm)} for one in alerts
         ]
         for name, alerts in waiting.items()
     }
@@ -442,7 +440,7 @@ def load_alert_state(
         return (), {}
 
 
-def load_standing_alarms(memory: Path, log: Any) -> dict[str, Alarm]:
+def load_standing_alarms(memory: Path, log: Any) -> dict[str, Problem]:
     """The alarms of the file that were still seen at the end, by their keys. The end of the others has yet to be told."""
     standing, _ = load_alert_state(memory, 0.0, log)
     gone = json.loads(memory.read_bytes()).get("gone", ()) if standing else ()
@@ -467,24 +465,13 @@ def _require_state_file_version(found: dict[str, Any]) -> dict[str, Any]:
     return found
 
 
-def _alarm_as_json(alarm: Alarm) -> dict[str, str]:
-    return {
-        "name": alarm.name,
-        "about": alarm.about,
-        "severity": alarm.severity.value,
-        "what": alarm.what,
-        "evidence": alarm.evidence,
-        "remedy": alarm.remedy,
-    }
+def _alert_from_json(phase: str, since: float, at: float, **alarm: str) -> Alert:
+    return Alert(alarm_from_record(alarm), AlertPhase(phase), float(since), float(at))
 
 
-def _alert_from_json(phase: str, since: float, at: float, severity: str, **words: str) -> Alert:
-    return Alert(Alarm(severity=Severity(severity), **words), AlertPhase(phase), float(since), float(at))
-
-
-def _raised_alarm_from_json(now: float, since: float, told: float, severity: str, **words: str) -> ActiveAlarm:
+def _raised_alarm_from_json(now: float, since: float, told: float, **alarm: str) -> ActiveAlarm:
     return ActiveAlarm(
-        Alarm(severity=Severity(severity), **words),
+        alarm_from_record(alarm),
         float(since),
         float(told),
         gone=now + STARTUP_GRACE_SECONDS - CLEAR_DELAY_SECONDS,

@@ -9,31 +9,31 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.config import Config
 from orchestrator.supervisor.listeners.log import LogListener
-from orchestrator.supervisor.listeners.protocols import PictureListener
+from orchestrator.supervisor.listeners.protocols import SnapshotListener
 from orchestrator.supervisor.listeners.resync_stall_alarms import ResyncStallAlarms
 
 if TYPE_CHECKING:
     from orchestrator.supervisor.listeners.alerts import AlertListener
-    from orchestrator.supervisor.listeners.metrics import PictureBoard
+    from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 
-WrapAlerts = Callable[[Callable[[], "AlertListener"]], PictureListener]
+WrapAlerts = Callable[[Callable[[], "AlertListener"]], SnapshotListener]
 """Makes a listener that creates the sender of alerts when its time has come."""
 
 
 def create_listeners(
     config: Config,
-    board: PictureBoard | None,
+    board: SnapshotBoard | None,
     clock: Callable[[], float],
     log: Any,
     memory: Path | None = None,
     as_leader: WrapAlerts | None = None,
-) -> tuple[PictureListener, ...]:
+) -> tuple[SnapshotListener, ...]:
     """The listeners of one cluster. `board`: the process's, None where nobody may ask for metrics; `log`: a structlog
     logger (`orchestrator.logs.BackgroundLogWriter`); `memory`: the file in which standing alarms outlive a restart;
     `clock`: seconds since the epoch; `as_leader`: for a pair with several supervisors.
     """
     name, section = config.cluster.name, config.supervise.alerts
-    told: list[PictureListener] = [LogListener(name, log, config.path.absolute()), ResyncStallAlarms()]
+    told: list[SnapshotListener] = [LogListener(name, log, config.path.absolute()), ResyncStallAlarms()]
     if board is not None:  # what is not asked for costs no memory
         from orchestrator.supervisor.listeners.metrics import MetricsListener
 

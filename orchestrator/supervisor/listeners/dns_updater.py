@@ -20,13 +20,16 @@ from orchestrator.names import (
     NamePublishError,
     NamePublishingBackEnd,
     client_addresses_by_node,
+    our_addresses,
     sorted_addresses,
 )
 from orchestrator.names.create import create_back_end
-from states.model.alarm import Alarm, Severity
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
 
+NAMES_NOT_PUBLISHED = ProblemKind("names-not-published", Severity.WARNING)
 RETRY_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0)
 """Seconds before a failed attempt is repeated. The last value is repeated. A new choice is tried at once."""
 REPUBLISH_SOON_SECONDS, REPUBLISH_SECONDS = 10.0, 300.0
@@ -35,7 +38,7 @@ a failure, because the server may have carried out an abandoned attempt after th
 
 
 class DnsUpdater:
-    """A listener that updates a DNS name. The next picture includes its `alarms` and `counts`."""
+    """A listener that updates a DNS name. The next snapshot includes its `alarms` and `counts`."""
 
     def __init__(self, config: Config, log: Any, where: NamePublishingBackEnd | None = None) -> None:
         section = config.supervise.names
@@ -43,19 +46,20 @@ class DnsUpdater:
         self._log = log
         self._where = where if where is not None else create_back_end(config)
         self._addresses = client_addresses_by_node(config)
+        self._ours = our_addresses(config)
         self._limits = LoadLimits(section.load_high, section.load_low, section.sessions_high, section.sessions_low)
-        self._picture: ClusterSnapshot | None = None
+        self._snapshot: ClusterSnapshot | None = None
         self._choice: PublishedNodesChoice | None = None
         self._changed = anyio.Event()
         self._published: tuple[str, ...] | None = None
         self._failures = 0
-        self.alarms: tuple[Alarm, ...] = ()
+        self.alarms: tuple[Problem, ...] = ()
         self.counts = {"names_updates": 0, "names_failures": 0}
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener. Chooses at once; the work is `run`'s."""
-        first, self._picture = self._picture is None, picture
-        choice = choose_nodes_to_publish(picture, self._limits, self._choice, keep_last=self._section.keep_last)
+        first, self._snapshot = self._snapshot is None, snapshot
+        choice = choose_nodes_to_publish(snapshot, self._limits, self._choice, keep_last=self._section.keep_last)
         if choice is None:
             if first:
                 self._wake_update_loop()  # what is published can be told apart from now on
@@ -98,23 +102,22 @@ class DnsUpdater:
 
     async def _adopt_published_addresses(self) -> None:
         """Read the addresses that are published now. If no node serves, the last one has to stay."""
-        if self._picture is None:
+        if self._snapshot is None:
             return
         found = await self._where.read_addresses()
         if found is None:
             return
         there = tuple(node for node, addresses in self._addresses.items() if addresses & found)
         self._log.info("names_found", name=self._section.name, nodes=list(there))
-        if self._choice is None:  # no picture has come meanwhile that decides it
+        if self._choice is None:  # no snapshot has come meanwhile that decides it
             self._choice = PublishedNodesChoice(there)
-            self.on_picture(self._picture)
+            self.on_snapshot(self._snapshot)
 
     def _records_for_choice(self, choice: PublishedNodesChoice) -> AddressRecordUpdate:
         wanted: frozenset[Address] = frozenset().union(
             *(self._addresses.get(node, frozenset()) for node in choice.nodes)
         )
-        every: frozenset[Address] = frozenset().union(*self._addresses.values())
-        return AddressRecordUpdate(self._section.name, self._section.ttl, wanted, every - wanted)
+        return AddressRecordUpdate(self._section.name, self._section.ttl, wanted, self._ours - wanted)
 
     def _record_success(self, choice: PublishedNodesChoice) -> float:
         if self._failures or choice.nodes != self._published:
@@ -145,13 +148,12 @@ class DnsUpdater:
         )
         wanted = ", ".join(self._choice.nodes if self._choice is not None else ()) or "none"
         self.alarms = (
-            Alarm(
-                "names-not-published",
+            Problem(
+                NAMES_NOT_PUBLISHED,
                 self._section.name,
-                Severity.WARNING,
                 f"the addresses of {self._section.name} could not be changed to {wanted}",
                 str(error),
-                remedy,
+                Advice(first=ManualTask(ManualTaskKind.REPAIR_NODE if error.remedy else ManualTaskKind.WAIT, remedy)),
             ),
         )
         return pause

@@ -2,25 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 import anyio
 
 from orchestrator.backoff import backoff_seconds
 from orchestrator.supervisor.listeners.alert_channels import HttpReceiver
-from orchestrator.supervisor.listeners.alerts import LIMIT, NotDeliveredError
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.listeners.alerts import ALERTS_NOT_DELIVERED, LIMIT, NotDeliveredError
+from orchestrator.supervisor.listeners.protocols import WithoutCounts
+from states.model.problem import Problem
+from states.model.remedy import advise_edit
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 RETRY_SECONDS = (5.0, 10.0, 30.0, 60.0)
 FAILURES_UNTIL_ALARM = 3
 
 
-class HeartbeatSender:
+class HeartbeatSender(WithoutCounts):
     """Sends the heartbeat of one cluster. `every`: seconds.
 
-    It is silent until it gets a picture, which a standby never does. It is also silent while no node answers: such a
+    It is silent until it gets a snapshot, which a standby never does. It is also silent while no node answers: such a
     supervisor watches nothing, and its heartbeat would hide that the one that leads has ended."""
 
     def __init__(self, url: str, every: float, log: Any) -> None:
@@ -32,22 +33,17 @@ class HeartbeatSender:
         self._why = ""
 
     @property
-    def alarms(self) -> tuple[Alarm, ...]:
+    def alarms(self) -> tuple[Problem, ...]:
         """See ListenerWithAlarms."""
         if self._failures < FAILURES_UNTIL_ALARM:
             return ()
         what, seen = "the heartbeat does not get out", f"{self._failures} attempts failed, the last: {self._why}"
-        advice = "correct [supervise.alerts] heartbeat"
-        return (Alarm("alerts-not-delivered", "heartbeat", Severity.WARNING, what, seen, advice),)
+        advice = advise_edit("correct [supervise.alerts] heartbeat")
+        return (Problem(ALERTS_NOT_DELIVERED, "heartbeat", what, seen, advice),)
 
-    @property
-    def counts(self) -> Mapping[str, int]:
-        """See ListenerWithAlarms."""
-        return {}
-
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        if any(node.reachable for node in picture.facts.nodes):
+        if any(node.reachable for node in snapshot.facts.nodes):
             self._watching.set()
         elif self._watching.is_set():
             self._watching = anyio.Event()

@@ -24,7 +24,7 @@ from anyio.streams.tls import TLSStream
 from attrs import Factory, frozen
 
 from orchestrator.backoff import RECONNECT_SECONDS, backoff_seconds
-from orchestrator.supervisor.listeners.metrics import PictureBoard
+from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 
 if TYPE_CHECKING:
     import ssl
@@ -94,7 +94,7 @@ class HttpServer:
     def __init__(
         self,
         listen: str,
-        board: PictureBoard,
+        board: SnapshotBoard,
         clock: Callable[[], float],
         log: Any,
         site: RequestHandler | None = None,
@@ -268,7 +268,7 @@ class HttpServer:
         if request.path == "/metrics":
             return await self._cached_metrics_response()
         wrong = (
-            self._board.stale_picture_messages(self._clock())
+            self._board.stale_snapshot_messages(self._clock())
             if request.path == "/healthz"
             else self._board.not_ready_messages()
         )

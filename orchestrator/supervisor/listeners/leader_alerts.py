@@ -14,7 +14,7 @@ from attrs import define, field
 
 from orchestrator.supervisor.listeners.alerts import COUNTERS, AlertListener, was_handed_over
 from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
-from states.model.alarm import Alarm
+from states.model.problem import Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 LOCK_SECONDS = 30.0
@@ -37,13 +37,13 @@ class LeaderAlerts:
     create: Callable[[], AlertListener]
     replaces_leader: bool
     _sender: AlertListener | None = None
-    _picture: ClusterSnapshot | None = None
+    _snapshot: ClusterSnapshot | None = None
     _leads: anyio.Event = field(factory=anyio.Event)
     _sending: anyio.CancelScope = field(factory=anyio.CancelScope)
     _stopped: anyio.Event = field(factory=anyio.Event)
 
     @property
-    def alarms(self) -> tuple[Alarm, ...]:
+    def alarms(self) -> tuple[Problem, ...]:
         """See ListenerWithAlarms."""
         return self._sender.alarms if self._sender is not None else ()
 
@@ -52,22 +52,22 @@ class LeaderAlerts:
         """See ListenerWithAlarms."""
         return self._sender.counts if self._sender is not None else dict.fromkeys(COUNTERS, 0)
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
-        """See PictureListener."""
-        self._picture = picture
-        if picture.followed:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """See SnapshotListener."""
+        self._snapshot = snapshot
+        if snapshot.followed:
             self._leads.set()
         if self._sender is not None:
-            self._sender.on_picture(picture)
+            self._sender.on_snapshot(snapshot)
 
     async def run(self) -> None:
-        """See PictureListener."""
+        """See SnapshotListener."""
         if self._sender is None:
             await self._fetch_last_list()
             self._sender = self.create()
             self._sender.saved = self.shared.note_change
-        if self._picture is not None:
-            self._sender.on_picture(self._picture)
+        if self._snapshot is not None:
+            self._sender.on_snapshot(self._snapshot)
         async with anyio.create_task_group() as group:
             group.start_soon(self.shared.keep_nodes_current)
             with anyio.CancelScope() as self._sending:
@@ -91,7 +91,7 @@ class LeaderAlerts:
             await self._leads.wait()
         until = anyio.current_time() + (HAND_OVER_SECONDS if self.replaces_leader else 0.0)
         while True:
-            nodes = self._picture.facts.nodes if self._picture is not None else ()
+            nodes = self._snapshot.facts.nodes if self._snapshot is not None else ()
             await self.shared.fetch(frozenset(node.name for node in nodes if not node.reachable))
             if anyio.current_time() >= until or was_handed_over(self.shared.file):
                 return

@@ -9,7 +9,7 @@ import anyio
 
 from orchestrator.advice_output import add_config_flag_to_commands
 from states.machines.state_tracker import TABLES
-from states.model.alarm import Alarm, Severity
+from states.model.problem import Problem, Severity
 from states.watch.alert_schedule import alarm_text_for_comparison
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 
@@ -24,22 +24,22 @@ class LogListener:
         self._file = file
         self._log = log.bind(cluster=cluster)
         self._last: StateTransition | None = None
-        self._alarms: dict[str, Alarm] = {}
+        self._alarms: dict[str, Problem] = {}
         self._doing = ""
         self._maintenance: frozenset[str] = frozenset()
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        for move in picture.transitions_after(self._last):
+        for move in snapshot.transitions_after(self._last):
             self._log_state_change(move)
             self._last = move
-        self._log_alarm_changes(picture.alarms)
-        if picture.doing != self._doing:
-            self._log.info("doing", what=picture.doing or "at rest")
-            self._doing = picture.doing
-        if picture.maintenance != self._maintenance:
-            self._log.info("maintenance", nodes=sorted(picture.maintenance))
-            self._maintenance = picture.maintenance
+        self._log_alarm_changes(snapshot.alarms)
+        if snapshot.doing != self._doing:
+            self._log.info("doing", what=snapshot.doing or "at rest")
+            self._doing = snapshot.doing
+        if snapshot.maintenance != self._maintenance:
+            self._log.info("maintenance", nodes=sorted(snapshot.maintenance))
+            self._maintenance = snapshot.maintenance
 
     async def run(self) -> None:
         """See Listener. The log has a thread of its own."""
@@ -62,7 +62,7 @@ class LogListener:
         else:
             self._log.info("moved", **said, row=move.event, why=reason_for_state_change(move))
 
-    def _log_alarm_changes(self, alarms: tuple[Alarm, ...]) -> None:
+    def _log_alarm_changes(self, alarms: tuple[Problem, ...]) -> None:
         now = {alarm.key: alarm for alarm in alarms}
         for key, alarm in now.items():
             before = self._alarms.get(key)
@@ -71,7 +71,7 @@ class LogListener:
             ):
                 event = "alarm_raised" if before is None or before.severity is not alarm.severity else "alarm_changed"
                 said = {
-                    "alarm": alarm.name,
+                    "alarm": alarm.code,
                     "about": alarm.about,
                     "severity": alarm.severity.value,
                     "what": alarm.what,
@@ -81,7 +81,7 @@ class LogListener:
                 getattr(self._log, _LEVEL[alarm.severity])(event, **said)
         for key, alarm in self._alarms.items():
             if key not in now:
-                self._log.info("alarm_cleared", alarm=alarm.name, about=alarm.about, what=alarm.what)
+                self._log.info("alarm_cleared", alarm=alarm.code, about=alarm.about, what=alarm.what)
         self._alarms = now
 
 

@@ -1,4 +1,4 @@
-"""Turns the newest picture of every cluster into Prometheus metrics.
+"""Turns the newest snapshot of every cluster into Prometheus metrics.
 
 Metrics with the same meaning have the names, labels and units of drbd-reactor's prometheus plugin (its
 doc/prometheus.md, 1.11), plus `cluster` and `node`, because that plugin runs on every node. The others begin with
@@ -19,16 +19,19 @@ from orchestrator.config import Config
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.prometheus_format import MetricFamily, process_metrics, render_families
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
-from states.model.alarm import Alarm, Severity
+from states.abilities.drill.last import last_drill
+from states.abilities.repair.plan import RepairPolicies
+from states.health.take_over_readiness import TakeOver, TakeOverReadiness
 from states.model.facts import NodeFacts
+from states.model.problem import Problem, Severity
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Resource
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from states.watch.resync_progress import ResyncProgress
 
 KIB = 1024
-NO_PICTURE_SECONDS = 660.0
-"""Seconds for which a cluster may be without a picture: twice the default of `look_every`, and a minute."""
+NO_SNAPSHOT_SECONDS = 660.0
+"""Seconds for which a cluster may be without a snapshot: twice the default of `look_every`, and a minute."""
 RESOURCE_LABELS = ("cluster", "name")
 NODE_LABELS = ("cluster", "node")
 DEVICE_LABELS = (*NODE_LABELS, "name", "volume", "minor")
@@ -71,6 +74,8 @@ GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
     "orchestrate_resync_still_seconds": ("Seconds without progress of the resync", RESOURCE_LABELS),
     "orchestrate_verify_timestamp_seconds": ("When the last verify was complete", RESOURCE_LABELS),
     "orchestrate_verify_different_blocks": ("Blocks of 4 KiB that differed in that verify", RESOURCE_LABELS),
+    "orchestrate_take_over_ready": ("1 if the other node would take over by itself", ("cluster",)),
+    "orchestrate_drill_timestamp_seconds": ("When the last drill began", ("cluster", "result")),
     "orchestrate_alarms": ("Number of raised alarms", ("cluster", "severity")),
     "orchestrate_alarm": ("1 for each raised alarm", ("cluster", "alarm", "about", "severity")),
 }
@@ -100,9 +105,10 @@ class MetricCollector:
     def __init__(self) -> None:
         self._found = {name: MetricFamily(name, text, labels) for name, (text, labels) in GAUGES.items()}
 
-    def add_gauge_sample(self, name: str, value: float, *labels: str) -> None:
-        """One sample of a gauge. KeyError for one that is not in GAUGES."""
-        self._found[name].add_sample(value, *labels)
+    def add_gauge_sample(self, name: str, value: float | None, *labels: str) -> None:
+        """One sample of a gauge, or none if its value is not known. KeyError for one that is not in GAUGES."""
+        if value is not None:
+            self._found[name].add_sample(value, *labels)
 
     def add_state_samples(self, name: str, now: Enum, *labels: str) -> None:
         """Add a sample for every possible state in DRBD's words: 1 for the current one. MISSING is not one of
@@ -123,11 +129,11 @@ class MetricCollector:
 
 
 @frozen
-class PublishedPicture:
-    """A picture, with DRBD's minors by resource, node and volume, and the age in seconds at which it counts as too
+class PublishedSnapshot:
+    """A snapshot, with DRBD's minors by resource, node and volume, and the age in seconds at which it counts as too
     old. `recent`: None where no supervisor records a history. `records`: how many it had then."""
 
-    picture: ClusterSnapshot
+    snapshot: ClusterSnapshot
     minors: dict[tuple[str, str, int], int]
     patience: float
     config: Config
@@ -135,49 +141,56 @@ class PublishedPicture:
     recent: RecentHistory | None = None
     records: int = 0
 
+    def readiness(self) -> TakeOverReadiness | None:
+        """Whether the other node would take over."""
+        section = self.config.supervise
+        watched = self.recent is not None or any(node.watcher for node in self.snapshot.facts.nodes)
+        policies = RepairPolicies(section.policy, section.resources, section.layers) if watched else None
+        return self.snapshot.health.take_over(policies)
+
 
 @define(eq=False)
-class PictureBoard:
-    """The newest picture of every cluster of this process, None for one that is not watched now. Each cluster's
+class SnapshotBoard:
+    """The newest snapshot of every cluster of this process, None for one that is not watched now. Each cluster's
     `MetricsListener` writes to it."""
 
-    shown: dict[str, PublishedPicture | None] = field(factory=dict)
+    shown: dict[str, PublishedSnapshot | None] = field(factory=dict)
     changes: int = 0
-    unwatched: dict[str, Alarm] = field(factory=dict)
+    unwatched: dict[str, Problem] = field(factory=dict)
     """Why clusters are not watched although they should be. They need not be in `shown`."""
     standing_by: dict[str, str] = field(factory=dict)
     """Clusters that another supervisor watches, and a sentence about that one."""
     histories: dict[str, RecentHistory] = field(factory=dict)
     """The recent history of each cluster that a supervisor of this process has watched."""
     _without: dict[str, float] = field(factory=dict)
-    """Since when clusters have had no picture, as far as anybody asked: seconds since the epoch."""
+    """Since when clusters have had no snapshot, as far as anybody asked: seconds since the epoch."""
     _news: anyio.Event | None = None
 
-    def publish_picture(self, cluster: str, shown: PublishedPicture | None) -> None:
-        """The newest picture of a cluster."""
+    def publish_snapshot(self, cluster: str, shown: PublishedSnapshot | None) -> None:
+        """The newest snapshot of a cluster."""
         self.shown[cluster] = shown
         if shown is not None:
             self._without.pop(cluster, None)
         self._wake_waiters()
 
-    def set_unwatched_alarms(self, alarms: dict[str, Alarm]) -> None:
+    def set_unwatched_alarms(self, alarms: dict[str, Problem]) -> None:
         """All clusters that are not watched although they should be."""
         self.unwatched = alarms
         self._wake_waiters()
 
     @property
-    def all_clusters(self) -> dict[str, PublishedPicture | None]:
+    def all_clusters(self) -> dict[str, PublishedSnapshot | None]:
         """Every cluster, also those whose file cannot be read."""
         return dict.fromkeys(self.unwatched) | self.shown
 
-    def remove_picture(self, cluster: str) -> None:
+    def remove_snapshot(self, cluster: str) -> None:
         """A cluster has left, perhaps only until it is tried again."""
         self.shown.pop(cluster, None)
         self._wake_waiters()
 
     def forget_cluster(self, cluster: str) -> None:
         """A cluster is not to be watched any more, or from now on with another configuration."""
-        self.remove_picture(cluster)
+        self.remove_snapshot(cluster)
         self.histories.pop(cluster, None)
         self._without.pop(cluster, None)
 
@@ -204,22 +217,22 @@ class PictureBoard:
             families.add_gauge_sample("orchestrate_standing_by", name in self.standing_by, name)
             alarm = self.unwatched.get(name)
             if alarm is not None:
-                families.add_gauge_sample("orchestrate_alarm", 1, name, alarm.name, alarm.about, alarm.severity.value)
+                families.add_gauge_sample("orchestrate_alarm", 1, name, alarm.code, alarm.about, alarm.severity.value)
             if shown is not None:
-                add_picture_samples(families, shown)
+                add_snapshot_samples(families, shown)
         return render_families((*families, *process_metrics()))
 
-    def stale_picture_messages(self, now: float) -> list[str]:
-        """Messages about clusters without a new picture. `now`: seconds since the epoch."""
+    def stale_snapshot_messages(self, now: float) -> list[str]:
+        """Messages about clusters without a new snapshot. `now`: seconds since the epoch."""
         found = []
         for name, shown in sorted(self.shown.items()):
             if name in self.standing_by:
                 self._without.pop(name, None)
                 continue
             since, patience = (
-                (self._without.setdefault(name, now), NO_PICTURE_SECONDS)
+                (self._without.setdefault(name, now), NO_SNAPSHOT_SECONDS)
                 if shown is None
-                else (shown.picture.at, shown.patience)
+                else (shown.snapshot.at, shown.patience)
             )
             if now - since > patience:
                 found.append(f"{name}: no new picture for {now - since:.0f} s")
@@ -237,7 +250,7 @@ class PictureBoard:
                 )
                 found.append(f"{name}: {why or 'no picture yet'}")
                 continue
-            facts, maintenance = shown.picture.facts, shown.picture.maintenance
+            facts, maintenance = shown.snapshot.facts, shown.snapshot.maintenance
             found += [
                 f"{name}: {node.name} is not seen: {node.why or 'no look yet'}"
                 for node in facts.nodes
@@ -247,9 +260,9 @@ class PictureBoard:
 
 
 class MetricsListener:
-    """A listener that puts one cluster's pictures on the board, and removes them at the end."""
+    """A listener that puts one cluster's snapshots on the board, and removes them at the end."""
 
-    def __init__(self, board: PictureBoard, config: Config) -> None:
+    def __init__(self, board: SnapshotBoard, config: Config) -> None:
         self._board = board
         self._cluster = config.cluster.name
         self._minors = {
@@ -261,105 +274,117 @@ class MetricsListener:
         self._patience = 2 * config.supervise.look_every + 60.0
         self._config = config
         self._times = FirstSeenTimes()
-        board.publish_picture(self._cluster, board.shown.get(self._cluster))
+        board.publish_snapshot(self._cluster, board.shown.get(self._cluster))
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
-        self._times.update_from_picture(picture)
+        self._times.update_from_snapshot(snapshot)
         recent = self._board.histories.get(self._cluster)
         records = 0 if recent is None else len(recent.records)
-        shown = PublishedPicture(picture, self._minors, self._patience, self._config, self._times, recent, records)
-        self._board.publish_picture(self._cluster, shown)
+        shown = PublishedSnapshot(snapshot, self._minors, self._patience, self._config, self._times, recent, records)
+        self._board.publish_snapshot(self._cluster, shown)
 
     async def run(self) -> None:
         """See Listener."""
         try:
             await anyio.sleep_forever()
         finally:
-            self._board.remove_picture(self._cluster)
+            self._board.remove_snapshot(self._cluster)
 
 
-# -- a picture as samples ----------------------------------------------------------------------------------------------
+# -- a snapshot as samples ----------------------------------------------------------------------------------------------
 
 
-def add_picture_samples(families: MetricCollector, shown: PublishedPicture) -> None:
-    """Add all samples of one picture."""
-    picture = shown.picture
-    families.add_gauge_sample("orchestrate_picture_timestamp_seconds", picture.at, picture.cluster)
-    families.add_gauge_sample("orchestrate_working", bool(picture.doing), picture.cluster)
-    for node in picture.facts.nodes:
-        _add_node_samples(families, picture, node)
+def add_snapshot_samples(families: MetricCollector, shown: PublishedSnapshot) -> None:
+    """Add all samples of one snapshot."""
+    snapshot = shown.snapshot
+    families.add_gauge_sample("orchestrate_picture_timestamp_seconds", snapshot.at, snapshot.cluster)
+    families.add_gauge_sample("orchestrate_working", bool(snapshot.doing), snapshot.cluster)
+    for node in snapshot.facts.nodes:
+        _add_node_samples(families, snapshot, node)
         if node.reachable:
             _add_node_drbd_samples(families, shown, node)
-    for machine in picture.machines:
-        _add_machine_state_samples(families, picture, machine)
-    for load in picture.loads:
-        on = (picture.cluster, load.node)
+    for machine in snapshot.machines:
+        _add_machine_state_samples(families, snapshot, machine)
+    for load in snapshot.loads:
+        on = (snapshot.cluster, load.node)
         for name, value in zip(("load1", "load5", "load15"), load.averages, strict=True):
             families.add_gauge_sample(f"orchestrate_node_{name}", value, *on)
         families.add_gauge_sample("orchestrate_node_cores", load.cores, *on)
-        if load.sessions is not None:
-            families.add_gauge_sample("orchestrate_node_smb_sessions", load.sessions, *on)
-    for resource, progress in picture.progress:
-        _add_resync_samples(families, progress, picture.cluster, resource)
-    for found in picture.verified:
-        families.add_gauge_sample("orchestrate_verify_timestamp_seconds", found.at, picture.cluster, found.resource)
-        families.add_gauge_sample("orchestrate_verify_different_blocks", found.blocks, picture.cluster, found.resource)
+        families.add_gauge_sample("orchestrate_node_smb_sessions", load.sessions, *on)
+    for resource, progress in snapshot.progress:
+        _add_resync_samples(families, progress, snapshot.cluster, resource)
+    for found in snapshot.verified:
+        families.add_gauge_sample("orchestrate_verify_timestamp_seconds", found.at, snapshot.cluster, found.resource)
+        families.add_gauge_sample("orchestrate_verify_different_blocks", found.blocks, snapshot.cluster, found.resource)
+    _add_readiness_samples(families, shown)
     for severity in Severity:
         families.add_gauge_sample(
             "orchestrate_alarms",
-            sum(one.severity is severity for one in picture.alarms),
-            picture.cluster,
+            sum(one.severity is severity for one in snapshot.alarms),
+            snapshot.cluster,
             severity.value,
         )
-    for alarm in {one.key: one for one in picture.alarms}.values():
+    for alarm in {one.key: one for one in snapshot.alarms}.values():
         families.add_gauge_sample(
-            "orchestrate_alarm", 1, picture.cluster, alarm.name, alarm.about, alarm.severity.value
+            "orchestrate_alarm", 1, snapshot.cluster, alarm.code, alarm.about, alarm.severity.value
         )
-    for name, total in picture.counts.items():
-        families.add_counter_sample(name, total, picture.cluster)
+    for name, total in snapshot.counts.items():
+        families.add_counter_sample(name, total, snapshot.cluster)
 
 
-def _add_node_samples(families: MetricCollector, picture: ClusterSnapshot, node: NodeFacts) -> None:
-    state = picture.state_of_machine(node.name)
+def _add_readiness_samples(families: MetricCollector, shown: PublishedSnapshot) -> None:
+    snapshot = shown.snapshot
+    if (readiness := shown.readiness()) is not None:
+        families.add_gauge_sample(
+            "orchestrate_take_over_ready", readiness.answer is TakeOver.AUTOMATIC, snapshot.cluster
+        )
+    if (drill := last_drill(snapshot.facts)) is not None:
+        families.add_gauge_sample("orchestrate_drill_timestamp_seconds", drill.at, snapshot.cluster, drill.result.value)
+
+
+def _in_bytes(kib: float | None) -> float | None:
+    return None if kib is None else kib * KIB
+
+
+def _add_node_samples(families: MetricCollector, snapshot: ClusterSnapshot, node: NodeFacts) -> None:
+    state = snapshot.state_of_machine(node.name)
     seen = state if isinstance(state, Node) else node.state
-    families.add_gauge_sample("orchestrate_node_state", 1, picture.cluster, node.name, seen.value)
+    families.add_gauge_sample("orchestrate_node_state", 1, snapshot.cluster, node.name, seen.value)
     families.add_gauge_sample(
-        "orchestrate_node_maintenance", node.name in picture.maintenance, picture.cluster, node.name
+        "orchestrate_node_maintenance", node.name in snapshot.maintenance, snapshot.cluster, node.name
     )
 
 
 def _add_machine_state_samples(
-    families: MetricCollector, picture: ClusterSnapshot, machine: StateMachineStatus
+    families: MetricCollector, snapshot: ClusterSnapshot, machine: StateMachineStatus
 ) -> None:
     if isinstance(machine.state, Resource):
-        families.add_gauge_sample("orchestrate_resource_state", 1, picture.cluster, machine.name, machine.state.value)
+        families.add_gauge_sample("orchestrate_resource_state", 1, snapshot.cluster, machine.name, machine.state.value)
         families.add_gauge_sample(
-            "orchestrate_resource_state_since_timestamp_seconds", machine.since, picture.cluster, machine.name
+            "orchestrate_resource_state_since_timestamp_seconds", machine.since, snapshot.cluster, machine.name
         )
     elif isinstance(machine.state, Layer):
         layer, _, node = machine.name.rpartition(" on ")
-        families.add_gauge_sample("orchestrate_layer_state", 1, picture.cluster, node, layer, machine.state.value)
+        families.add_gauge_sample("orchestrate_layer_state", 1, snapshot.cluster, node, layer, machine.state.value)
         families.add_gauge_sample(
-            "orchestrate_layer_state_since_timestamp_seconds", machine.since, picture.cluster, node, layer
+            "orchestrate_layer_state_since_timestamp_seconds", machine.since, snapshot.cluster, node, layer
         )
 
 
 def _add_resync_samples(families: MetricCollector, progress: ResyncProgress, *labels: str) -> None:
-    families.add_gauge_sample("orchestrate_resync_left_bytes", progress.left * KIB, *labels)
+    families.add_gauge_sample("orchestrate_resync_left_bytes", _in_bytes(progress.left), *labels)
     families.add_gauge_sample("orchestrate_resync_done_ratio", progress.percent / 100, *labels)
-    if progress.rate is not None:
-        families.add_gauge_sample("orchestrate_resync_rate_bytes_per_second", progress.rate * KIB, *labels)
-    if progress.eta is not None:
-        families.add_gauge_sample("orchestrate_resync_eta_seconds", progress.eta, *labels)
+    families.add_gauge_sample("orchestrate_resync_rate_bytes_per_second", _in_bytes(progress.rate), *labels)
+    families.add_gauge_sample("orchestrate_resync_eta_seconds", progress.eta, *labels)
     if progress.samples:
         families.add_gauge_sample(
             "orchestrate_resync_still_seconds", progress.seconds_without_progress(progress.samples[-1][0]), *labels
         )
 
 
-def _add_node_drbd_samples(families: MetricCollector, shown: PublishedPicture, node: NodeFacts) -> None:
-    on = (shown.picture.cluster, node.name)
+def _add_node_drbd_samples(families: MetricCollector, shown: PublishedSnapshot, node: NodeFacts) -> None:
+    on = (shown.snapshot.cluster, node.name)
     if node.version:
         families.add_gauge_sample("drbd_version", 1, *on, node.version)
     configured = [(name, side) for name, side in node.sides if side.configured]
@@ -369,7 +394,7 @@ def _add_node_drbd_samples(families: MetricCollector, shown: PublishedPicture, n
 
 
 def _add_resource_side_samples(
-    families: MetricCollector, shown: PublishedPicture, side: ResourceOnNode, on: tuple[str, ...]
+    families: MetricCollector, shown: PublishedSnapshot, side: ResourceOnNode, on: tuple[str, ...]
 ) -> None:
     _, node, name = on
     families.add_state_samples("drbd_resource_role", side.role, *on)
@@ -378,9 +403,8 @@ def _add_resource_side_samples(
         device = (*on, str(one.volume.number), str(shown.minors.get((name, node, one.volume.number), 0)))
         families.add_state_samples("drbd_device_state", one.disk, *device)
         families.add_gauge_sample("drbd_device_unintentionaldiskless", one.disk is DiskState.DISKLESS, *device)
-        if one.volume.size is not None:
-            families.add_gauge_sample("drbd_device_size_bytes", one.volume.size * KIB, *device)
-    wanted = next((one for one in shown.picture.goal.resources if one.name == name), None)
+        families.add_gauge_sample("drbd_device_size_bytes", _in_bytes(one.volume.size), *device)
+    wanted = shown.snapshot.goal.resources.find(name)
     for number, peer in enumerate(wanted.nodes if wanted is not None else ()):
         towards = side.towards((peer,))
         if peer == node or towards.connection is ConnectionState.MISSING:
@@ -388,7 +412,6 @@ def _add_resource_side_samples(
         link = (*on, peer, str(number))
         families.add_state_samples("drbd_connection_state", towards.connection, *link)
         for one in towards.each:
-            if one.out_of_sync is not None:
-                families.add_gauge_sample(
-                    "drbd_peerdevice_outofsync_bytes", one.out_of_sync * KIB, *link, str(one.volume.number)
-                )
+            families.add_gauge_sample(
+                "drbd_peerdevice_outofsync_bytes", _in_bytes(one.out_of_sync), *link, str(one.volume.number)
+            )

@@ -1,19 +1,19 @@
-"""The interface of a listener, which gets every new picture of a cluster."""
+"""The interface of a listener, which gets every new snapshot of a cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Protocol, runtime_checkable
 
-from states.model.alarm import Alarm
+from states.model.problem import Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 
-class PictureListener(Protocol):
-    """Gets every picture in order. If a listener fails, supervision goes on without it."""
+class SnapshotListener(Protocol):
+    """Gets every snapshot in order. If a listener fails, supervision goes on without it."""
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
-        """Take a new picture. Must not wait: work that takes time belongs into `run`."""
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """Take a new snapshot. Must not wait: work that takes time belongs into `run`."""
         ...
 
     async def run(self) -> None:
@@ -23,10 +23,10 @@ class PictureListener(Protocol):
 
 @runtime_checkable
 class ListenerWithAlarms(Protocol):
-    """A listener with alarms of its own, which are added to the next picture."""
+    """A listener with alarms of its own, which are added to the next snapshot."""
 
     @property
-    def alarms(self) -> tuple[Alarm, ...]:
+    def alarms(self) -> tuple[Problem, ...]:
         """The listener's own alarms."""
         ...
 
@@ -43,3 +43,9 @@ class ListenerThatHandsOver(Protocol):
     async def hand_over(self) -> None:
         """Bring the work to a point from which the next supervisor can go on. Returns within seconds."""
         ...
+
+
+class WithoutCounts:
+    """The base of a ListenerWithAlarms that counts nothing."""
+
+    counts: Mapping[str, int] = {}

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
 
 import anyio
 from attrs import define, field
 
 from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
 from orchestrator.node.script_runner import NodeScriptRunner
-from states.model.alarm import Alarm, Severity
+from orchestrator.supervisor.listeners.protocols import WithoutCounts
+from states.model.fast_evolve import evolve
+from states.model.problem import Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_limit import LimitKind, ResyncLimit
 
@@ -21,38 +22,33 @@ SLOW_SECONDS = 600.0
 
 
 @define(eq=False)
-class ResyncLimitAlarms:
+class ResyncLimitAlarms(WithoutCounts):
     """A listener with the alarm `resync-slow`. A limit counts if two measurements in a row have found it."""
 
     remote: NodeScriptRunner
-    _alarms: dict[str, Alarm] = field(factory=dict)
+    _alarms: dict[str, Problem] = field(factory=dict)
     _last: dict[str, LimitKind] = field(factory=dict)
-    _picture: ClusterSnapshot | None = None
+    _snapshot: ClusterSnapshot | None = None
 
     @property
-    def alarms(self) -> tuple[Alarm, ...]:
+    def alarms(self) -> tuple[Problem, ...]:
         """See ListenerWithAlarms."""
         return tuple(self._alarms.values())
 
-    @property
-    def counts(self) -> Mapping[str, int]:
-        """See ListenerWithAlarms."""
-        return {}
-
-    def on_picture(self, picture: ClusterSnapshot) -> None:
-        """See PictureListener."""
-        self._picture = picture
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """See SnapshotListener."""
+        self._snapshot = snapshot
         if self._last:
-            copied = {name for name, *_ in running_resyncs(picture.facts)}
+            copied = {name for name, *_ in running_resyncs(snapshot.facts)}
             self._last = {name: kind for name, kind in self._last.items() if name in copied}
             self._alarms = {name: alarm for name, alarm in self._alarms.items() if name in copied}
 
     async def run(self) -> None:
-        """See PictureListener."""
+        """See SnapshotListener."""
         while True:
             await anyio.sleep(MEASURE_SECONDS)
-            if self._picture is not None and not self._picture.maintenance:
-                for limit in await measure_resync_limits(self.remote, self._picture.facts):
+            if self._snapshot is not None and not self._snapshot.maintenance:
+                for limit in await measure_resync_limits(self.remote, self._snapshot.facts):
                     self._take(limit)
 
     def _take(self, limit: ResyncLimit) -> None:
@@ -61,6 +57,4 @@ class ResyncLimitAlarms:
         if before is not limit.kind or section.resources.get(name, section.policy) == "off":
             return
         if name in self._alarms or (math.inf if limit.seconds_left is None else limit.seconds_left) > SLOW_SECONDS:
-            severity = Severity.WARNING if limit.kind is LimitKind.HUNG_DISK else Severity.NOTICE
-            what = f"{name}: {limit.what}"
-            self._alarms[name] = Alarm("resync-slow", name, severity, what, limit.evidence, limit.advice)
+            self._alarms[name] = evolve(limit.problem, what=f"{name}: {limit.what}")

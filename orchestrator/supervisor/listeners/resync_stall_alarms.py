@@ -5,30 +5,30 @@ from __future__ import annotations
 
 import anyio
 
+from orchestrator.supervisor.listeners.protocols import WithoutCounts
 from states.machines.resource import worst_pair
-from states.model.alarm import Alarm
 from states.model.goal import RunLedger
+from states.model.problem import Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_stall import StallTracker
 
 
-class ResyncStallAlarms:
-    """A listener that watches resyncs. The next picture includes its `alarms` and `counts`."""
+class ResyncStallAlarms(WithoutCounts):
+    """A listener that watches resyncs. The next snapshot includes its `alarms`."""
 
     def __init__(self) -> None:
         self._stalls = StallTracker()
-        self.alarms: tuple[Alarm, ...] = ()
-        self.counts: dict[str, int] = {}
+        self.alarms: tuple[Problem, ...] = ()
 
-    def on_picture(self, picture: ClusterSnapshot) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See Listener."""
         now: float = anyio.current_time()
-        pairs = [worst_pair(picture.facts, wanted, RunLedger()) for wanted in picture.goal.resources]
-        self._stalls = self._stalls.with_current_symptoms(pairs, dict(picture.progress), now)
+        pairs = [worst_pair(snapshot.facts, wanted, RunLedger()) for wanted in snapshot.goal.resources]
+        self._stalls = self._stalls.with_current_symptoms(pairs, dict(snapshot.progress), now)
         said = (
-            self._stalls.stuck_resync_alarm(pair, picture.facts, now)
+            self._stalls.stuck_resync_alarm(pair, snapshot.facts, now)
             for pair in pairs
-            if picture.maintenance.isdisjoint(pair.wanted.nodes)
+            if snapshot.maintenance.isdisjoint(pair.wanted.nodes)
         )
         self.alarms = tuple(alarm for alarm in said if alarm is not None)
 

@@ -13,9 +13,10 @@ from attrs import define, field
 
 from orchestrator.durable_files import write_atomically
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import CommandExited, Transport
 
-ON_NODE = "/var/lib/orchestrate/sent-alarms"
+ON_NODE = RECORD_PATHS["SENT_ALARMS_FILE"]
 STORE = f"umask 077; mkdir -p /var/lib/orchestrate && cat >{ON_NODE}.new && sync {ON_NODE}.new && mv {ON_NODE}.new {ON_NODE}"
 FETCH_SECONDS = 3.0
 """A take-over may be waiting."""
@@ -49,7 +50,7 @@ class SharedAlertState:
 
         with anyio.move_on_after(FETCH_SECONDS):
             async with anyio.create_task_group() as group:
-                for node in set(self.nodes) - silent:
+                for node in sorted(set(self.nodes) - silent):
                     group.start_soon(read, node)
         self._stored = {node: number for node, (number, _) in found.items()}
         self._number, self._content = max((self._number, self._content), *found.values(), (0, b""))

@@ -25,7 +25,9 @@ async def run_local_program(argv: tuple[str, ...], stdin: bytes, seconds: float)
     """
     bounded = ("timeout", "-k", str(KILL_AFTER_SECONDS), f"{seconds:g}", *argv)
     stdout, stderr = bytearray(), bytearray()
-    async with await anyio.open_process(bounded, start_new_session=True) as process:
+    with anyio.CancelScope(shield=True):  # a cancelled start kills `timeout` alone, and leaves its children
+        process = await anyio.open_process(bounded, start_new_session=True)
+    async with process:
         try:
             with anyio.fail_after(seconds + 2 * KILL_AFTER_SECONDS):
                 async with anyio.create_task_group() as group:
@@ -57,9 +59,10 @@ async def _read_keeping_last_bytes(stream: ByteReceiveStream | None, kept: bytea
 
 async def _terminate_process_group(process: Process) -> None:
     """Send TERM and then KILL, if the program still runs. This takes a bounded time, also when it is cancelled."""
-    for number in (signal.SIGTERM, signal.SIGKILL):
-        if process.returncode is None:
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, number)
-            with anyio.move_on_after(2, shield=True):
-                await process.wait()
+    if process.returncode is not None:
+        return
+    for number in (signal.SIGTERM, signal.SIGKILL):  # always both, because a child can outlive its parent's TERM
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, number)
+        with anyio.move_on_after(2, shield=True):
+            await process.wait()

@@ -1,1 +1,1 @@
-"""Follows the nodes of a cluster, and puts what they report into one picture."""
+"""Follows the nodes of a cluster, and puts what they report into one snapshot."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from attrs import define
 
+from states.abilities.history.records import Pause, PauseCause
 from states.model.service_checks import CheckRound, CheckRoute
-from states.watch.history_records import Pause, PauseCause
 
 SILENCE_SECONDS = 2.5
 """A silence that was heard for less is one lost ping, or the asking node's own cable has just come back."""
@@ -29,7 +29,7 @@ class AddressSilenceDetector:
         """The silence that this round ends. `failing_since`: when a fault began that this round is the first to see."""
         if found.route != self._pinged:
             self.forget()
-        elif self._since is None and not found.pinged and found.witness:
+        elif self._since is None and not found.pinged and found.neighbour_answered:
             self._since, self._heard_at = failing_since, began
         if found.pinged:
             self._pinged = found.route

@@ -1,4 +1,4 @@
-"""Turns the pictures of one watch into the numbered and dated conditions of the history."""
+"""Turns the snapshots of one watch into the numbered and dated conditions of the history."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from orchestrator.config import Config
 from orchestrator.drbd.files import MIN_PING_TIMEOUT_TENTHS
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.redacting_transport import SecretRedactor
+from states.abilities.history.records import Condition, Served
 from states.watch.cluster_condition import (
     MAX_BACKDATE_SECONDS,
     MAX_LOOK_DELAY_SECONDS,
@@ -19,7 +20,6 @@ from states.watch.cluster_condition import (
     when_condition_began,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
-from states.watch.history_records import Condition, Served
 
 PING_INTERVAL_SECONDS = 1.0
 """DRBD's `ping-int` wherever a silent peer has consequences."""
@@ -50,23 +50,23 @@ class ConditionTracker:
     watch: str
     started: dict[str, float] = field(factory=dict)
     _last: Condition | None = None
-    _picture: ClusterSnapshot | None = None
+    _snapshot: ClusterSnapshot | None = None
     _recovery: Recovery | None = None
     _turned: float = -math.inf
     _waited_until: float = -math.inf
     _command_ended: float = -math.inf
 
-    def new_conditions(self, picture: ClusterSnapshot, now: float) -> list[Condition]:
-        """What this picture adds; mostly nothing."""
-        return [*self._redate_recovery(), *self._changes(picture, now)]
+    def new_conditions(self, snapshot: ClusterSnapshot, now: float) -> list[Condition]:
+        """What this snapshot adds; mostly nothing."""
+        return [*self._redate_recovery(), *self._changes(snapshot, now)]
 
     @property
     def serving_from_the_start(self) -> tuple[str, ...]:
-        """The nodes that serve, if clients were served in every picture of this watch."""
+        """The nodes that serve, if clients were served in every snapshot of this watch."""
         return self._last.nodes if self._last is not None and self._recovery is None else ()
 
     def date_back_start(self, at: float) -> list[Condition]:
-        """Clients that were served from the first picture on have been served since `at`."""
+        """Clients that were served from the first snapshot on have been served since `at`."""
         if self._last is None or not self.serving_from_the_start or at >= self._turned:
             return []
         self._turned = at
@@ -85,38 +85,38 @@ class ConditionTracker:
         self._turned = ended
         return [self._numbered(one) for one in (*longer, evolve(last, at=ended))]
 
-    def _changes(self, picture: ClusterSnapshot, now: float) -> list[Condition]:
-        before, self._picture, last = self._picture or picture, picture, self._last
+    def _changes(self, snapshot: ClusterSnapshot, now: float) -> list[Condition]:
+        before, self._snapshot, last = self._snapshot or snapshot, snapshot, self._last
         due = last is None or now - last.at >= REPEAT_SECONDS
-        if not due and not _may_condition_differ(before, picture):
+        if not due and not _may_condition_differ(before, snapshot):
             return []
-        new = evolve(condition_of(picture, command=_is_command_at_work(picture)), at=now)
+        new = evolve(condition_of(snapshot, command=_is_command_at_work(snapshot)), at=now)
         if new.served is Served.LOST:
-            new = evolve(new, waited_until=_when_silent_node_was_given_up(picture))
-        if _is_command_at_work(before) and not _is_command_at_work(picture):
+            new = evolve(new, waited_until=_when_silent_node_was_given_up(snapshot))
+        if _is_command_at_work(before) and not _is_command_at_work(snapshot):
             self._command_ended = now
-        found = self._wait_for_peer(picture)
+        found = self._wait_for_peer(snapshot)
         if last is None or due or not is_same_condition(new, last):
-            found.append(self._change(new, picture, (*before.unseen_changes, *picture.unseen_changes)))
+            found.append(self._change(new, snapshot, (*before.unseen_changes, *snapshot.unseen_changes)))
         return found
 
-    def _wait_for_peer(self, picture: ClusterSnapshot) -> list[Condition]:
+    def _wait_for_peer(self, snapshot: ClusterSnapshot) -> list[Condition]:
         """`_turned` stays, so that a freeze that is seen a moment later is dated back over this wait."""
         last, after = self._last, max(self._turned, self._waited_until)
         if last is None:
             return []
-        found = wait_for_silent_peer(last, picture, after=after, link_timeout=link_timeout_seconds(self.config))
+        found = wait_for_silent_peer(last, snapshot, after=after, link_timeout=link_timeout_seconds(self.config))
         if found is None:
             return []
         waiting, self._waited_until = found
         return [self._numbered(waiting), self._numbered(evolve(last, at=self._waited_until))]
 
-    def _change(self, new: Condition, picture: ClusterSnapshot, changes: tuple[UnseenChange, ...]) -> Condition:
+    def _change(self, new: Condition, snapshot: ClusterSnapshot, changes: tuple[UnseenChange, ...]) -> Condition:
         last = self._last
         at = when_condition_began(
             new,
             last,
-            picture,
+            snapshot,
             turned=self._turned,
             started=self.started,
             link_timeout=link_timeout_seconds(self.config),
@@ -134,18 +134,18 @@ class ConditionTracker:
         return self._last
 
 
-def _is_command_at_work(picture: ClusterSnapshot) -> bool:
-    return any(holder and not is_supervisor_holder(holder) for _, holder in picture.leases)
+def _is_command_at_work(snapshot: ClusterSnapshot) -> bool:
+    return any(holder and not is_supervisor_holder(holder) for _, holder in snapshot.leases)
 
 
-def _when_silent_node_was_given_up(picture: ClusterSnapshot) -> float:
+def _when_silent_node_was_given_up(snapshot: ClusterSnapshot) -> float:
     """0 unless DRBD's link fell silent together with a node."""
-    found = (at for _, at in picture.gave_up for _, since in picture.silent if 0 < at - since <= MAX_BACKDATE_SECONDS)
+    found = (at for _, at in snapshot.gave_up for _, since in snapshot.silent if 0 < at - since <= MAX_BACKDATE_SECONDS)
     return min(found, default=0.0)
 
 
 def _may_condition_differ(one: ClusterSnapshot, other: ClusterSnapshot) -> bool:
-    """Facts are compared by identity: most pictures only have newer counters."""
+    """Facts are compared by identity: most snapshots only have newer counters."""
     return one.facts is not other.facts or any(
         getattr(one, name) != getattr(other, name) for name in ("alarms", "leases", "marks", "silent", "gave_up")
     )

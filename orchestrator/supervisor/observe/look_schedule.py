@@ -19,6 +19,8 @@ MAX_LOOKS_IN_A_ROW = 4
 would be outdated at once."""
 QUIET_SECONDS, MAX_WAIT_SECONDS = 1.0, 5.0
 """Seconds without a change that such a look waits for, and the longest wait."""
+SLOW_LOOK_SECONDS, REST_FACTOR, MAX_REST_SECONDS = 0.5, 5, 15.0
+"""While a run works on a node, a look that took so long is followed by a rest that is so many times as long."""
 
 
 @define
@@ -36,6 +38,16 @@ class LookSchedule:
     _held: float = -math.inf
     _calm: dict[str, float] = field(factory=dict)
     """When a node that keeps changing is due. Every change postpones that."""
+    _rests: dict[str, float] = field(factory=dict)
+
+    def rest_after_slow_look(self, node: str, took_seconds: float) -> None:
+        """Leave a busy node's processor to a run, which clients may be waiting for."""
+        if took_seconds >= SLOW_LOOK_SECONDS:
+            self._rests[node] = anyio.current_time() + min(REST_FACTOR * took_seconds, MAX_REST_SECONDS)
+
+    def end_rests(self) -> None:
+        """The run has ended, or a node is lost."""
+        self._rests.clear()
 
     def request_look(self, node: str, within: float = 0.0, spacing: float = SPACING_SECONDS) -> None:
         """Start a look at this node within so many seconds, but not sooner than `spacing` after the end of the
@@ -63,6 +75,7 @@ class LookSchedule:
     def suspend_looks(self, seconds: float) -> None:
         """Start no look for so many seconds; 0: go on."""
         self._held = anyio.current_time() + seconds
+        self.end_rests()
 
     def take_due_nodes(self) -> tuple[str, ...]:
         """Nodes that are due. They count as being looked at from now on."""
@@ -79,7 +92,8 @@ class LookSchedule:
     def _pending_due_times(self) -> Iterator[tuple[str, float]]:
         for node in {**self._due, **self._calm}:
             if node not in self._under_way:
-                yield node, min(self._due.get(node, math.inf), self._calm.get(node, math.inf))
+                due = min(self._due.get(node, math.inf), self._calm.get(node, math.inf))
+                yield node, max(due, self._rests.get(node, -math.inf))
 
     def record_look_finished(self, node: str, *, settled: bool) -> None:
         """A look has ended. `settled`: False if something there is under way and will report no event at its end."""

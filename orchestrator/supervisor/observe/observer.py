@@ -1,4 +1,4 @@
-"""Events of every node in, one picture of the cluster out. It changes nothing, and decides nothing but when to look.
+"""Events of every node in, one snapshot of the cluster out. It changes nothing, and decides nothing but when to look.
 
     observer = Observer(remote, goal, clock=wall_clock)
     await observer.run(tell)            # tell(ClusterSnapshot), whenever something has changed
@@ -81,14 +81,14 @@ OLD_STATE_SECONDS = 5.0
 SUSPEND_LOOKS_SECONDS = 10.0
 """Seconds for which a run has the nodes for itself: each look makes it slower, and clients may wait for it."""
 TICK_SECONDS = 1.0
-"""Seconds between two pictures during a resync, or while a state is not certain, even if no event comes."""
-CALM_SECONDS, CALM_PICTURE_SECONDS = 30.0, 5.0
-"""If no machine has moved for the first time, heartbeats alone cause a picture only after the second. Judging each one
+"""Seconds between two snapshots during a resync, or while a state is not certain, even if no event comes."""
+CALM_SECONDS, CALM_SNAPSHOT_SECONDS = 30.0, 5.0
+"""If no machine has moved for the first time, heartbeats alone cause a snapshot only after the second. Judging each one
 would be most of the work of a supervisor at rest."""
 TURN_SECONDS = 4.0
 """For which the first follower of a node is waited for, before that of the next node is started."""
 UNSURE_SECONDS = 10.0
-"""For which no picture is given out while it is not known whether another supervisor has taken over."""
+"""For which no snapshot is given out while it is not known whether another supervisor has taken over."""
 UNSETTLED_LAYER = frozenset({Layer.STARTING, Layer.STOPPING, Layer.HUNG, Layer.UNKNOWN})
 UNSETTLED = frozenset({Resource.UNKNOWN, Resource.SUSPECT, Resource.CONNECTING, Resource.SYNC_STALLED})
 COPYING = frozenset({Resource.SYNCING, Resource.SYNC_STALLED})
@@ -123,8 +123,8 @@ class Observer:
     stands_by: bool = False
     """Another supervisor leads. Its probes are enough, and its repairs are not made slower by looks."""
     _unsure_since: float = math.inf
-    _intake: NodeMessageQueues = field(factory=NodeMessageQueues)
-    _heard: RecentLogLines = field(factory=RecentLogLines)
+    _queues: NodeMessageQueues = field(factory=NodeMessageQueues)
+    _recent_log: RecentLogLines = field(factory=RecentLogLines)
     marks: dict[str, str] = field(factory=dict)
     """The reason for the maintenance of each node, as last reported. It stays for a node that is off, also from an
     earlier supervisor."""
@@ -135,33 +135,36 @@ class Observer:
     _leases: dict[str, str] = field(factory=dict)
     _followers: dict[str, NodeFollower] = field(factory=dict)
     _followed: set[str] = field(factory=set)
-    _ever: set[str] = field(factory=set)
+    _reading_counters: set[str] = field(factory=set)
+    _ever_followed: set[str] = field(factory=set)
     _looked: set[str] = field(factory=set)
     _doubted: dict[str, float] = field(factory=dict)
     _heard_at: dict[str, float] = field(factory=dict)
     _gave_up_at: dict[str, float] = field(factory=dict)
-    _counted: float = -math.inf
-    _measured: float = -math.inf
+    _counted_at: float = -math.inf
+    _measured_at: float = -math.inf
     _moved_at: float = -math.inf
     _told_at: float = -math.inf
     _whole: bool = False
     _looks: LookSchedule = field(init=False)
     _store: FactStore = field(init=False)
-    _pushed: DrbdEventFolder = field(init=False)
+    _drbd_events: DrbdEventFolder = field(init=False)
     _ended_units: EndedUnitTracker = field(init=False)
     _unseen: UnseenChanges = field(init=False)
     _history: MoveHistory = field(init=False)
-    _narrator: MoveTracker = field(init=False)
+    _move_tracker: MoveTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         config = self.remote.config
-        self._looks, self._ended_units = LookSchedule(config.supervise.look_every), EndedUnitTracker(config)
+        self._looks, self._ended_units = LookSchedule(config.supervise.seconds_between_looks), EndedUnitTracker(config)
         self._unseen = UnseenChanges(config.supervise.sweep)
         unseen = (unreachable_node_facts(name, "not looked at yet") for name in config.node_names)
         self._store = FactStore(ClusterFacts(tuple(unseen)))
-        self._pushed = DrbdEventFolder(config.resources_by_minor, self._store, config.volume_numbers_by_minor)
-        self._history = MoveHistory(self.goal, self.clock, self._heard.recent_line_of, lambda: self.facts, self.counts)
-        self._narrator = MoveTracker(
+        self._drbd_events = DrbdEventFolder(config.resources_by_minor, self._store, config.volume_numbers_by_minor)
+        self._history = MoveHistory(
+            self.goal, self.clock, self._recent_log.recent_line_of, lambda: self.facts, self.counts
+        )
+        self._move_tracker = MoveTracker(
             self.goal,
             self.write,
             self._history.record_move,
@@ -189,7 +192,7 @@ class Observer:
             self._looks.suspend_looks(seconds)
 
     async def run(self, tell: Callable[[ClusterSnapshot], None]) -> None:
-        """Watch until this is cancelled. `tell` gets the first picture after every node was looked at, and must not
+        """Watch until this is cancelled. `tell` gets the first snapshot after every node was looked at, and must not
         wait.
 
         Raises LeaseHeldError if another supervisor watches this cluster.
@@ -213,20 +216,20 @@ class Observer:
                 self.remote.transport,
                 node,
                 self._follower_settings(node),
-                self._intake,
+                self._queues,
                 self.is_dead,
                 over=self.replaces,
             )
             group.start_soon(follower.run)
             if node in self.silent:
-                self._intake.put_line(StreamBroken(node, self.silent[node], unreachable=True))
+                self._queues.put_line(StreamBroken(node, self.silent[node], unreachable=True))
             elif self.holder != NO_HOLDER:
                 with anyio.move_on_after(TURN_SECONDS):
                     await follower.first.wait()
 
     def _follower_settings(self, node: str) -> FollowerSettings:
         services = self.remote.daemon_names(node)
-        taken_over = bool(self.remote.config.service) and self.remote.config.fencing_mode in ("agent", "witness")
+        taken_over = bool(self.remote.config.service) and self.goal.arbiter.fences
         beat = (
             QUICK_HEARTBEAT_SECONDS
             if taken_over or any(one.on_no_quorum for one in self.goal.resources)
@@ -255,11 +258,11 @@ class Observer:
                 group.start_soon(self._look_at_node, node)
             refresh = anyio.current_time() + self._seconds_until_refresh()
             with anyio.move_on_at(min(self._looks.next_due_time, self._ahead.next_due_time, refresh)):
-                await self._intake.wait_for_message()
+                await self._queues.wait_for_message()
             if self._looks.next_due_time <= anyio.current_time():
                 continue  # they begin at once, whoever's turn it is
-            async with self.turns.turn_context(self.remote.config.cluster.name, lambda: self._intake.urgent_count):
-                batch = self._intake.take_batch()
+            async with self.turns.turn_context(self.remote.config.cluster.name, lambda: self._queues.urgent_count):
+                batch = self._queues.take_batch()
                 for message in batch:
                     known = (
                         parse_follower_line(message.node, message.text)
@@ -272,12 +275,12 @@ class Observer:
                 if self._whole and self._is_active_supervisor() and not self._is_routine(batch):
                     self._update_state_machines(group)
                     self._told_at = anyio.current_time()
-                    tell(self.current_picture())
+                    tell(self.current_snapshot())
 
     def _is_routine(self, batch: Sequence[object]) -> bool:
-        """True for heartbeats of a cluster at rest, soon after the last picture."""
+        """True for heartbeats of a cluster at rest, soon after the last snapshot."""
         now = anyio.current_time()
-        calm = now - self._moved_at > CALM_SECONDS and now - self._told_at < CALM_PICTURE_SECONDS
+        calm = now - self._moved_at > CALM_SECONDS and now - self._told_at < CALM_SNAPSHOT_SECONDS
         beats = bool(batch) and all(isinstance(one, Heartbeat) for one in batch)
         return calm and beats and not self._silent_nodes() and self._seconds_until_refresh() == math.inf
 
@@ -291,7 +294,7 @@ class Observer:
         return sure or now - self._unsure_since > UNSURE_SECONDS
 
     def _seconds_until_refresh(self) -> float:
-        """Seconds until the picture has to be made again without an event."""
+        """Seconds until the snapshot has to be made again without an event."""
         hazy = any(not node.fresh for node in self.facts.nodes)
         return TICK_SECONDS if hazy or self._resyncing_resources() else math.inf
 
@@ -304,8 +307,8 @@ class Observer:
 
     def _update_state_machines(self, group: TaskGroup) -> None:
         moves = self.counts[counter_names.MOVES]
-        self._narrator.update_state_machines(self.facts, self.ledger)
-        self.ledger = self._narrator.ledger_with_identifiers(self.ledger)
+        self._move_tracker.update_state_machines(self.facts, self.ledger)
+        self.ledger = self._move_tracker.ledger_with_identifiers(self.ledger)
         if self.counts[counter_names.MOVES] != moves or self._told_at == -math.inf:
             self._moved_at = anyio.current_time()
         if self.counts[counter_names.MOVES] != moves:
@@ -317,26 +320,29 @@ class Observer:
         """Measure the progress of each resync. DRBD 9 sends no counters during a resync, so they are read from one
         side; both sides count the same."""
         now, copying = anyio.current_time(), self._resyncing_resources()
-        if self._counted > self._measured or now - self._measured >= TICK_SECONDS:
-            first, self._measured = self._measured == -math.inf, now
-            stalled = self._narrator.measure_resyncs(self.facts, self.ledger)
+        if self._counted_at > self._measured_at or now - self._measured_at >= TICK_SECONDS:
+            first, self._measured_at = self._measured_at == -math.inf, now
+            stalled = self._move_tracker.measure_resyncs(self.facts, self.ledger)
             if first:
                 self._use_disk_size_as_total()
             if stalled != self.ledger.stalled:
                 self.ledger = evolve(self.ledger, stalled=stalled)
-        if copying and now - self._counted > COUNTER_POLL_SECONDS:
-            self._counted = now
+        if copying and now - self._counted_at > COUNTER_POLL_SECONDS:
+            self._counted_at = now
             wanted = next(one for one in self.goal.resources if one.name == copying[0])
             for node in [name for name in wanted.nodes if name in self._followed][:1]:
+                if node in self._reading_counters:  # further questions would make a busy node slower still
+                    return
+                self._reading_counters.add(node)
                 self.counts[counter_names.GLANCES] += 1
                 group.start_soon(self._fetch_counters, node)
 
     def _use_disk_size_as_total(self) -> None:
         """How much a resync had to copy that began before the watch is not known. Its percentage is that of the disk,
         as in DRBD 9."""
-        for name, progress in self._narrator.progress.items():
+        for name, progress in self._move_tracker.progress.items():
             size = max(sum(one.volume.size or 0 for one in node.side(name).each) for node in self.facts.nodes)
-            self._narrator.progress[name] = evolve(progress, total=max(progress.total, size))
+            self._move_tracker.progress[name] = evolve(progress, total=max(progress.total, size))
 
     # -- what comes in -------------------------------------------------------------------------------------------------
 
@@ -344,8 +350,8 @@ class Observer:
         if isinstance(message, ObserverLookReturned):
             self._handle_look(message)
         elif isinstance(message, CountersReturned):
-            self._pushed.apply_counters(message.facts)
-            self._counted = anyio.current_time()
+            self._drbd_events.apply_counters(message.facts)
+            self._counted_at = anyio.current_time()
         elif isinstance(message, StreamBroken):
             self._handle_stream_break(message)
         else:
@@ -386,6 +392,8 @@ class Observer:
             if not has_unread_identifiers(old) and identifiers_per_volume(side) != identifiers_per_volume(old):
                 self._forget_peer_identifiers(resource, name)
         self._looks.record_look_finished(name, settled=self._is_node_settled(self.facts.node(name)))
+        if self._leases.get(name) and self.facts.node(name).reachable:
+            self._looks.rest_after_slow_look(name, anyio.current_time() - message.asked_at)
 
     def _forget_peer_identifiers(self, resource: str, node: str) -> None:
         """The identifiers of one side have changed. Read the peer's again before the two are compared."""
@@ -410,15 +418,18 @@ class Observer:
         pairs = any(
             self._resource_state(one.name) in UNSETTLED for one in self.goal.resources if node.name in one.nodes
         )
-        return node.fresh and not layers and not pairs
+        # a short lease can fall between two sweeps, so that its end is not reported. A leader asks for that look itself
+        unreported_lease = self.stands_by and node.lease_holder and not self._leases.get(node.name)
+        return node.fresh and not (layers or pairs or unreported_lease)
 
     def _handle_stream_break(self, gap: StreamBroken) -> None:
         """Distrust what was seen before. A node that cannot be reached counts as looked at."""
         self.counts[counter_names.GAPS] += 1
         self.counts[counter_names.OVERFLOWS] += gap.overflow
         self._followed.discard(gap.node)
+        self._looks.end_rests()
         self._ahead.drop(gap.node)
-        self._pushed.on_stream_broken(gap.node)
+        self._drbd_events.on_stream_broken(gap.node)
         if gap.unreachable:
             was_seen = self.facts.node(gap.node).reachable
             self._leases.pop(gap.node, None)  # nobody knows who acts there
@@ -435,8 +446,8 @@ class Observer:
     def _handle_follower_started(self, message: FollowerStarted) -> None:
         self.watchers.pop(message.node, None)
         self._followed.add(message.node)
-        self._ever.add(message.node)
-        self._pushed.on_follower_started(message.node)
+        self._ever_followed.add(message.node)
+        self._drbd_events.on_follower_started(message.node)
         self._cores[message.node] = message.cores
         self._stalls.forget(message.node)
         self._looks.request_look(message.node)
@@ -456,7 +467,7 @@ class Observer:
 
         In that case the node was rebooted, and the other supervisor is refused by the node that we still watch."""
         self.watchers[message.node] = message.holder
-        if self.holder != NO_HOLDER and (message.node not in self._ever or not self._followed):
+        if self.holder != NO_HOLDER and (message.node not in self._ever_followed or not self._followed):
             other = describe_other_run(message.who) or f"Another supervisor ({message.holder})"
             raise LeaseHeldError(
                 f"{other} watches {message.node} already.\n"
@@ -468,6 +479,7 @@ class Observer:
         self._leases[message.node] = message.holder
         self.suspend_looks(SUSPEND_LOOKS_SECONDS if message.holder else 0)
         if before and not message.holder:  # what it did is seen from here on
+            self._looks.end_rests()
             self._looks.request_look(message.node)
 
     def _handle_log_or_change_hint(self, message: NeedsLook | KernelTroubleLogged) -> None:
@@ -476,7 +488,7 @@ class Observer:
             return
         if isinstance(message, KernelTroubleLogged):
             self.counts[counter_names.LOGGED] += 1
-            self._heard.store_line(message)
+            self._recent_log.store_line(message)
         if isinstance(message, KernelTroubleLogged) or message.what == UNREADABLE:
             # it may say the same again and again
             self._looks.request_look(message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS)
@@ -493,9 +505,9 @@ class Observer:
     def _handle_drbd_event(self, message: Any) -> None:
         """Take in a line of DRBD. If it leaves something open, look at both sides."""
         self.counts[counter_names.EVENTS] += 1
-        told = self._pushed.apply_line(message)
+        told = self._drbd_events.apply_line(message)
         if told.counted:
-            self._counted = anyio.current_time()
+            self._counted_at = anyio.current_time()
         if told.moved and outdates_look(self.goal, message.node, self.facts.node(message.node).side(told.resource)):
             self._ahead.drop(message.node)
         if told.moved:
@@ -521,12 +533,13 @@ class Observer:
 
     async def _look_at_node(self, node: str) -> None:
         asked = anyio.current_time()
-        self._intake.put_answer(ObserverLookReturned(await self.remote.look_at_node(node), asked))
+        self._queues.put_answer(ObserverLookReturned(await self.remote.look_at_node(node), asked))
 
     async def _fetch_counters(self, node: str) -> None:
-        self._intake.put_answer(CountersReturned(await self.remote.fetch_resync_counters(self.facts.node(node))))
+        self._queues.put_answer(CountersReturned(await self.remote.fetch_resync_counters(self.facts.node(node))))
+        self._reading_counters.discard(node)
 
-    def current_picture(self) -> ClusterSnapshot:
+    def current_snapshot(self) -> ClusterSnapshot:
         """What is known now, for the listeners."""
         return ClusterSnapshot(
             self.remote.config.cluster.name,
@@ -535,13 +548,13 @@ class Observer:
             self.facts,
             self._history.machine_states,
             tuple(self._history.moves),
-            progress=tuple(self._narrator.progress.items()),
+            progress=tuple(self._move_tracker.progress.items()),
             counts=dict(self.counts),
             loads=tuple(self._loads.values()),
             leases=tuple(self._leases.items()),
             marks=tuple(self.marks.items()),
             followed=frozenset(self._followed),
-            stamps=tuple(self._pushed.stamps.items()),
+            stamps=tuple(self._drbd_events.stamps.items()),
             silent=self._silent_nodes(),
             gave_up=tuple(self._gave_up_at.items()),
             stalls=tuple(self._stalls.found),

@@ -1,4 +1,4 @@
-"""The history of a cluster for its picture: since when each machine has its state, the last moves, and the
+"""The history of a cluster for its snapshot: since when each machine has its state, the last moves, and the
 evidence for them."""
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from states.model.size_format import format_size
 from states.watch.cluster_snapshot import StateMachineStatus, StateTransition
 
 KEPT_MOVES = 100
-"""Number of moves in a picture."""
+"""Number of moves in a snapshot."""
 
 
 @define(eq=False)

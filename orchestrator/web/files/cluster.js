@@ -51,10 +51,14 @@ function answers(head, alarms, now) {
     more && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
+    (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))
       : calm && h("p", { class: "answer rest" }, h("span", {}, head.need === "busy" ? "Nothing to do: it moves by itself." : "Nothing to do.")),
   ];
 }
+
+const lastTests = ({ drill, verified_at: verified }) =>
+  `${drill ? `Last drill: ${day(drill.at)}, ${drill.result}. ` : ""}Last verify: ${verified ? day(verified) : "never"}.`;
 
 /** The headline's class and sign. The worst state sets them: only a cluster without trouble has the green tick. */
 function worst(head) {

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { sign } from "./signs.js";
-import { size, span } from "./words.js";
+import { size, span, timeLeft } from "./words.js";
 
 export function picture(nodes, resources, page, tools) {
   const places = new Map(nodes.map((node, place) => [node.name, place * 2 + 1]));
@@ -24,13 +24,13 @@ const look = (node) => (node.seen ? "seen" : node.off ? "off" : "dark");
 // -- nodes --------------------------------------------------------------------------------------------------------------
 
 const WORDS = { Reachable: "runs", Unreachable: "not reachable", Fencing: "being switched off", Fenced: "off" };
-const WITH_WITNESS = { ...WORDS, Fencing: "not reachable", Fenced: "shut out" };
+const SHUT_OUT_WORDS = { ...WORDS, Fencing: "not reachable", Fenced: "shut out" };
 
 function machine(node, tools) {
   const kind = node.seen ? "well" : node.off ? "off" : "bad";
   return [
     h("h2", {}, h("button", { type: "button", class: "machine", onclick: () => tools.open(node.machine) }, node.name)),
-    h("p", { class: "state" }, sign(kind), h("span", {}, (node.witnessed ? WITH_WITNESS : WORDS)[node.state] ?? node.state,
+    h("p", { class: "state" }, sign(kind), h("span", {}, (node.loser_keeps_power ? SHUT_OUT_WORDS : WORDS)[node.state] ?? node.state,
       node.since && ` for ${span(tools.now - node.since)}`,
       node.load !== null && h("span", { class: "load" }, `load ${node.load.toFixed(1)} on ${node.cores} ${node.cores === 1 ? "core" : "cores"}`))),
     !node.seen && node.why && h("p", { class: "why" }, node.why),
@@ -102,7 +102,7 @@ function wire(link) {
 }
 
 function progress(copy) {
-  const left = copy.eta === null ? "" : `, ${span(copy.eta)}\u00a0left`;
+  const left = copy.eta === null ? "" : `, ${timeLeft(copy.eta)}\u00a0left`;
   return h("p", { class: "progress" }, h("b", {}, `${Math.floor(copy.percent)} %`), ` copied${left}`,
     h("span", {}, `${size(copy.left)} to go${copy.rate ? ` at ${size(copy.rate)}/s` : ""}`));
 }

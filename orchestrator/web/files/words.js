@@ -21,6 +21,16 @@ export function span(seconds) {
   return `${Math.max(0, Math.floor(seconds))}${S}s`;
 }
 
+/** Seconds in two units at most, such as "3 days 4 h". */
+export function timeLeft(seconds) {
+  if (seconds < 120) return span(seconds);
+  const minutes = Math.round(seconds / 60), hours = Math.round(seconds / 3600);
+  const parts = minutes >= 48 * 60
+    ? [[Math.floor(hours / 24), "days"], [hours % 24, "h"]]
+    : [[Math.floor(minutes / 60), "h"], [minutes % 60, "min"]];
+  return parts.filter(([count]) => count).map((part) => part.join(S)).join(" ");
+}
+
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric" });
 const ZONE = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.layers.fencing.test_fence_script import BAD, GOOD, VICTIM, Fence, fence, joined, sees, uptime
+from tests.layers.fencing.fence_script_support import BAD, GOOD, VICTIM, Fence, fence, joined, sees, uptime
 
 __all__ = ["fence"]
 

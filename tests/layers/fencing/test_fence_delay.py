@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.layers.fencing.test_fence_script import GOOD, RECORDS, VICTIM, Fence, fence, until, uptime
+from tests.layers.fencing.fence_script_support import GOOD, RECORDS, VICTIM, Fence, fence, until, uptime
 
 __all__ = ["fence"]
 

@@ -12,7 +12,7 @@ from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
 from orchestrator.layers.fencing.files import FENCE_FOLDER, addresses_unique_to_node, render_fence_files
 from orchestrator.layers.node_file import NodeFile
-from tests.layers.fencing.test_fence_script import VICTIM, fence
+from tests.layers.fencing.fence_script_support import VICTIM, fence
 
 __all__ = ["fence"]
 
@@ -173,7 +173,7 @@ def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not
     (mistake,) = parse_config_leniently(path).mistakes
     assert why in mistake.what
     config = load(path)
-    assert config.fencing_mode == fencing
+    assert config.arbiter.name == fencing
     table = render_fence_files(config)[1]
     assert table.text.splitlines()[1].split()[2] == fencing
     released = table.text.replace("nas02 manual", "nas02 agent")

@@ -6,45 +6,8 @@ import os
 
 import pytest
 
-from tests.layers.fencing.test_fence_script import HELD, VICTIM, Fence, until
-
-AGENT = """#!/bin/sh
-case $(cat) in
-*action=off*) echo off >"$0.power"; echo x >>"$0.calls" ;;
-*) echo x >>"$0.asked"; case $(cat "$0.power") in on) ;; off) echo 'Status: OFF'; exit 2 ;; *) echo 'Unable to connect'; exit 1 ;; esac ;;
-esac
-"""
-
-
-class Service(Fence):
-    def __init__(self, root):
-        super().__init__(root)
-        text = self.script.read_text().replace("ON_NODE=/etc/orchestrate/node", f"ON_NODE={root}")
-        self.script.write_text(text.replace("STANDBY_FIRST_SECONDS=5", "STANDBY_FIRST_SECONDS=1"))
-        self.switch = self.agent(AGENT)
-        self.nodes(f"1 {os.uname().nodename} agent fence_test off 20 0", f"2 {VICTIM} agent fence_test off 20 0")
-        (root / "peers").write_text(f"{VICTIM} root 192.0.2.2 22\n")
-        (root / "key").touch()
-        (self.home / "+addresses").write_text(f"{VICTIM} 192.0.2.2\n")
-        self.program("drbdadm", f'#!/bin/sh\necho "$1" >>{root}/drbdadm.calls\ncat {root}/drbd.$1\n')
-        self.program("ping", f"#!/bin/sh\n[ -e {root}/answers ]\n")
-        self.program("ssh", f'#!/bin/sh\necho "$*" >{root}/ssh.call\ncat {root}/ssh.says\n')
-        self.drbd_says(role="Primary/Unknown", cstate="WFConnection")
-        self.power("on")
-
-    def drbd_says(self, **answers):
-        for name, text in answers.items():
-            (self.root / f"drbd.{name}").write_text(f"{text}\n")
-
-    def power(self, state):
-        self.switch.with_suffix(".power").write_text(f"{state}\n")
-
-    def handler(self):
-        return self.start("--service", DRBD_RESOURCE="r0")
-
-    def wait_for_two_tries(self):
-        asked = self.switch.with_suffix(".asked")
-        until(lambda: asked.exists() and len(asked.read_text().split()) >= 2)
+from tests.layers.fencing.fence_script_for_service_support import Service
+from tests.layers.fencing.fence_script_support import HELD, VICTIM, until
 
 
 @pytest.fixture
@@ -141,6 +104,20 @@ def test_a_node_that_wakes_up_while_its_agent_runs_is_spared(service, wakes):
     else:
         agent.with_suffix(".gate").write_text("go\n")
     assert asked.wait(20) == (76 if wakes else 0)
-    assert [path.name for path in service.run.glob("*") if not path.name.endswith(".lock")] == (
-        [] if wakes else [f"off.{VICTIM}"]
+    left = {path.name for path in service.run.glob("*") if not path.name.endswith(".lock")}
+    # The ping that starts beside the agent may come before or after the node wakes.
+    assert left <= {f"answered.{VICTIM}"} if wakes else left == {f"off.{VICTIM}"}
+
+
+@pytest.mark.parametrize(("written", "meant"), [("it's $a\\b", "it's $a\\b"), ('"hush "', "hush ")])
+def test_ipmitool_gets_its_password_by_the_environment(service, written, meant):
+    service.script.chmod(0o755)
+    agent = service.program(
+        "fence_ipmilan", """#!/bin/sh\n$(tee "$0.stdin" | sed -n 's/^ipmitool_path=//p') -H bmc\n"""
     )
+    tool = service.program("ipmitool", """#!/bin/sh\nprintf '%s|%s' "$*" "$IPMITOOL_PASSWORD" >"$0.call"\n""")
+    service.nodes(f"2 {VICTIM} agent fence_ipmilan off 20 0")
+    (service.home / VICTIM).write_text(f"ip=bmc\npassword={written}\n")
+    assert service.start("--status", VICTIM).wait(30) == 0
+    assert agent.with_suffix(".stdin").read_text() == f"ip=bmc\nipmitool_path={service.script}\naction=status\n"
+    assert tool.with_suffix(".call").read_text() == f"-H bmc -E|{meant}"

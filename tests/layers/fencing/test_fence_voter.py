@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.layers.fencing.test_fence_script import BAD, GOOD, Fence, fence, until
+from tests.layers.fencing.fence_script_support import BAD, GOOD, Fence, fence, until
 
 __all__ = ["fence"]
 

@@ -10,6 +10,7 @@ from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fixtures.layer_facts import example_layer_fact
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
 from orchestrator.layers.rhcs.cluster_conf import (
@@ -20,9 +21,9 @@ from orchestrator.layers.rhcs.cluster_conf import (
 )
 from orchestrator.layers.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
 from orchestrator.layers.rhcs.steps import next_config_version
-from states.model.facts import ClusterFacts, LayerFact
+from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
-from tests.layers.rhcs.test_proc_drbd import damaged
+from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.stack_cluster import FENCE, OLD_STACK, ONE, OTHER, PLAIN, facts_of, loaded
 from tests.support.strategies import STEADY
 
@@ -160,14 +161,14 @@ def test_what_is_written_has_the_version_of_who_has_it_already_or_the_next(
     seen = facts_of(loaded(tmp_path, OLD_STACK))
     for name, said in ((ONE, one), (OTHER, other)):
         state, _, detail = said.partition(": ")
-        seen = seen.with_node(seen.node(name).with_layer(LayerFact("files", Layer(state), detail)))
+        seen = seen.with_node(seen.node(name).with_layer(example_layer_fact("files", Layer(state), detail)))
     assert next_config_version(seen) == version
 
 
 def test_a_running_cluster_is_never_told_of_an_older_file(tmp_path: Path) -> None:
     seen: ClusterFacts = facts_of(loaded(tmp_path, OLD_STACK), Layer.DOWN)
     node = seen.node(ONE)
-    seen = seen.with_node(evolve(node.with_layer(LayerFact("cman", Layer.UP, "quorate, config_version 8"))))
+    seen = seen.with_node(evolve(node.with_layer(example_layer_fact("cman", Layer.UP, "quorate, config_version 8"))))
     assert next_config_version(seen) == 9
 
 

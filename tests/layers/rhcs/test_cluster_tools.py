@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from orchestrator.layers.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
 from orchestrator.layers.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
-from tests.layers.rhcs.test_proc_drbd import damaged
+from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.captures import CAPTURES, captured
 from tests.support.strategies import STEADY
 

@@ -36,7 +36,7 @@ resource r0 {
 		after-sb-2pri disconnect;
 		cram-hmac-alg sha1;
 		shared-secret "hush";
-		max-buffers 8000;
+		max-buffers 80000;
 		ping-timeout 20;
 		ping-int 1;
 	}

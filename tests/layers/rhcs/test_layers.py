@@ -18,7 +18,7 @@ from orchestrator.layers.rhcs.files import rhcs_config_files
 from orchestrator.layers.rhcs.parse import NETWORK_MANAGER_ADVICE
 from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer
-from tests.layers.rhcs.test_proc_drbd import damaged
+from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.captures import captured
 from tests.support.stack_cluster import OLD_STACK, ONE, loaded
 from tests.support.strategies import STEADY
@@ -159,3 +159,9 @@ def test_damage_never_makes_anything_up(tmp_path_factory: pytest.TempPathFactory
     for layer in ("cman", "fenced", "clvmd", "rgmanager", "samba"):
         if not any(f"running {name}" in text for name in ("corosync", "fenced", "clvmd", "rgmanager", "smbd")):
             assert found[layer][0] is not L.UP, (layer, found[layer])
+
+
+def test_a_look_gives_the_versions_as_values(config: Config) -> None:
+    text = look(config).replace('config_version="1"', 'config_version="9"')
+    facts = read_stack_layer_facts(OutputSections.parse(text), expected(config))
+    assert {fact.name: fact.version for fact in facts if fact.version} == {"files": "9", "cman": "4"}

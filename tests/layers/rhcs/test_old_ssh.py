@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.cli.check import legacy_ssh_findings
 from orchestrator.config import load
-from states.advice.finding import FindingSeverity
+from states.model.problem import Severity
 
 SEED = (Path(__file__).parents[3] / "fixtures" / "seed" / "cluster.toml").read_text()
 WITHOUT = SEED.replace("legacy = true ", "# ")
@@ -27,4 +27,4 @@ def test_each_node_by_the_section_that_says_so(tmp_path: Path, text: str, nodes:
     (tmp_path / "cluster.toml").write_text(text)
     found = list(legacy_ssh_findings(load(tmp_path / "cluster.toml")))
     assert [one.where for one in found] == nodes
-    assert all(one.weight is FindingSeverity.NOTE and one.evidence == f"legacy = true in {section}" for one in found)
+    assert all(one.severity is Severity.NOTICE and one.evidence == f"legacy = true in {section}" for one in found)

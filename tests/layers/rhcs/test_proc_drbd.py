@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
+from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.captures import CAPTURES, captured
 from tests.support.strategies import STEADY
 
@@ -80,15 +81,6 @@ def test_one_minors_progress_is_not_anothers() -> None:
 # -- anything ----------------------------------------------------------------------------------------------------------
 
 TEXTS = [proc(name) for name in sorted({name for name, *_ in SEEN})]
-
-
-@st.composite
-def damaged(draw: st.DrawFn, texts: list[str]) -> str:
-    """One of the texts with a piece cut out, doubled, or replaced."""
-    text = draw(st.sampled_from(texts))
-    start, end = sorted((draw(st.integers(0, len(text))), draw(st.integers(0, len(text)))))
-    middle = draw(st.one_of(st.just(""), st.just(text[start:end] * 2), st.text(max_size=8)))
-    return text[:start] + middle + text[end:]
 
 
 @STEADY

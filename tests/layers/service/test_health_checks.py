@@ -160,9 +160,9 @@ def test_a_silent_address_is_told_from_a_node_that_is_cut_off(network):
     assert asked(server) is None, "a node does not ask itself"
     ip("-n", server, "addr", "del", f"{ADDRESS}/24", "dev", "eth0")
     found = asked(asker)
-    assert (found.address_answered, found.witness) == (False, True)
+    assert (found.address_answered, found.neighbour_answered) == (False, True)
     ip("-n", server, "addr", "del", f"{ROUTER}/24", "dev", "eth0")
-    assert not asked(asker).witness
+    assert not asked(asker).neighbour_answered
 
 
 def heard(how, *, automatic=False, **more):
@@ -176,7 +176,7 @@ def verdict(first, then, rounds=FAILED_ROUNDS_LIMIT):
     return record.lasting_fault and (record.lasting_fault.state, record.lasting_fault.cure)
 
 
-WELL, SILENT = [heard(CheckOutcome.PASSED)], heard(CheckOutcome.SILENT, pinged=False, witness=True)
+WELL, SILENT = [heard(CheckOutcome.PASSED)], heard(CheckOutcome.SILENT, pinged=False, neighbour_answered=True)
 
 
 @pytest.mark.parametrize(
@@ -192,7 +192,7 @@ WELL, SILENT = [heard(CheckOutcome.PASSED)], heard(CheckOutcome.SILENT, pinged=F
         (WELL, SILENT, (Layer.FAILED, RepairAction.MOVE)),
         ([], SILENT, (Layer.FAILED, RepairAction.NONE)),
         ([], evolve(SILENT, unresolved=True), (Layer.FAILED, RepairAction.MOVE)),
-        (WELL, evolve(SILENT, witness=False), (Layer.UNKNOWN, RepairAction.NONE)),
+        (WELL, evolve(SILENT, neighbour_answered=False), (Layer.UNKNOWN, RepairAction.NONE)),
     ],
 )
 def test_only_a_fault_that_lasts_and_is_proved_is_repaired(first, then, expected):
@@ -201,7 +201,7 @@ def test_only_a_fault_that_lasts_and_is_proved_is_repaired(first, then, expected
 
 
 def test_rounds_of_a_node_that_was_cut_off_do_not_count_against_the_other_one():
-    cut_off = [evolve(SILENT, witness=False)] * FAILED_ROUNDS_LIMIT
+    cut_off = [evolve(SILENT, neighbour_answered=False)] * FAILED_ROUNDS_LIMIT
     assert verdict([*WELL, *cut_off], SILENT, 1) is None
 
 
@@ -222,3 +222,14 @@ def test_mistakes_name_their_key(keys, key):
     assert [text.partition(":")[0] for text in check_section_problems(CheckSection(**keys), ADDRESS)] == [
         f".check.{key}"
     ]
+
+
+def test_no_program_of_a_check_gets_its_secret_as_an_argument(network, tmp_path, monkeypatch):
+    (tmp_path / "timeout").write_text(f'#!/bin/sh\necho "$*" >>{tmp_path}/words\nexec {shutil.which("timeout")} "$@"\n')
+    (tmp_path / "timeout").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    urls = ["http://files.example/?auth=s3same", "https://files.example/?auth=s3same"]
+    found = asked(network[0], urls=urls, commands=["cat\nWORD=s3same printenv WORD; exit 1"])
+    assert found.replies[-1].said == "ended with 1: s3same"
+    words = (tmp_path / "words").read_text()
+    assert ("/dev/tcp" in words, "s3same" in words) == (True, False)

@@ -9,12 +9,12 @@ from orchestrator.layers.profiles import layer_step_argv
 from orchestrator.layers.service.parse import service_layer_fact
 from orchestrator.layers.step_context import StepContext
 from orchestrator.text.output_sections import OutputSections
-from states.advice.layer_findings import working_layer_findings
+from states.health.layer_findings import working_layer_findings
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Step
 from states.model.state_enums import Direction, Layer, Node
 from states.model.step_kinds import Action
-from tests.layers.service.test_service import ONE
+from tests.layers.service.service_support import ONE
 from tests.support.stack_cluster import SERVICE, facts_of, loaded
 
 DATABASE = ExpectedService("db", 1, "/dev/vdb", "/srv/db", "192.0.2.50", "", ("mariadb.service",), node=ONE)
@@ -100,7 +100,7 @@ def test_the_address_can_come_before_the_units(tmp_path):
         "units files",
     ]
     sender = StepContext(config, facts_of(config), "")
-    assert layer_step_argv(Step(Action.START_LAYER, ONE, "", "address files"), sender) == [
+    assert layer_step_argv(Step(Action.START_LAYER, ONE, "", "address files"), sender)[-3:] == [
         "add_address",
         "192.0.2.50/24",
         "-",

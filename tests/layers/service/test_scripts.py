@@ -11,23 +11,12 @@ import time
 
 import pytest
 
-from orchestrator.layers.profiles import SERVICE_PROFILE
-from orchestrator.node import look, steps
-from orchestrator.node.strip_comments import strip_shell_comments
+from tests.layers.service.scripts_support import SCRIPT, run
 
-SCRIPT = strip_shell_comments(
-    "\n".join((look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts))
-)
 ADDRESS = "10.99.0.50"
 needs_network = pytest.mark.skipif(
     os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping"))), reason="it needs root, ip and ping"
 )
-
-
-def run(*argv, code=0):
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=30)
-    assert done.returncode == code, (argv[-1][-200:], done.stdout, done.stderr)
-    return done.stdout
 
 
 class Host:
@@ -190,9 +179,9 @@ def test_a_file_system_is_made_once_mounted_and_let_go_by_whoever_uses_it(tmp_pa
     try:
         run("cp", "-a", loop, device)
         assert "blank" in call(look)
-        call(f"make_file_system {minor} ext4")
+        call(f"make_file_system {minor} ext4 512")
         assert {"TYPE=ext4", "USAGE=filesystem"} <= set(call(look).split())
-        assert "no longer blank" in call(f"make_file_system {minor} ext4", code=76)
+        assert "no longer blank" in call(f"make_file_system {minor} ext4 512", code=76)
         assert "is not mounted" in call(f"start_units /dev/drbd{minor} {where} web", code=76)
         mounted = f"mount_service {minor} {where} noatime /dev/drbd{minor} && "
         assert f"mounted ext4 {device}" in call(f"{mounted}{look}")

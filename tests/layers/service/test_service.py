@@ -19,17 +19,19 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.text.output_sections import OutputSections
-from states.advice.serving_summary import ServingState, summarize_serving
+from states.abilities.repair.limits import RepairHistory
+from states.abilities.repair.plan import RepairPolicies
+from states.arbiters.steps import FENCE_PEER
+from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import LayerFact, NodeFacts
 from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, RunState, Step
 from states.model.state_enums import ConnectionState, Direction, Layer, Node, Role
 from states.model.step_kinds import Action
 from states.planning.stack_layers import decide_stack
-from states.watch.repair_limits import RepairHistory
-from states.watch.supervisor_decision import RepairPolicies, decide_alarms_and_repair
+from states.watch.supervisor_decision import decide_alarms_and_repair
+from tests.layers.service.service_support import ONE, OTHER
 from tests.support.stack_cluster import SERVICE, facts_of, loaded, with_side
 
-ONE, OTHER = NAMES
 PAIR = SERVICE[: SERVICE.index("[service.files]")]
 FILES = ExpectedService("files", 1, "/dev/vdb", "/srv/files", "192.0.2.50", "", ("smbd.service", "nfs-server.service"))
 UP, DOWN, FAILED, STARTING, UNKNOWN = Layer.UP, Layer.DOWN, Layer.FAILED, Layer.STARTING, Layer.UNKNOWN
@@ -74,7 +76,7 @@ def test_a_service_settles_the_rest_of_the_file(tmp_path):
     config = loaded(tmp_path, SERVICE)
     wanted = config.wanted_resource_state("r0")
     assert (wanted.primaries, wanted.net_setting("allow-two-primaries"), "boot" in wanted.layers) == (1, "no", True)
-    assert config.fencing_mode == "manual"
+    assert config.arbiter.name == "manual"
     assert loaded(tmp_path, SERVICE + f'prefer = "{OTHER}"\n').wanted_resource_state("r0").nodes == (OTHER, ONE)
 
 
@@ -243,7 +245,7 @@ def test_whoever_is_to_be_switched_off_is_asked_for_all_that_it_serves(tmp_path)
     )
     config = loaded(tmp_path, text)
     seen = with_side(facts_of(config), OTHER, role=Role.SECONDARY)
-    said = step_shell_command(Step(Action.FENCE_PEER, OTHER, "r1", says=ONE), StepContext(config, seen, ""), "op")
+    said = step_shell_command(Step(FENCE_PEER, OTHER, "r1", victim=ONE), StepContext(config, seen, ""), "op")
     assert said == f"fence_lost {ONE} r1 192.0.2.50", "clients of the other service may still reach it"
 
 
@@ -290,4 +292,4 @@ def test_the_address_stays_while_one_of_several_units_is_started_again(tmp_path,
     seen = seen.with_node(seen.node(ONE).with_layer(LayerFact("units files", Layer.FAILED, "nfs-server does not run")))
     found = decide_stack(RunState(config.build_goal(Direction.UP), seen, RunLedger()))
     assert isinstance(found, ReadySteps)
-    assert [(step.do, step.layer, step.node) for step in found.steps] == [(Action.START_LAYER, "units files", ONE)]
+    assert [(step.kind, step.layer, step.node) for step in found.steps] == [(Action.START_LAYER, "units files", ONE)]

@@ -1,0 +1,1 @@
+"""Reads what clients would notice of each node, for `check`, `move` and `drill`."""

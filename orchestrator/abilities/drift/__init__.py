@@ -1,0 +1,1 @@
+"""Settings that differ between cluster.toml, DRBD's files and the kernel."""

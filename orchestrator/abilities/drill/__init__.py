@@ -1,0 +1,1 @@
+"""A take-over on purpose."""

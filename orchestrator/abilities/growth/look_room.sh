@@ -1,0 +1,110 @@
+# Sizes below and above a DRBD device, as far as cluster.toml has a `size` or `data_on`. After look.sh and look_disk.sh.
+# $sized has " MINOR=KIB,NEW,VOLUME " for each such device. KIB: the wished size of its disk, or 0. NEW: yes with `data_on`.
+# VOLUME: the logical volume above it that a service mounts, or "-".
+look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables it reads
+	case ${sized:-} in *" $2="*) ;; *) return 0 ;; esac
+	wish=${sized##*" $2="} wish=${wish%% *}
+	mounts_from=${wish##*,} new_pair=no
+	say room "$1"
+	[ -b "$3" ] && read -r sectors <"$sys/size" || return 0
+	case $wish in *,yes,*) case ${gi:-${found:-}} in 000000000000000[45]:*) new_pair=yes ;; ????????????????:*) ;; *) new_pair=yes ;; esac ;; esac
+	[ "$new_pair" = no ] || data_on_disk "$3"
+	[ "$new_pair$attached" != yesno ] && [ $((sectors / 2)) -ge "${wish%%,*}" ] ||
+		timeout -k 1 10 lvs --noheadings --nosuffix --units b --separator '|' -o vg_name,lv_name,vg_free,pool_lv "$3" 2>/dev/null |
+		while read -r line; do printf 'below %s\n' "$line"; done
+	# Without its peer a Primary may be frozen, and whoever reads its device then hangs.
+	[ "$linked" = yes ] && [ "${wish%%,*}$mounts_from" != 0- ] && read -r sectors <"/sys/class/block/drbd$2/size" || return 0
+	look_above "$2" "$sectors" "$mounts_from"
+}
+
+data_on_disk() { # DISK: "data KIND KIB" of the file system on it. Without KIB it is not known where that ends
+	data_kind=$(blkid -p -n nodrbd -o export "$1" 2>/dev/null | while read -r line; do
+		case $line in TYPE=*) printf '%s' "${line#*=}" ;; esac
+	done)
+	case $data_kind in
+	LVM2_member) printf 'data %s %s\n' "$data_kind" "$(lvm_data_kib "$1")" ;;
+	?*) printf 'data %s %s\n' "$data_kind" "$(file_system_kib "$data_kind" "$1" "$1")" ;;
+	esac
+}
+
+lvm_data_kib() { # DISK: the size in its label, which includes metadata at the end, or the end of its last extent if that lies further
+	[ "$(dd if="$1" bs=8 skip=64 count=1 2>/dev/null)" = LABELONE ] && labelled=$(od -An -t u8 --endian=little -j 576 -N 8 "$1") || return 0
+	with_lvm_on "$1" timeout -k 1 10 pvs --nolocking --noheadings --nosuffix --units b -o pv_size,pe_start,pv_pe_count "$1" 2>/dev/null | {
+		read -r used start extents || exit 0
+		[ "$extents" = 0 ] || used=$((used + start))
+		[ "$used" -ge $((labelled)) ] || used=$((labelled))
+		printf '%s' $(((used + 1023) / 1024))
+	}
+}
+
+with_lvm_on() { # DISK COMMAND...: LVM sees this disk alone. By its own settings it skips logical volumes, and what a filter hides
+	lvm_folder=/run/orchestrate.lvm.$$
+	mkdir -p $lvm_folder && printf 'devices { scan_lvs = 1 hints = "none" global_filter = [ "a|^%s$|", "r|.*|" ] }\n' \
+		"$(readlink -f "$1")" >$lvm_folder/lvm.conf || return
+	shift
+	(export LVM_SYSTEM_DIR="$lvm_folder"; "$@")
+	set -- $?
+	rm -rf $lvm_folder
+	return "$1"
+}
+
+look_above() { # MINOR SECTORS VOLUME: what stands on the device
+	top=/dev/drbd$1 top_sectors=$2 has_volumes=no
+	for above in /sys/block/dm-*/slaves/"drbd$1"; do
+		[ -e "$above" ] || continue
+		has_volumes=yes above=${above%/slaves/*}
+		read -r called <"$above/dm/name" && [ "/dev/mapper/$called" = "$3" ] && read -r top_sectors <"$above/size" || continue
+		top=$3
+		printf 'volume %s\n' $((top_sectors / 2))
+	done
+	[ "$has_volumes" = no ] || printf 'physical %s\n' "$(remembered "group.$1" "$2" physical_volume_kib "/dev/drbd$1")"
+	! mount_of "$top" ||
+		printf 'mounted %s %s\n' "$top_kind" "$(remembered "files.$1" "$top_sectors" file_system_kib "$top_kind" "$top" "$top_place")"
+}
+
+mount_of() { # DEVICE: into $top_place and $top_kind its first mount that can be written to
+	while read -r what top_place top_kind how _; do
+		case "$what $how" in "$1 rw"*) return 0 ;; esac
+	done </proc/mounts
+	return 1
+}
+
+# KIND.MINOR SECTORS COMMAND...: what the command said in these five minutes, while this very device had this size. A supervisor looks every
+# few seconds, and should not start LVM or read the disk each time. A step that grows something removes the file.
+remembered() {
+	read -r memo_at _ </proc/uptime
+	memo_disk=/sys/class/block/drbd${1#*.}/diskseq memo_seq=''
+	[ ! -r "$memo_disk" ] || read -r memo_seq <"$memo_disk"
+	memo=/run/orchestrate.size.$1 memo_for=$2:$memo_seq:$((${memo_at%.*} / 300))
+	shift 2
+	if [ -r "$memo" ] && read -r memo_was memo_said <"$memo" && [ "$memo_was" = "$memo_for" ]; then printf '%s' "$memo_said"; return; fi
+	memo_said=$("$@")
+	printf '%s' "$memo_said"
+	[ -z "$memo_said" ] || { printf '%s %s\n' "$memo_for" "$memo_said" >"$memo"; } 2>/dev/null
+}
+
+physical_volume_kib() { # DEVICE: up to the end of its last extent
+	timeout -k 1 10 pvs --nolocking --noheadings --nosuffix --units b -o pv_size,pe_start,vg_extent_size "$1" 2>/dev/null | {
+		# it can grow only by whole extents, so one more counts as used
+		read -r used start extent && printf '%s' $(((used + start + extent) / 1024))
+	}
+}
+
+file_system_kib() { # KIND DEVICE PLACE: nothing for a kind that is not known here, or if its tool is missing
+	case $1 in
+	ext[234]) LC_ALL=C timeout -k 1 10 dumpe2fs -h "$2" ;;
+	xfs) LC_ALL=C timeout -k 1 10 xfs_info "$3" ;;
+	btrfs) timeout -k 1 10 btrfs inspect-internal dump-super "$2" ;;
+	esac 2>/dev/null | {
+		blocks='' block_bytes=''
+		while read -r word_1 word_2 word_3 word_4 _; do
+			case "$word_1 $word_2" in
+			"Block count:") blocks=$word_3 ;;
+			"Block size:") block_bytes=$word_3 ;;
+			"data =") case $word_3 in bsize=*) block_bytes=${word_3#*=} blocks=${word_4#*=} blocks=${blocks%,} ;; esac ;;
+			"dev_item.total_bytes "*) blocks=$word_2 block_bytes=1 ;;
+			esac
+		done
+		[ -z "$blocks" ] || [ -z "$block_bytes" ] || printf '%s' $((blocks * block_bytes / 1024))
+	}
+}

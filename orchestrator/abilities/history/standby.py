@@ -1,0 +1,86 @@
+"""The history of a supervisor that does not lead. It reads the leader's records for its page, and writes none.
+
+A leader that dies with its node cannot record the outage that follows. So this supervisor keeps what it has last seen.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+import anyio
+from attrs import define, field
+
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, read_history_on_node
+from orchestrator.config import Config
+from orchestrator.supervisor.listeners.recent_history import RecentHistory
+from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
+from orchestrator.transport import Transport
+from states.abilities.history.periods import BRIDGE_SECONDS
+from states.abilities.history.records import SIGN_ON_NODE_SECONDS, Condition, HistoryRecord, SignOfLife
+from states.abilities.installation.leadership import leaders_seen
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+READ_SECONDS = 20.0
+"""Between two readings of a node's copy."""
+KEPT_CONDITIONS = 50
+
+
+@define(eq=False)
+class StandbyHistory:
+    """`clock`: seconds since the epoch. `log`: a structlog logger. `host`: this machine."""
+
+    config: Config
+    transport: Transport
+    clock: Callable[[], float]
+    log: Any
+    host: str
+    recent: RecentHistory = field(factory=RecentHistory)
+    _snapshot: ClusterSnapshot | None = None
+    _first_snapshot: anyio.Event = field(factory=anyio.Event)
+    _leader_hosts: frozenset[str] = frozenset()
+    _seen: deque[Condition] = field(factory=lambda: deque(maxlen=KEPT_CONDITIONS))
+    _tracker: ConditionTracker = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._tracker = ConditionTracker(self.config, f"{self.host} {self.clock():.3f} standby")
+
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """See SnapshotListener."""
+        self._snapshot = snapshot
+        self._first_snapshot.set()
+        self._seen += self._tracker.new_conditions(snapshot, self.clock())
+        hosts = frozenset(one.host for one in leaders_seen(snapshot.facts))
+        self._leader_hosts = hosts or self._leader_hosts
+
+    def records_since_leader_was_lost(self) -> tuple[HistoryRecord, ...]:
+        """A watch from the moment at which the leader's node fell silent until now. Empty if that node answers."""
+        now, silent = self.clock(), self._snapshot.silent if self._snapshot is not None else ()
+        lost = [at for node, at in silent if node in self._leader_hosts and now - at <= BRIDGE_SECONDS]
+        found = [one for one in self._seen if lost and one.at >= min(lost) - SIGN_ON_NODE_SECONDS]
+        return (*found, SignOfLife(now, self._tracker.watch, ended=True)) if found else ()
+
+    async def run(self) -> None:
+        """See SnapshotListener."""
+        await self._first_snapshot.wait()
+        async with anyio.create_task_group() as group:
+            for node in self.config.storage_nodes:
+                group.start_soon(self._read_copy_forever, node)
+
+    async def _read_copy_forever(self, node: str) -> None:
+        known = failing = False
+        while True:
+            if self._snapshot is None or not self._snapshot.facts.node(node).reachable:
+                known = False
+            else:
+                try:
+                    found = await read_history_on_node(self.transport, node, self.config.cluster.name, recent=known)
+                except NodeHistoryError as error:
+                    if not failing:
+                        self.log.info("history_not_read", node=node, seen=str(error))
+                    known, failing = False, True
+                else:
+                    self.recent.add_records(found, self.clock())
+                    known, failing = True, False
+            await anyio.sleep(READ_SECONDS)

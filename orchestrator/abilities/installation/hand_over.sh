@@ -1,0 +1,79 @@
+# What a node does before it shuts down. systemd runs it as the ExecStop of orchestrate-hand-over.service.
+OWN=/etc/orchestrate/node
+
+leave() { # NAME MINOR SERVES, for each resource. SERVES yes: the other node is to take a service over
+	[ "$(systemctl is-system-running)" = stopping ] || return 0 # an upgrade or a person has only stopped this unit
+	flush_drbd_mounts # clients are still served, because a supervisor moves nothing before $LEAVING_FILE is there
+	move_begins_within=15 # seconds. A UPS may be running out, with both nodes shutting down
+	[ ! -r $OWN/peers ] || ! announce_reboot || move_begins_within=60
+	mkdir -p "${LEAVING_FILE%/*}" && : >$LEAVING_FILE
+	[ -r /proc/drbd ] || return 0
+	which_generation
+	moving=''
+	for_each_resource note_if_served "$@"
+	if [ -z "$moving" ]; then [ ! -e $OWN/cluster.toml ] || service stop orchestrate-node # the other one leads from now on
+	elif is_supervised; then # a supervisor's move is quicker for clients. One that has begun may have much to flush
+		[ -d "/proc/${watcher_pid:-none}" ] || await 30 is_watched_or_moved "$@" >/dev/null # the own supervisor has to take the lead first
+		await "$move_begins_within" is_move_over "$@" >/dev/null || await 240 is_lease_free >/dev/null
+	fi
+	for _ in 1 2 3; do # a repair that was under way may have started a layer again
+		for_each_resource is_no_primary "$@" && break
+		stop_layers
+		for_each_resource demote_if_primary "$@"
+	done
+	! is_supervised || await 30 for_each_resource is_stuck_or_handed_over "$@"
+	[ -z "$moving" ] || await 60 is_lease_free >/dev/null # a late move may be the own supervisor's, which ends with this script
+	for_each_resource take_down "$@"
+}
+
+announce_reboot() { # to the other nodes, so that no alarm is raised. Clients are still served meanwhile. 1: none was told
+	case $(systemctl list-jobs --no-legend) in *" reboot.target"* | *" kexec.target"*) ;; *) return 1 ;; esac
+	read -r me </proc/sys/kernel/hostname
+	read -r boot </proc/sys/kernel/random/boot_id
+	untold=1
+	while read -r name login address port; do
+		[ "$name" != "$me" ] || continue
+		[ "$login" = root ] && as_root='sh' || as_root='sudo -n sh'
+		printf '%s\n' "mkdir -p $RUN && read -r uptime _ </proc/uptime &&" \
+			"echo $me $boot \$uptime >$PEER_REBOOTS_FILE.new && mv $PEER_REBOOTS_FILE.new $PEER_REBOOTS_FILE" |
+			timeout -k 1 30 ssh -F /dev/null -i $OWN/key -o UserKnownHostsFile=$OWN/known_hosts -o BatchMode=yes \
+				-o ConnectTimeout=10 -p "$port" -l "$login" "$address" "$as_root" && untold=0
+	done <$OWN/peers
+	return $untold
+}
+
+is_supervised() {
+	watcher_now
+	[ ! -e $MAINTENANCE_FILE ] && { [ -e $OWN/cluster.toml ] || [ -d "/proc/${watcher_pid:-none}" ]; }
+}
+
+for_each_resource() { # FUNCTION, then NAME MINOR SERVES for each resource: 1 if it fails for one
+	each_call=$1 each_code=0
+	shift
+	while [ $# -ge 3 ]; do
+		"$each_call" "$1" "$2" "$3" || each_code=1
+		shift 3
+	done
+	return $each_code
+}
+
+is_no_primary() { ! is_primary "$2"; }
+note_if_served() { [ "$3" = no ] || ! is_primary "$2" || peer_has_or_cannot_take "$1" "$2" || moving="$moving $1 "; }
+demote_if_primary() { ! is_primary "$2" || demote "$1" "$2"; }
+
+is_watched_or_moved() { watcher_now; [ -d "/proc/${watcher_pid:-none}" ] || is_move_over "$@"; }
+is_lease_free() {
+	now; read -r boot </proc/sys/kernel/random/boot_id
+	lease_read
+	[ "$left" -le 0 ] || { sleep 0.5; return 1; } # a move is under way, and needs the processor
+}
+is_move_over() { is_lease_free && for_each_resource is_handed_over "$@"; } # to stop DRBD during the move would keep the other node busy
+is_stuck_or_handed_over() { is_primary "$2" || is_handed_over "$@"; }
+is_handed_over() { case $moving in *" $1 "*) peer_has_or_cannot_take "$1" "$2" ;; esac; } # NAME MINOR
+peer_has_or_cannot_take() { # NAME MINOR: the other node is Primary, or it cannot become that
+	link_now "$1" "$2"
+	case $seen in
+	*ro:*/Primary* | *connection:Connected*role:Primary*) ;;
+	*cs:Connected*ds:UpToDate/UpToDate* | *connection:Connected*peer-disk:UpToDate*) return 1 ;;
+	esac
+}

@@ -1,0 +1,130 @@
+"""The cluster.toml that is in force on the nodes, and who has applied it. `up` undoes no colleague's change unasked."""
+
+from __future__ import annotations
+
+import difflib
+import getpass
+import json
+import socket
+from collections.abc import Iterator
+from datetime import datetime
+
+import anyio
+from attrs import asdict, frozen
+
+from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.config import Config
+from orchestrator.config.digest import config_digest
+from orchestrator.config.mask_secrets import line_with_secrets_masked
+from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
+from orchestrator.config.without_secrets import COMMAND_KEYS
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.redact import HIDDEN
+from orchestrator.text.sanitize import sanitize_text
+from orchestrator.transport import CommandExited, Transport
+from states.model.goal import Refused
+from states.model.remedy import APPLY_CONFIG, Advice, ManualTask, ManualTaskKind
+
+REPLACE_FLAG = "--replace-config"
+SECOND_NODE_SECONDS = 5.0
+"""After the first answer. A lost node must not hold up an `up --degraded`."""
+READ = f"[ -r {NODE_CONFIG} ] && {{ grep -s . {NODE_FOLDER}/applied || echo; }} && cat {NODE_CONFIG}"
+WRITE = f"""cd {NODE_FOLDER} || exit; grep -qsF "$1" applied ||
+{{ printf '%s\\n' "$2" >applied.new && sync applied.new && mv applied.new applied && sync .; }}"""
+"""Arguments: DIGEST RECORD."""
+
+
+@frozen
+class Applied:
+    """`number`: counts the changes, because clocks may differ. `by`: USER@HOST:PATH. `at`: seconds since the epoch."""
+
+    number: int = 0
+    digest: str = ""
+    by: str = ""
+    at: float = 0.0
+
+
+@frozen
+class FileInForce:
+    """The cluster.toml of one node. `applied` is empty if an earlier release has put it there."""
+
+    node: str
+    text: str
+    applied: Applied
+
+
+async def read_file_in_force(config: Config, transport: Transport) -> FileInForce | None:
+    """The newest one; of two equal ones, that of this machine. None if no node that answers has one."""
+    found: list[FileInForce] = []
+
+    async def ask(node: str) -> None:
+        outcome = await transport.run(Command(node, ("sh", "-c", READ)))
+        if isinstance(outcome, CommandExited):
+            group.cancel_scope.deadline = anyio.current_time() + SECOND_NODE_SECONDS
+            record, _, text = outcome.stdout.decode(errors="replace").partition("\n")
+            found.extend([] if outcome.code else [FileInForce(node, text, _parse_applied(record))])
+
+    async with anyio.create_task_group() as group:
+        for node in config.storage_nodes:
+            group.start_soon(ask, node)
+    return max(found, key=lambda one: (one.applied.number, one.node == socket.gethostname(), one.node), default=None)
+
+
+def _parse_applied(record: str) -> Applied:
+    try:
+        found = json.loads(record)
+        return Applied(int(found["number"]), str(found["digest"]), sanitize_text(found["by"]), float(found["at"]))
+    except (ValueError, TypeError, KeyError):  # the next `up` writes it anew
+        return Applied()
+
+
+def author_of(config: Config) -> str:
+    """A copy of the file is another author, because it does not follow the original."""
+    try:
+        user = getpass.getuser()
+    except (KeyError, OSError):  # a container's user may have no name
+        user = "unknown"
+    return f"{user}@{socket.gethostname()}:{config.path.resolve()}"
+
+
+async def record_author(config: Config, transport: Transport, node: str, before: FileInForce | None, now: float) -> str:
+    """Note on the node that has this file who has applied it. Returns why that has failed, or ""."""
+    last, digest = before.applied if before else Applied(), config_digest(config)
+    applied = last if last.digest == digest else Applied(last.number + 1, digest, author_of(config), now)
+    words = (digest, json.dumps(asdict(applied)))
+    outcome = await transport.run(Command(node, ("sh", "-c", WRITE, "sh", *words), CommandEffect.IDEMPOTENT))
+    return "" if isinstance(outcome, CommandExited) and not outcome.code else str(outcome)
+
+
+def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
+    """If somebody else has applied the file in force, and this one means something else."""
+    last = found.applied
+    edited_in_place = config.path == NODE_CONFIG and found.node == socket.gethostname()
+    if edited_in_place or last.digest in ("", config_digest(config)) or last.by == author_of(config):
+        return None
+    when = datetime.fromtimestamp(last.at).astimezone()
+    keep = f"to keep that one, fetch it with `orchestrate -c FILE init {found.node}`"
+    return Refused(
+        "other-cluster-toml",
+        f"apply {config.path}",
+        f"the pair has another cluster.toml, which {last.by} applied on {when:%Y-%m-%d at %H:%M}",
+        Advice("to replace it", (*APPLY_CONFIG, REPLACE_FLAG), first=ManualTask(ManualTaskKind.DECIDE, keep)),
+    )
+
+
+def describe_difference(config: Config, found: FileInForce) -> list[str]:
+    """A line for each key that would go (-) or come (+), without secrets."""
+    old, new = (dict(_keys_as_shown(text)) for text in (found.text, settings_files(config)[0].content.decode()))
+    lines = difflib.ndiff(list(old), list(new))
+    return [f"{line[0]} {(old | new)[line[2:]]}" for line in lines if line[0] in "+-"]
+
+
+def _keys_as_shown(text: str) -> Iterator[tuple[str, str]]:
+    heading = ""
+    for line in text.splitlines():
+        key, is_key, _ = line.partition(" = ")
+        if line.startswith("["):
+            heading = line
+        elif is_key and not line.startswith("#"):
+            shown = f"{key} = {HIDDEN}" if key in COMMAND_KEYS else line_with_secrets_masked(line, [heading])
+            yield f"{heading} {line}", sanitize_text(f"{heading} {shown}")

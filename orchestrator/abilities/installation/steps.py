@@ -1,0 +1,91 @@
+"""Each step that installs or removes something as a call of `steps.sh`, and the archive that is sent before it."""
+
+from __future__ import annotations
+
+from anyio import to_thread
+
+from orchestrator.abilities.installation.archive import content_digest, pack
+from orchestrator.abilities.installation.hand_over import hand_over_files
+from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.config import Config
+from orchestrator.drbd.step_call import OutgoingStep, StepCall
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.node_records import RECORD_PATHS
+from states.abilities.installation import steps as kinds
+from states.abilities.installation.facts import logins_digest
+from states.model.facts import NodeFacts
+
+UPLOAD_SECONDS = 600.0
+"""Some 10 MB, also over a slow line."""
+
+
+def owner_words(config: Config) -> str:
+    """What a node keeps of the cluster.toml that something is installed for."""
+    return " ".join((config.cluster.name, *config.resource))
+
+
+def _copy_program(out: OutgoingStep) -> list[str]:
+    from orchestrator.abilities.installation.program import program_digest
+
+    return ["copy_program", owner_words(out.config), program_digest()]
+
+
+def program_archive(config: Config, node: NodeFacts) -> bytes:
+    """This program, with the libraries that fit the node."""
+    from orchestrator.abilities.installation.program import packed_program
+    from orchestrator.abilities.installation.wheels import wheel_for_node
+
+    found = node.installation
+    return packed_program(wheel_for_node(config, found.platform) if found and found.platform else None)
+
+
+def _run_supervisor(out: OutgoingStep) -> list[str]:
+    reachable = (node.name for node in out.sender.facts.nodes if node.reachable and node.name != out.step.node)
+    return ["run_supervisor", owner_words(out.config), content_digest(settings_files(out.config)), *reachable]
+
+
+def _admit_nodes(out: OutgoingStep) -> list[str]:
+    logins = kinds.node_logins(out.sender.facts)
+    hosts = (
+        f"{one.addresses[0] if one.port == 22 else f'[{one.addresses[0]}]:{one.port}'} {one.host_key}" for one in logins
+    )
+    peers = (f"{one.node} {one.user} {one.addresses[0]} {one.port}" for one in logins)
+    keys = (word for one in logins if one.public_key for word in (one.public_key, " ".join(one.addresses)))
+    return [
+        "admit_nodes",
+        owner_words(out.config),
+        logins_digest(logins),
+        out.config.ssh.user,
+        "\n".join(hosts),
+        "\n".join(peers),
+        *keys,
+    ]
+
+
+def store_upload_command(node: str, archive: bytes) -> Command:
+    """Puts an archive where the next step unpacks it."""
+    store = "umask 077; rm -f {UPLOAD_FILE}; cat >{UPLOAD_FILE}".format_map(RECORD_PATHS)
+    return Command(node, ("sh", "-c", store), CommandEffect.IDEMPOTENT, UPLOAD_SECONDS, stdin=archive)
+
+
+SCRIPTS = ("abilities/installation/steps.sh",)
+CALLS = {
+    kinds.COPY_PROGRAM: StepCall(
+        _copy_program, SCRIPTS, lambda out: to_thread.run_sync(program_archive, out.config, out.node)
+    ),
+    kinds.ADMIT_NODES: StepCall(_admit_nodes, SCRIPTS),
+    kinds.RUN_SUPERVISOR: StepCall(
+        _run_supervisor, SCRIPTS, lambda out: to_thread.run_sync(pack, settings_files(out.config))
+    ),
+    kinds.END_SUPERVISOR: StepCall(lambda _: ["remove_supervisor"], SCRIPTS),
+    kinds.ARM_HAND_OVER: StepCall(
+        lambda out: [
+            "install_hand_over",
+            owner_words(out.config),
+            content_digest(hand_over_files(out.config, out.step.node)),
+        ],
+        SCRIPTS,
+        lambda out: to_thread.run_sync(pack, hand_over_files(out.config, out.step.node)),
+    ),
+    kinds.END_HAND_OVER: StepCall(lambda _: ["remove_hand_over"], SCRIPTS),
+}

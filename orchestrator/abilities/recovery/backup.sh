@@ -1,0 +1,169 @@
+# A backup: a short freeze on the Primary, and a snapshot below DRBD on the standby. After files.sh, whose views mount it.
+# The caller sets $resource, $token (who asks), $patience (seconds), $views: lines "KEY DISK", one for each volume,
+# and $pool_limit: the percentage at which a thin pool counts as full.
+# A guard on each node undoes everything if the caller has not renewed for $patience seconds.
+export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
+notes=$ROOM/backup-notes/$resource files=$ROOM/backup/$resource tag=orchestrate-backup-$resource
+
+seconds() { read -r clock _ </proc/uptime; clock=${clock%.*}; }
+is_ours() { [ -r "$notes/token" ] && read -r owner <"$notes/token" && [ "$owner" = "$token" ]; }
+is_renewed() { seconds; [ -r "$notes/renewed" ] && read -r last <"$notes/renewed" && [ $((clock - last)) -lt "$patience" ]; }
+still_ours() { is_ours || { printf 'the backup was given up here, because it was not renewed\n' >&2; return 1; }; }
+renew() { is_ours && seconds && printf '%s\n' "$clock" >"$notes/renewed.new" && mv "$notes/renewed.new" "$notes/renewed"; }
+
+alone() { # FUNCTION ARGS...: one at a time
+	mkdir -p "$ROOM/backup-notes" "$ROOM/backup" && chmod 700 "$ROOM/backup-notes" "$ROOM/backup" || return
+	{ flock -w 120 7 && "$@" 7>&-; } 7>"$notes.lock"
+}
+
+begin() { # OVER: a token whose process has ended. On stdin: the script of the guard
+	if [ -r "$notes/token" ] && ! is_ours && [ "$owner" != "$1" ] && is_renewed; then
+		printf 'busy %s\n' "$owner"
+		return
+	fi
+	remove && mkdir "$notes" && cat >"$notes/guard" && printf '%s\n' "$token" >"$notes/token" && renew || return
+	setsid sh "$notes/guard" </dev/null >/dev/null 2>&1 &
+}
+
+guard() {
+	cd / || return
+	while is_ours; do
+		is_renewed || alone end || sleep 10
+		if pool_is_full; then printf '%s\n' "$token" >"$notes.full"; alone end || sleep 10; fi
+		sleep 1
+	done
+}
+
+pool_is_full() { # a full pool would stop the copy, too. Device mapper is asked, because lvs reads every disk
+	[ -r "$notes/pools" ] || return
+	while read -r pool; do dmsetup status --noflush "$pool-tpool"; done <"$notes/pools" | awk -F '[ /]' -v most="$pool_limit" '
+		$6 > 0 && (100 * $5 >= most * $6 || 100 * $7 >= most * $8) { full = 1 }
+		END { exit !full }'
+}
+
+end() { ! is_ours || remove; }
+
+remove() { # whatever a backup of this resource has left, also before a boot
+	thaw >/dev/null
+	stop_command
+	for where in $(below "$files"); do
+		case $where in "$files" | "$files"/*) umount "$where" || return ;; esac
+	done
+	while read -r key disk; do
+		[ ! -d "$ROOM/view-$key" ] || close "$key" "$disk" </dev/null || return
+	done <<-END
+	$views
+	END
+	if command -v lvs >/dev/null; then
+		left=$(snapshots lv_full_name) || return
+		for volume in $left; do lvremove -qq -f "$volume" || return; done
+	fi
+	rm -rf --one-file-system "$files" "$notes"
+}
+
+snapshots() { lvs --noheadings -o "$1" "@$tag"; } # FIELDS
+
+stop_command() { # and all that it has started, known by their environment
+	for signal in TERM 0 0 0 0 0 KILL 0 0; do
+		found=$(grep -lsxzF "ORCHESTRATE_BACKUP=$files" /proc/[0-9]*/environ | cut -d/ -f3)
+		[ -n "$found" ] || return 0
+		for process in $found; do kill -s "$signal" "$process" 2>/dev/null; done
+		sleep 0.5
+	done
+}
+
+# -- on the Primary ----------------------------------------------------------------------------------------------------
+# fsfreeze cannot be killed, and may freeze long after its caller has given up. So the process that freezes also thaws.
+freezer() { # NUMBER MOUNT DEADLINE
+	trap '' TERM INT
+	verdict=failed
+	if fsfreeze -f "$2" 2>"$notes/$1.said"; then
+		: >"$notes/$1.frozen"
+		until [ -e "$notes/thaw" ] || { seconds; [ "$clock" -ge "$3" ]; }; do sleep 0.05; done
+		if [ -e "$notes/thaw" ]; then verdict=held; else verdict=late; fi
+		fsfreeze -u "$2" 2>"$notes/$1.said" || verdict=failed # somebody else has thawed it
+	fi
+	printf '%s %s %s\n' "$verdict" "$2" "$(tr '\n' ' ' <"$notes/$1.said")" >"$notes/$1.new" && mv "$notes/$1.new" "$notes/$1.ended"
+}
+
+freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `thaw` or for so many seconds
+	limit=$1; shift
+	for where; do sync -f "$where"; done # most of the writing, while clients still go on
+	still_ours || return
+	seconds
+	deadline=$((clock + limit + 1)) number=0
+	for where; do
+		number=$((number + 1))
+		printf '%s\n' "$where" >"$notes/$number.mount" || return
+		freezer "$number" "$where" "$deadline" </dev/null >/dev/null 2>&1 &
+	done
+	for note in "$notes"/*.mount; do
+		until [ -e "${note%.mount}.frozen" ]; do
+			[ ! -e "${note%.mount}.ended" ] || { cut -d' ' -f2- "${note%.mount}.ended" >&2; return 1; }
+			seconds
+			[ "$clock" -lt "$deadline" ] || { printf '%s did not freeze in %s s\n' "$(cat "$note")" "$limit" >&2; return 1; }
+			sleep 0.05
+		done
+	done
+}
+
+thaw() { # says of each mount "held" if it was frozen until now, else "late" or "failed"
+	[ -d "$notes" ] || return 0
+	: >"$notes/thaw"
+	for note in "$notes"/*.mount; do
+		[ -e "$note" ] || continue
+		tries=0
+		until [ -e "${note%.mount}.ended" ] || [ $tries -ge 100 ]; do
+			tries=$((tries + 1))
+			sleep 0.05
+		done
+		cat "${note%.mount}.ended" 2>/dev/null && continue
+		read -r where <"$note" # its freezer was killed, or hangs
+		timeout -k 1 10 fsfreeze -u "$where" 2>/dev/null
+		printf 'failed %s\n' "$where"
+	done
+}
+
+# -- on the standby ----------------------------------------------------------------------------------------------------
+describe() { # DISK: group, volume, its bytes, the group's free bytes, type and pool of each segment; nothing if it is no logical volume
+	command -v lvs >/dev/null && number=$(stat -L -c '%t %T' "$1") || return 0
+	lvs --noheadings --nosuffix --units b -o vg_name,lv_name,lv_size,vg_free,segtype,pool_lv \
+		-S "lv_kernel_major=$((0x${number% *})) && lv_kernel_minor=$((0x${number#* }))"
+}
+
+watch_pool() { # GROUP/POOL: says its bytes, and how full its data and its metadata are
+	path=$(lvs --noheadings -o lv_dm_path "$1") && path=${path##*/} || return
+	printf '%s\n' "${path%% *}" >>"$notes/pools.planned"
+	lvs --noheadings --nosuffix --units b -o lv_size,data_percent,metadata_percent "$1"
+}
+
+take() { # [GROUP/VOLUME NAME BYTES]...: BYTES is "thin" for a snapshot in the volume's pool
+	still_ours || return
+	while [ $# -ge 3 ]; do
+		if [ "$3" = thin ]; then kind=--setactivationskip=n; else kind=--size=${3}b; fi
+		lvcreate -qq --snapshot --permission r --addtag "$tag" --name "$2" "$kind" "$1" || return
+		shift 3
+	done
+	[ ! -e "$notes/pools.planned" ] || mv "$notes/pools.planned" "$notes/pools"
+}
+
+show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
+	still_ours || return
+	while read -r key _; do chmod 700 "$ROOM/view-$key" || return; done <<-END
+	$views
+	END
+	while [ $# -ge 2 ]; do
+		mkdir -p "$files/$2" && mount --bind "$1" "$files/$2" || return
+		shift 2
+	done
+}
+
+fullness() { # attributes and percentage of each snapshot; for a thin one, the percentage of its pool
+	still_ours && found=$(snapshots lv_attr,data_percent,vg_name,pool_lv) || return
+	printf '%s\n' "$found" | while read -r attributes used group pool; do
+		[ -z "$pool" ] || used=$(lvs --noheadings -o data_percent "$group/$pool" </dev/null)
+		printf '%s %s\n' "$attributes" "$used"
+	done
+}
+
+ended_by_full_pool() { ! grep -qsxF -e "$token" "$notes.full" || printf 'yes\n'; }

@@ -1,0 +1,124 @@
+"""Prints the file report as a table, grouped by what has changed."""
+
+from __future__ import annotations
+
+import datetime as dt
+from typing import TextIO
+
+from rich.console import Console
+from rich.table import Table
+from rich.text import Text
+
+from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
+from orchestrator.abilities.recovery.file_tree import FileEntry
+from orchestrator.render import make_console
+from states.model.size_format import format_size
+
+NANOSECONDS_PER_SECOND = 10**9
+YEARS = range(-62_135_596_800, 253_402_300_800)
+"""Seconds from the year 1 to 9999."""
+CHANGE_ORDER = (
+    FileChangeKind.BOTH,
+    FileChangeKind.CHANGED,
+    FileChangeKind.CREATED,
+    FileChangeKind.RENAMED,
+    FileChangeKind.DELETED,
+    FileChangeKind.ONLY,
+    FileChangeKind.DIFFERS,
+)
+CHANGE_LEGEND = {
+    FileChangeKind.CREATED: "created: the file is new, or it was changed here and deleted on the other side",
+    FileChangeKind.ONLY: "only here: the file was created on this side, or deleted on the other",
+    FileChangeKind.DIFFERS: "differs: in owner, times, mode or size. The node shown changed it last",
+}
+
+
+def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None:
+    """Print the report; of each class at most `most` names, folders last."""
+    out = make_console(stream)
+    table = Table(
+        title=f"files that differ: {report.victim} (victim), {report.survivor} (survivor)", title_justify="left"
+    )
+    for heading in ("what", "where", "file", f"on {report.victim}", f"on {report.survivor}"):
+        table.add_column(heading, overflow="fold")
+    for change in CHANGE_ORDER:
+        for node in (report.victim, report.survivor, ""):
+            found = sorted(
+                (one for one in report.changes if one.change is change and one.node == node),
+                key=lambda one: one.file_type == "d",
+            )
+            style = "bold red" if any(one in report.changes_to_save() for one in found[:1]) else ""
+            for one in found[:most]:
+                table.add_row(
+                    Text(change.value, style),
+                    node or "both",
+                    Text(_printable_path(one)),
+                    *_stat_cells_of_both_sides(one),
+                )
+            if len(found) > most:
+                table.add_row(Text(change.value, style), node or "both", f"... and {len(found) - most} more", "", "")
+    out.print(
+        table if report.changes else "Which files differ is not known." if report.unmapped else "No file differs."
+    )
+    for change, words in CHANGE_LEGEND.items():
+        if report.changes_of_kind(change):
+            out.print(words, style="dim")
+    _print_remarks(report, out)
+
+
+def _print_remarks(report: FileReport, out: Console) -> None:
+    """What the table does not show."""
+    for node, blocks in report.internals:
+        if blocks:
+            out.print(
+                f"{node} also changed {format_size(blocks * 4)} that belong to no file (journals, allocation maps, "
+                "freed blocks)."
+            )
+    if report.approximate and report.changes:
+        out.print(
+            "This list may lack files: while a node is Primary, its record of changed blocks lags behind.",
+            style="yellow",
+        )
+    for why in report.unmapped:
+        out.print(f"not examined: {why}", style="yellow")
+    for note in report.notes:
+        out.print(f"note: {note}", style="yellow")
+
+
+def _printable_path(one: FileChange) -> str:
+    """A name on one line, whatever is in it."""
+    path = "/".join(part for part in (one.volume, one.path) if part) + ("/" if one.file_type == "d" else "")
+    shown = f"{path} (there: {one.was})" if one.was else path or "/"
+    return "".join(letter if letter.isprintable() else letter.encode("unicode_escape").decode() for letter in shown)
+
+
+def _stat_cells_of_both_sides(one: FileChange) -> tuple[str, str]:
+    """Size and time on both sides, and whatever else is not the same there."""
+    mine, other = one.on_victim, one.on_survivor
+    if mine is None or other is None:
+        return _format_size_and_mtime(mine), _format_size_and_mtime(other)
+    exact = mine.mtime != other.mtime and mine.mtime // NANOSECONDS_PER_SECOND == other.mtime // NANOSECONDS_PER_SECOND
+    words = [[_format_size_and_mtime(entry, exact=exact)] for entry in (mine, other)]
+    if mine.mode != other.mode:
+        words = [[*said, f"mode {entry.mode}"] for said, entry in zip(words, (mine, other), strict=True)]
+    if mine.owner != other.owner:
+        words = [[*said, f"owner {entry.owner}"] for said, entry in zip(words, (mine, other), strict=True)]
+    if words[0] == words[1]:  # contents, an ACL or an attribute; or it was changed and changed back
+        words = [
+            [*said, f"inode changed {_format_timestamp(entry.ctime, exact=True)}"]
+            for said, entry in zip(words, (mine, other), strict=True)
+        ]
+    return ", ".join(words[0]), ", ".join(words[1])
+
+
+def _format_size_and_mtime(entry: FileEntry | None, *, exact: bool = False) -> str:
+    return "-" if entry is None else f"{entry.size} bytes, {_format_timestamp(entry.mtime, exact=exact)}"
+
+
+def _format_timestamp(at: int, *, exact: bool) -> str:
+    """Nanoseconds since the epoch, to the second or to the last digit. A file system keeps years that no calendar
+    has."""
+    if at // NANOSECONDS_PER_SECOND not in YEARS:
+        return f"{at // NANOSECONDS_PER_SECOND} s after 1970"
+    when = dt.datetime.fromtimestamp(at // NANOSECONDS_PER_SECOND, dt.UTC).strftime("%Y-%m-%d %H:%M:%S")
+    return f"{when}.{at % NANOSECONDS_PER_SECOND:09d}" if exact else when

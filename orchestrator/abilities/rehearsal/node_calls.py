@@ -1,0 +1,87 @@
+"""Sends trials to a node, behind the scripts of the real steps, and reads what they print."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import shlex
+from collections.abc import Iterable, Sequence
+from functools import cache
+
+from attrs import frozen
+
+from orchestrator.abilities.rehearsal.trials import Trial
+from orchestrator.config import Config
+from orchestrator.layers.layer_driver_types import Call
+from orchestrator.node import look
+from orchestrator.node.redacting_transport import SecretRedactor
+from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Transport
+
+LIMIT_SECONDS = 60.0
+MOST_SAID_CHARACTERS = 300
+RESULT = re.compile(r"^==trial (\d+)\n(.*?)^==code \1 (\d+)$", re.MULTILINE | re.DOTALL)
+
+
+@cache
+def _functions() -> str:
+    of_steps = ("node/lease.sh", "layers/service/look_mount.sh", "layers/service/look.sh")
+    of_users = ("layers/users/accounts.sh", "layers/users/act.sh")
+    own = read_scripts(*(f"abilities/rehearsal/{name}.sh" for name in ("trials", "units", "dependencies")))
+    smbd = shlex.quote(read_scripts("abilities/rehearsal/sandboxed_smbd.sh"))
+    shared = map(strip_shell_comments, (look.SCRIPT, read_scripts(*of_steps, *of_users)))
+    return "\n".join((*shared, own, f"smbd_script={smbd} program_folder={shlex.quote(str(PACKAGE.parent))}"))
+
+
+@frozen
+class TrialRunner:
+    """Uses the transport of the real steps, and so their user and their environment."""
+
+    config: Config
+    transport: Transport
+
+    async def run_trials(self, node: str, trials: Sequence[Trial]) -> dict[Trial, str] | None:
+        """Why each one has failed; "" if it has passed. Those behind one that hangs are missing. None if a command or
+        a repair has come in between."""
+        outcome = await self._run(node, (("trial", str(at), *one.call) for at, one in enumerate(trials)))
+        text = _printed(outcome)
+        if "\n==interrupted\n" in text:
+            return None
+        found = {
+            trials[int(at)]: "" if code == "0" else self._last_words(said) or f"its trial has ended with {code}"
+            for at, said, code in RESULT.findall(text)
+        }
+        hangs = isinstance(outcome, CommandExited) and outcome.code in (124, 137)
+        why = f"its trial has not ended within {LIMIT_SECONDS:.0f} s" if hangs else self._last_words(str(outcome))
+        return found | dict.fromkeys(trials[len(found) :][:1], why)
+
+    async def read_system_stamp(self, node: str) -> str:
+        """A text that changes when something is installed, removed or configured."""
+        return OutputSections.parse(_printed(await self._run(node, [("print_system_stamp",)]))).get("stamp") or ""
+
+    async def read_dependencies(self, node: str, calls: Sequence[Call]) -> dict[str, str] | None:
+        """A digest of each thing that these calls of `dependencies.sh` print. None without a whole answer."""
+        text = _printed(await self._run(node, (*calls, ("say", "printed"))))
+        found: dict[str, list[str]] = {}
+        for name, line in re.findall(r"^([^\t\n]+)\t(.*)$", text, re.MULTILINE):
+            found.setdefault(name, []).append(line)
+        digests = {name: hashlib.sha256(repr(lines).encode()).hexdigest()[:16] for name, lines in found.items()}
+        return digests if text.endswith("\n==printed\n") else None
+
+    async def _run(self, node: str, calls: Iterable[Call]) -> Outcome:
+        mounts = "\n".join(one.mount for one in self.config.service.values() if one.mount)
+        lines = (_functions(), f"replicated={shlex.quote(mounts)}", "which_generation", *map(shlex.join, calls))
+        argv = ("sh", "-c", "\n".join(lines))
+        return await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, LIMIT_SECONDS))
+
+    def _last_words(self, said: str) -> str:
+        lines = [" ".join(line.split()).rstrip(".") for line in said.splitlines() if line.strip()]
+        return SecretRedactor.from_config(self.config).redact_text("; ".join(lines[-3:]))[:MOST_SAID_CHARACTERS]
+
+
+def _printed(outcome: Outcome) -> str:
+    return "" if isinstance(outcome, CommandNotSent) else decode_and_sanitize(outcome.stdout)

@@ -1,0 +1,47 @@
+"""The line in which a node keeps its last rehearsal: UPTIME CHECKSUM JSON. A sweep reads only the first two words."""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections.abc import Sequence
+from pathlib import Path
+
+from attrs import astuple
+
+from orchestrator.text.sanitize import sanitize_text
+from states.abilities.rehearsal.facts import FailedTrial, Rehearsal
+
+MOST_FAILURES = 4
+"""With these, the line fits into the one page of memory that the file has."""
+
+
+def format_record(uptime: float, failures: Sequence[FailedTrial], *, complete: bool) -> str:
+    """The line, with its end."""
+    body = json.dumps({"complete": complete, "failures": [astuple(one) for one in failures[:MOST_FAILURES]]})
+    return f"{int(uptime)} {zlib.crc32(body.encode()):08x} {body}\n"
+
+
+def parse_record(line: str, uptime: float) -> Rehearsal:
+    """A line that cannot be read promises nothing."""
+    try:
+        written, _, body = line.split(" ", 2)
+        found = json.loads(body)
+        failures = tuple(
+            FailedTrial(sanitize_text(what), sanitize_text(said), sanitize_text(task), bool(freezes), "".join(more[:1]))
+            for what, said, task, freezes, *more in found["failures"]
+        )
+        return Rehearsal(uptime - int(written), bool(found["complete"]), failures)
+    except (ValueError, TypeError, KeyError):
+        return Rehearsal()
+
+
+def write_record(path: Path, line: str) -> None:
+    """In place if /run is full, so that the record can say so. Raises OSError."""
+    fresh = path.with_suffix(".new")
+    try:
+        fresh.write_text(line)
+        fresh.rename(path)
+    except OSError:
+        with path.open("r+") as old:
+            old.write(line)

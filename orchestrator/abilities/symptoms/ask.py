@@ -1,0 +1,43 @@
+"""Calls the functions of `look.sh` on nodes."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+
+import anyio
+
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, Transport
+
+SCRIPT = read_scripts("abilities/symptoms/look.sh")
+LIMIT_SECONDS = 20.0
+Calls = Sequence[tuple[str, ...]]
+
+
+async def ask_node(
+    transport: Transport, node: str, calls: Calls, effect: CommandEffect = CommandEffect.READ
+) -> OutputSections:
+    """What the calls print. An answer that is not whole has no sections."""
+    if not calls:
+        return OutputSections()
+    script = "\n".join((SCRIPT, *map(shlex.join, calls), "end_symptoms"))
+    outcome = await transport.run(Command(node, ("sh", "-c", script), effect, LIMIT_SECONDS))
+    sections = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
+    return sections if sections.whole else OutputSections()
+
+
+async def ask_nodes(transport: Transport, calls: Mapping[str, Calls]) -> dict[str, OutputSections]:
+    """The same on several nodes at once."""
+    answers = dict.fromkeys(calls, OutputSections())
+
+    async def ask(node: str) -> None:
+        answers[node] = await ask_node(transport, node, calls[node])
+
+    async with anyio.create_task_group() as group:
+        for node in calls:
+            group.start_soon(ask, node)
+    return answers

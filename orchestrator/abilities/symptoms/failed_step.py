@@ -1,0 +1,58 @@
+"""Adds the kernel's words to a step that has failed, and leaves the failure on its node for the next `status`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+import anyio
+from attrs import asdict, evolve, fields_dict
+
+from orchestrator.abilities.symptoms.ask import ask_node
+from orchestrator.abilities.symptoms.kernel_lines import lines_of_last, parse_kernel_lines
+from orchestrator.config import Config
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import CommandEffect
+from states.abilities.symptoms.facts import RecordedFailure
+from states.abilities.symptoms.failed_step import StepFailed, task_after_failure
+from states.model.goal import Step
+from states.model.layer_id import layer_id
+from states.model.remedy import task_then_retry_advice
+
+LIMIT_SECONDS = 5.0
+"""A supervisor's next repair waits for this."""
+RECORDED_CHARACTERS = 1200
+UPTIME_TICK_SECONDS = 0.01
+
+
+async def explain_and_record_failure(remote: NodeScriptRunner, failed: StepFailed, began: float) -> StepFailed:
+    """`began`: the node's uptime when the step began. If the node does not answer, the refusal stays as it is."""
+    step, transport = failed.step, remote.transport
+    with anyio.move_on_after(LIMIT_SECONDS):
+        answer = await ask_node(transport, step.node, [("show_kernel_after_failure",)], CommandEffect.IDEMPOTENT)
+        lines = lines_of_last(
+            answer.ended - began + UPTIME_TICK_SECONDS, parse_kernel_lines(answer.get("kernel") or "")
+        )
+        said = "\n".join((failed.evidence, *(f"kernel: {line}" for line in lines)))
+        task = task_after_failure(step, said, _device_to_mount(remote.config, step))
+        failed = evolve(failed, evidence=said, remedy=task_then_retry_advice(task))
+        short = said if len(said) <= RECORDED_CHARACTERS else f"...{said[-RECORDED_CHARACTERS:]}"
+        record = RecordedFailure(step.key, step.description, short, task.words, "" if step.kind.stops else step.layer)
+        call = ("record_failure", step.key, json.dumps(asdict(record)))
+        await ask_node(transport, step.node, [call], CommandEffect.IDEMPOTENT)
+    return failed
+
+
+def parse_recorded_failures(text: str) -> Iterator[RecordedFailure]:
+    """A record that is being written, or has another release's form, is left out."""
+    for line in text.splitlines():
+        try:
+            found = json.loads(line)
+            yield RecordedFailure(*(str(found[name]) for name in fields_dict(RecordedFailure)))
+        except (ValueError, KeyError, TypeError):
+            continue
+
+
+def _device_to_mount(config: Config, step: Step) -> str:
+    service = config.service.get(layer_id(step.layer).subject) if step.layer else None
+    return "" if service is None else service.device_to_mount(config.minor_of(service.resource, step.node))

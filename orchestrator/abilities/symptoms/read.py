@@ -1,0 +1,117 @@
+"""Asks the nodes for their symptoms."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+import anyio
+from attrs import evolve
+
+from orchestrator.abilities.symptoms.addresses import find_taken_addresses
+from orchestrator.abilities.symptoms.ask import ask_node
+from orchestrator.abilities.symptoms.failed_step import parse_recorded_failures
+from orchestrator.abilities.symptoms.kernel_lines import Line, find_breaks, last_damage_report, parse_kernel_lines
+from orchestrator.abilities.symptoms.waiting_writes import find_waiting_writes
+from orchestrator.config import Config
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.text.output_sections import OutputSections
+from states.abilities.symptoms.facts import BreakCause, FileSystemErrors, NodeSymptoms, ReplicationPath
+from states.abilities.symptoms.problems import HOUR_SECONDS, STUCK_RESENDS, symptom_problems
+from states.abilities.verify.record import parse_verify_record
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, Severity, worst_first
+from states.model.state_enums import Direction
+
+SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(on,[^,]*,(\d+)\))?", re.MULTILINE)
+"""Own port, peer's address, peer's port, resends. A peer that reads nothing has the timer `persist` instead."""
+MOUNTED = re.compile(r"mounted (\S+) ([\w-]+) (.+) ([0-9]{1,18})")
+
+
+async def find_symptoms(
+    remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool
+) -> tuple[Problem, ...]:
+    """The worst first. `now`: seconds since the epoch. `notes`: also those, which takes longer."""
+    names = [name for name in remote.config.storage_nodes if facts.node(name).reachable]
+    seen: dict[str, NodeSymptoms] = {}
+
+    async def read(node: str) -> None:
+        peers = [name for name in names if name != node]
+        seen[node] = await read_node_symptoms(remote, node, peers, thorough=notes)
+
+    async with anyio.create_task_group() as group:
+        for name in names:
+            group.start_soon(read, name)
+        taken = await find_taken_addresses(remote, facts)
+    busy = [(node, *volume) for node in names for volume in seen[node].busy]
+    for node, waiting in await find_waiting_writes(remote, facts, busy):
+        seen[node] = evolve(seen[node], waiting=(*seen[node].waiting, waiting))
+    records = (one for node in facts.nodes if node.records for one in node.records.verifies)
+    starts = sorted((parse_verify_record(name, text).last_started, name) for name, text in records)
+    goal = remote.config.build_goal(Direction.UP)
+    found = symptom_problems(goal, facts, [seen[name] for name in names], {name: now - at for at, name in starts})
+    return worst_first(one for one in (*found, *taken) if notes or one.severity is not Severity.NOTICE)
+
+
+async def read_node_symptoms(
+    remote: NodeScriptRunner, node: str, peers: Sequence[str], *, thorough: bool
+) -> NodeSymptoms:
+    """Unless `thorough`, pings are sent only if DRBD has trouble with sending."""
+    config = remote.config
+    minors = {name: [one.minor for one in config.resource_placement(name, node).volumes] for name in config.resource}
+    addresses = {config.resource_placement(name, peer).address for name in config.resource for peer in peers}
+    to_peers = " or ".join(f"dst [{one}]" if ":" in one else f"dst {one}" for one in sorted(addresses))
+    calls: list[tuple[str, ...]] = [("show_node_symptoms",)]
+    calls += [("show_sockets", to_peers)] if peers else []
+    calls += [("show_if_virtual",)] if thorough else []
+    calls += [("show_file_systems", name, f"drbd{minor}") for name in minors for minor in minors[name]]
+    volumes = {
+        f"drbd{one.minor}": (name, one.number)
+        for name in minors
+        for one in config.resource_placement(name, node).volumes
+    }
+    calls += [("show_if_busy", device) for device in volumes]
+    answer = await ask_node(remote.transport, node, calls)
+    lines = parse_kernel_lines(answer.get("kernel") or "")
+    breaks = tuple(one for name in minors for one in find_breaks(lines, name, minors[name], answer.ended))
+    paths = dict(_paths_with_addresses(config, node, peers, answer.get("sockets") or ""))
+    timed_out = any(one.cause is BreakCause.SEND_TIMEOUT and one.seconds_ago < HOUR_SECONDS for one in breaks)
+    pinged = {address for path, address in paths.items() if thorough or timed_out or path.resent >= STUCK_RESENDS}
+    pings = await ask_node(remote.transport, node, [("try_large_packets", one) for one in sorted(pinged)])
+    return NodeSymptoms(
+        node,
+        breaks,
+        tuple(_with_lost_pings(path, address, pings) for path, address in paths.items()),
+        tuple(_file_system_errors(answer, lines)),
+        tuple(parse_recorded_failures(answer.get("failures") or "")),
+        answer.get("virtual") is not None,
+        tuple(volume for device, volume in volumes.items() if answer.get(f"busy {device}") is not None),
+    )
+
+
+def _paths_with_addresses(
+    config: Config, node: str, peers: Sequence[str], listed: str
+) -> Iterator[tuple[ReplicationPath, str]]:
+    sockets = SOCKET.findall(listed)
+    for name in config.resource:
+        for peer in peers:
+            here, there = config.resource_placement(name, node), config.resource_placement(name, peer)
+            resends = [
+                int(resent or 0)
+                for own_port, address, port, resent in sockets
+                if address == there.address and (int(own_port) == here.port or int(port) == there.port)
+            ]
+            if resends:
+                yield ReplicationPath(name, peer, max(resends)), there.address
+
+
+def _with_lost_pings(path: ReplicationPath, address: str, pings: OutputSections) -> ReplicationPath:
+    lost = re.search(rf"^lost {re.escape(address)} (\S+) ([0-9]+)$", "\n".join(pings.found), re.MULTILINE)
+    return path if lost is None else evolve(path, interface=lost[1], lost_bytes=int(lost[2]))
+
+
+def _file_system_errors(answer: OutputSections, lines: Sequence[Line]) -> Iterator[FileSystemErrors]:
+    for resource, device, path, count in (one.groups() for one in map(MOUNTED.fullmatch, answer.found) if one):
+        counted = f"errors since its last check: {count}" if int(count) else ""
+        if said := "; ".join(filter(None, (counted, last_damage_report(lines, device)))):
+            yield FileSystemErrors(resource, path, said)

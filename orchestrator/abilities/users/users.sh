@@ -1,0 +1,87 @@
+# What `orchestrate user` and `orchestrate group` do on a node. Passwords and lists come on stdin. use_identity is called first.
+PATH=$PATH:/usr/sbin:/sbin
+export LC_ALL=C
+
+is_mounted_here() { findmnt -C -M "${server_folder%/*}" || findmnt -M "${server_folder%/*}"; } >/dev/null # the second one follows links
+has_list() { is_mounted_here && [ -e "$users_folder/name" ]; }
+
+show_copy_of_list() { # touches no replicated disk, which may be frozen, or about to be unmounted
+	! is_mounted_here || echo '==mounted'
+	[ ! -e $BARRED_USERS_FILE ] && is_folder_hidden || echo '==restrictions-may-change'
+	[ ! -e $ACCOUNTS_FILE ] || { echo '==list'; cat $ACCOUNTS_FILE; }
+}
+
+show_accounts() {
+	echo '==local'
+	awk -F: -v OFS=: '$3 ~ /^[0-9]+$/ { print kind, $1, $3, $4 }' kind=user /etc/passwd kind=group /etc/group || return
+	echo '==made'
+	awk -F: -v mark="$ACCOUNT_MARK" '$5 == mark { print $1 }' /etc/passwd || return
+	has_list && { [ "$with_ctdb" = no ] || ctdb pnn >/dev/null 2>&1; } || return 0
+	echo '==checksum' && cksum <"$users_folder/accounts" && echo '==list' && cat "$users_folder/accounts" &&
+		echo '==samba' && as_pair pdbedit -L -d 0 && echo '==sid' && as_pair net getlocalsid
+}
+
+show_importable() { # the users of this node's former Samba, and those that were added to the pair's by hand
+	former='' added=''
+	[ ! -d "$(owners_setting 'private dir')" ] || former=$(owners_smb_conf | with_smb_conf pdbedit --option=clustering=no -d 0 -L -w) || return
+	! has_list || added=$(as_pair pdbedit -d 0 -L) || return
+	echo '==list' && printf '%s\n' "$former" "$added" | list_unix_accounts && printf '==hashes\n%s\n' "$former"
+}
+
+with_stdin_as_file() { # FUNCTION: in memory, and only for root
+	received=$(mktemp /run/orchestrate.XXXXXX) || return
+	trap 'rm -f "$received"' EXIT
+	trap 'exit 1' HUP TERM
+	cat >"$received" && [ "$(tail -n 1 "$received")" = end ] && sed -i '$d' "$received" && "$1" "$received" # a broken connection also ends stdin
+}
+
+list_exposing_exports() { # the owner's, in force, that let a client be root in the server's folder. NFS cannot hide a folder
+	grep -sE '[(,](no_root_squash|anonuid=0)[,)]' /var/lib/nfs/etab | while read -r exported _; do
+		exported=$(printf '%b' "$(printf '%s' "$exported" | sed 's/\\/\\0/g')")
+		case $server_folder in "${exported%/}"/*) printf 'exported:%s\n' "$exported" ;; esac
+	done
+}
+
+compare_with_list() { with_stdin_as_file account_differences && list_exposing_exports; }
+
+receive_list() { with_stdin_as_file follow_list && list_exposing_exports; }
+follow_list() { # FILE: the replicated disk knows better
+	if has_list; then apply_accounts "$users_folder/accounts"; else apply_accounts "$1"; fi
+}
+
+write_list() { # CHECKSUM of the list that was read. 75: it has changed since
+	has_list && lock_identity || return
+	[ "$(cksum <"$users_folder/accounts")" = "$1" ] || return 75
+	with_stdin_as_file store_list
+}
+store_list() { replace_durably "$users_folder/accounts" <"$1"; }
+
+set_password() { # USER [RID]: with a RID for a user that Samba does not know yet
+	IFS= read -r password || return
+	if [ -n "${2:-}" ]; then set -- "$1" -f "$1" -U "$2"; fi
+	printf '%s\n' "$password" "$password" | as_pair pdbedit -a -t -u "$@" >/dev/null
+}
+
+import_passwords() { with_stdin_as_file import_smbpasswd; }
+import_smbpasswd() { as_pair pdbedit -i "smbpasswd:$1" >&2; }
+
+forget_password() { as_pair pdbedit -x -u "$1"; }
+
+is_group_mapped() { as_pair net groupmap list | grep -qF "($1)"; } # SID
+map_group() { is_group_mapped "$1" || as_pair net groupmap add sid="$1" unixgroup="$2" ntgroup="$2" type=domain; } # SID GROUP
+unmap_group() { ! is_group_mapped "$1" || as_pair net groupmap delete sid="$1"; } # SID
+
+processes_serving() { # UID...: with ctdb, those of both nodes
+	sessions=$(smbstatus -s "$smb_conf" -n -p) || return
+	printf '%s\n' "$sessions" | awk -v uids=" $* " '$1 ~ /^[0-9:]+$/ && index(uids, " " $2 " ") { print $1 }' | sort -u
+}
+
+end_sessions() { # UID...: a session keeps the rights that it had at its login
+	pids=$(processes_serving "$@") || return
+	for pid in $pids; do smbcontrol -s "$smb_conf" "$pid" shutdown; done
+	while [ -n "$pids" ]; do
+		serving=$(processes_serving "$@") || return
+		pids=$(printf '%s\n' "$serving" | grep -Fx "$pids") && sleep 0.2
+	done
+	return 0
+}

@@ -1,0 +1,87 @@
+"""`orchestrate domain`: the pair in an Active Directory."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Awaitable, Callable
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+import anyio
+import click
+
+from orchestrator.abilities.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
+from orchestrator.abilities.domain.node_calls import DomainNodes
+from orchestrator.cli.busy_notice import run_with_busy_notice
+from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config
+from orchestrator.cli.passwords import password_option, read_password
+from orchestrator.cli.suggesting_group import SuggestingGroup
+from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
+from orchestrator.config import Config
+from orchestrator.errors import ConfigError
+from orchestrator.layers.domain.settings import wanted_membership
+from states.abilities.domain.problems import is_joined, is_trusted
+from states.model.state_enums import Direction
+
+Result = TypeVar("Result")
+
+
+@click.group(cls=SuggestingGroup)
+def domain() -> None:
+    """Let the users of an Active Directory use the shares."""
+
+
+@domain.command()
+@click.option("--user", default="Administrator", show_default=True, help="A user of the domain who may add computers.")
+@password_option
+@click.option("--ou", default="", metavar="PATH", help="Where the computer's account is made, such as Servers/Files.")
+@click.option("--reuse-account", is_flag=True, help="Take a computer's account of this name if the domain has one.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+@click.pass_obj
+def join(
+    obj: dict[str, Path | None], user: str, password_stdin: bool, ou: str, reuse_account: bool, as_json: bool
+) -> int:
+    """Join the [domain] of cluster.toml as one machine, and register the pair's name in DNS.
+
+    Samba is restarted, so clients wait for some seconds. The password is stored nowhere. A pair that has joined already
+    only registers its name again, and needs no password."""
+    config = read_config(obj)
+    if not config.domain.realm:
+        raise ConfigError(
+            f"{config.path} has no `realm` in [domain]\n  To read how: orchestrate explain active-directory"
+        )
+    if "%" in user:
+        raise click.UsageError(
+            "--user takes only a name. Type the password when you are asked, or use --password-stdin"
+        )
+    wanted, serving = wanted_membership(config), serving_by_node(config, anyio.run(connect_and_look_at_nodes, config))
+    seen = _run(config, serving, "Looking for a domain controller", find_joining_node)
+    request = None
+    if not is_trusted(wanted, seen):
+        password = read_password(f"Password of {user}", from_stdin=password_stdin, twice=False)
+        request = JoinRequest(user, password, reuse_account, ou)
+    warnings = _run(config, serving, "Joining", partial(join_domain, seen=seen, request=request))
+    for warning in warnings:
+        click.echo(f"warning: {warning}", err=True)
+    if not is_joined(wanted, seen):
+        with open_journal_and_screen(obj, config, quiet=False) as (journal, screen):
+            screen.show_message(f"{wanted.server} has joined. Restarting Samba.")
+            run_to_goal(config, config.build_goal(Direction.UP), journal, screen, waits=False)
+    if as_json:
+        names = {"realm": wanted.realm, "workgroup": seen.workgroup, "server": wanted.server}
+        click.echo(json.dumps({**names, "dns_name": wanted.dns_name, "warnings": warnings}))
+    else:
+        click.echo(f"{wanted.server} is a member of {config.domain.realm}. Clients use \\\\{wanted.dns_name}.")
+        click.echo(f"In `read` and `write`, name its users as '{seen.workgroup}\\USER' or '@{seen.workgroup}\\GROUP'.")
+    return 0
+
+
+def _run(
+    config: Config, serving: dict[str, bool], what: str, work: Callable[[DomainNodes], Awaitable[Result]]
+) -> Result:
+    async def connect_and_work() -> Result:
+        async with connect_to_nodes(config, compare=False) as remote:
+            return await run_with_busy_notice(what, lambda: work(DomainNodes(config, remote.transport, serving)))
+
+    return anyio.run(connect_and_work)

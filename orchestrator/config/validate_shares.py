@@ -1,0 +1,118 @@
+"""Finds mistakes in the sections [share.NAME]."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterator
+
+from orchestrator.config.fence import CONTROL
+from orchestrator.config.file_server import place_problems
+from orchestrator.config.sections import Config
+from orchestrator.config.server_name import server_name_problems
+from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, ShareSection
+from orchestrator.config.unfit_characters import describe_unfit_character
+
+SMB_SPECIAL = ("global", "homes", "printers", "ipc$")
+"""Sections of smb.conf that are no shares, and one that Samba makes itself."""
+PLAIN_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9 ._$-]{0,79}")
+NOT_IN_SHARE_NAMES = '%<>*?|/\\+=;:",[]'
+"""Windows and Samba forbid these."""
+NOT_IN_USER_NAMES = '%<>*?|/=;:",[]'
+MOST_NAME_CHARACTERS, MOST_FOLDER_BYTES = 80, 255
+SMB_OPTION = re.compile(r"[A-Za-z][A-Za-z0-9 :_-]*")
+KEY_OF_OPTION = {
+    **dict.fromkeys(("path", "directory"), "`path`"),
+    **dict.fromkeys(
+        ("validusers", "writelist", "readlist", "readonly", "writable", "writeable", "writeok"), "`read` and `write`"
+    ),
+    **dict.fromkeys(("guestok", "public"), "`guests`"),
+}
+"""Options that would undo a key without a word."""
+
+
+def option_id(option: str) -> str:
+    """Samba ignores case and spaces in the name of an option."""
+    return option.lower().replace(" ", "")
+
+
+def share_problems(config: Config) -> Iterator[str]:
+    """What is wrong in these sections, each as `key: what was expected`."""
+    spelt: dict[str, str] = {}
+    for name, share in config.share.items():
+        if (first := spelt.setdefault(unicodedata.normalize("NFC", name).lower(), name)) != name:
+            yield f"share.{name}: share {first} is the same name to Samba, which does not tell upper from lower case"
+        if unfit := why_no_share_name(name, managed=share.is_managed):
+            yield f"share.{name}: the name of a share was expected, {unfit}"
+        found = [*place_problems(config, share), *_rights_problems(share), *_option_problems(share)]
+        found += () if unfit and share.path == name else _path_problems(share)
+        if share.service in config.service and share.service != config.samba_service:
+            found.append(f"service: {config.samba_service} has shares already, and a node runs only one Samba")
+        yield from (f"share.{name}.{text}" for text in found)
+        if share.is_managed and (config.cluster.uses_cman or config.samba.smb_conf in config.cluster.own_files):
+            why = "profile rhcs" if config.cluster.uses_cman else "smb.conf among `own_files`"
+            yield f"share.{name}: `read`, `write` and `guests` are not possible with {why}"
+    yield from server_name_problems(config)
+    if config.samba_service and config.samba.clustering != "plain":
+        yield "samba.clustering: one node serves the shares of a service. Remove this key"
+    if config.samba_service and config.samba.serve_on:
+        yield "samba.serve_on: Samba runs where its service does. Remove this key, or write `prefer` in the service"
+
+
+def share_warnings(config: Config) -> Iterator[str]:
+    """What may be meant, but easily is not."""
+    for name, share in config.share.items():
+        if not share.is_managed and (found := re.search(r"%[A-Za-z](?=\w)", share.path)):
+            yield f"share.{name}.path: Samba may read {found[0]} as a variable, because of the '%' (percent sign)"
+
+
+def why_no_share_name(name: str, *, managed: bool = False) -> str:
+    """ "" if it is one."""
+    if name.lower() in SMB_SPECIAL or (managed and option_id(name) in ("global", "globals", ".", "..")):
+        return "and this one has a meaning of its own"
+    if not managed and PLAIN_NAME.fullmatch(name):
+        return ""
+    if unfit := describe_unfit_character(name, NOT_IN_SHARE_NAMES):
+        return f"which cannot have {unfit}"
+    return "" if 0 < len(name) <= MOST_NAME_CHARACTERS else f"of 1 to {MOST_NAME_CHARACTERS} characters"
+
+
+def _path_problems(share: ShareSection) -> Iterator[str]:
+    names = share.folder_names
+    if share.path.startswith("/") or ".." in names or not _is_single_line(share.path):
+        yield f"path: a path inside the file system was expected, found {share.path!r}"
+    elif names and names[0] in (HIDDEN_FOLDERS if share.is_managed else HIDDEN_FOLDERS[:1]):
+        yield f"path: {names[0]} belongs to the server itself, and no client may reach it"
+    elif share.is_managed and (unfit := describe_unfit_character("/".join(names), "%\\")):
+        yield f"path: Samba would not read this as it is written, because it has {unfit}"
+    elif any(len(name.encode()) > MOST_FOLDER_BYTES for name in names):
+        yield f"path: the name of a folder has at most {MOST_FOLDER_BYTES} bytes"
+
+
+def _rights_problems(share: ShareSection) -> Iterator[str]:
+    for key, names in (("read", share.read), ("write", share.write)):
+        for name in (one for one in names if one != EVERY_USER):
+            bare = name.removeprefix("@")
+            if unfit := describe_unfit_character(bare, NOT_IN_USER_NAMES):
+                yield f"{key}: the name of a user or group cannot have {unfit}, found {name!r}"
+            elif not bare or bare[0] in "@+&-" or bare.endswith("\\"):
+                yield f'{key}: "USER", "@GROUP" or "*" was expected, found {name!r}'
+    if share.guests not in ("", "read", "write"):
+        yield f'guests: "read" or "write" was expected, found {share.guests!r}'
+    elif share.read and (share.guests == "write" or EVERY_USER in share.write):
+        yield "read: every user may write to this share, so this list would hold nobody back. Name the writers in `write`"
+
+
+def _option_problems(share: ShareSection) -> Iterator[str]:
+    for key, value in share.options.items():
+        if not _is_single_line(value) or not SMB_OPTION.fullmatch(key):
+            yield f"options.{key!r}: an option of smb.conf and one line of text were expected, without a \\ at its end"
+        elif share.is_managed and option_id(key) in KEY_OF_OPTION:
+            yield f"options.{key!r}: say this with {KEY_OF_OPTION[option_id(key)]} in the share's section"
+        elif share.is_managed and share.sync and option_id(key) in ("syncalways", "strictsync"):
+            yield f"options.{key!r}: `sync` sets this. Remove the option, or write sync = false"
+
+
+def _is_single_line(text: str) -> bool:
+    """One line of text that does not end in a backslash, after which Samba would continue the line."""
+    return not CONTROL.search(text) and not text.rstrip().endswith("\\")

@@ -1,0 +1,176 @@
+"""Finds mistakes in the sections of a shared file system and of its servers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from orchestrator.config.samba_addresses import samba_address_problems
+from orchestrator.config.sections import Config
+from orchestrator.config.stack_sections import (
+    CLUSTERINGS,
+    LVM_NAME,
+    NAME,
+    NO_STORAGE,
+    FilesystemSection,
+)
+from orchestrator.config.unfit_characters import mount_path_problems
+from orchestrator.config.validate_domain import domain_problems
+from orchestrator.config.validate_shares import share_problems
+from states.model.mount_point import system_folder_problems
+
+RESERVED = re.compile(
+    r"(snapshot|pvmove).*|.*_(cdata|cmeta|corig|cpool|cvol|imeta|iorig|mimage|mlog|pmspare|rimage|rmeta|tdata|tmeta|vdata"
+    r"|vorigin|wcorig).*"
+)
+"""Names of logical volumes that LVM keeps for its own (`lvrename` of 2.03.16 and 2.03.31 was asked)."""
+MAX_VG_NAME_LENGTH, MAX_MAPPER_NAME_LENGTH = 59, 127
+"""Characters: dlm's lockspace lvm_GROUP has 63 at most, and device mapper's GROUP-VOLUME, with its own dashes doubled,
+127."""
+RESERVED_DEV_FOLDERS = frozenset(
+    {
+        "block",
+        "bus",
+        "char",
+        "cpu",
+        "disk",
+        "drbd",
+        "fd",
+        "input",
+        "mapper",
+        "mqueue",
+        "net",
+        "pts",
+        "shm",
+        "snd",
+        "vfio",
+    }
+)
+"""Folders in /dev. vgcreate refuses a group of such a name, because it needs a folder there."""
+SIZE = re.compile(r"[1-9][0-9]*[MGT]|(100|[1-9]?[0-9])%(FREE|VG)")
+
+
+def stack_problems(config: Config) -> Iterator[str]:
+    """What is wrong in these sections, each as `key: what was expected`."""
+    filesystems, samba, corosync = config.filesystem, config.samba, config.corosync
+    for name, section in filesystems.items():
+        yield from (f"filesystem.{name}{text}" for text in _filesystem_problems(name, section, config))
+    yield from _clashes_between_filesystems(filesystems)
+    yield from share_problems(config)
+    yield from samba_address_problems(config)
+    yield from domain_problems(config)
+    if samba.clustering not in CLUSTERINGS:
+        yield f"samba.clustering: {' or '.join(CLUSTERINGS)} was expected, found {samba.clustering!r}"
+    yield from (
+        f"samba.serve_on: {NO_STORAGE.format(node=node)}, so no file system is mounted there (layer mount) and smbd "
+        "(layer samba) has nothing to serve"
+        for node in samba.serve_on
+        if node in config.quorum_only_nodes
+    )
+    yield from (f"samba.serve_on: no such node: {node}" for node in samba.serve_on if node not in config.node)
+    if not re.fullmatch(r"/[A-Za-z0-9_./-]*[A-Za-z0-9_]", samba.smb_conf):
+        yield f"samba.smb_conf: an absolute path was expected, found {samba.smb_conf!r}"
+    if not 0 <= corosync.fence_delay <= 60:
+        yield f"corosync.fence_delay: 0 to 60 seconds were expected, found {corosync.fence_delay:g}"
+    if not 300 <= corosync.token <= 60000:
+        yield f"corosync.token: 300 to 60000 milliseconds were expected, found {corosync.token}"
+    if not 1 <= corosync.port <= 65535:
+        yield f"corosync.port: a number from 1 to 65535 was expected, found {corosync.port}"
+
+
+def nfs_problems(config: Config) -> list[str]:
+    """What is wrong with [nfs]."""
+    if not (node := config.nfs.node):
+        return []
+    if node in config.quorum_only_nodes:
+        return [f"nfs.node: {NO_STORAGE.format(node=node)}, so no file system is mounted there"]
+    if node not in config.storage_nodes:
+        return [f"nfs.node: there is no node {node!r}. The nodes are {', '.join(config.storage_nodes)}"]
+    if config.cluster.uses_cman:
+        return ["nfs.node: not possible with profile rhcs, where rgmanager starts NFS"]
+    return [] if config.filesystem else ["nfs.node: NFS needs a [filesystem.NAME] to serve"]
+
+
+def _filesystem_problems(name: str, section: FilesystemSection, config: Config) -> Iterator[str]:
+    if not NAME.fullmatch(name):
+        yield ": a name of at most 30 small letters, digits and _ was expected"
+    if section.resource not in config.resource:
+        yield f".resource: there is no resource {section.resource!r}. The resources are {', '.join(config.resource)}"
+    yield from mount_path_problems(section.mount)
+    yield from system_folder_problems(section.mount)
+    yield from _lvm_name_problems(name, section)
+    if not SIZE.fullmatch(section.size):
+        yield f".size: a size like 20G or 100%FREE was expected, found {section.size!r}"
+    if not re.fullmatch(r"[A-Za-z0-9_=,.-]*", section.options):
+        yield f".options: mount options like noatime,nodiratime were expected, found {section.options!r}"
+    if not 8 <= section.journal <= 1024:
+        yield f".journal: 8 to 1024 MiB were expected, found {section.journal}"
+
+
+def _lvm_name_problems(name: str, section: FilesystemSection) -> list[str]:
+    """Names that LVM would refuse, or shorten, after the other layers exist already."""
+    found = [
+        f".{key}: {value!r} is no name for LVM"
+        for key, value in (("vg", section.vg), ("lv", section.lv))
+        if value and not LVM_NAME.fullmatch(value)
+    ]
+    if found:
+        return found
+    group, volume = section.vg or f"vg_{name}", section.lv or name
+    if len(group) > MAX_VG_NAME_LENGTH:
+        found.append(
+            f".vg: at most {MAX_VG_NAME_LENGTH} characters were expected (its locks are called lvm_{group[:8]}...), "
+            f"found {len(group)}"
+        )
+    elif group in RESERVED_DEV_FOLDERS:
+        found.append(f".vg: LVM cannot create a group of this name, because /dev/{group} exists already")
+    if RESERVED.fullmatch(volume):
+        found.append(f'.lv: LVM reserves names like {volume!r}. Choose another one, such as lv = "data"')
+    elif len(f"{group}-{volume}") + group.count("-") + volume.count("-") > MAX_MAPPER_NAME_LENGTH:
+        found.append(
+            f".lv: the names of group and volume are too long: together at most {MAX_MAPPER_NAME_LENGTH} characters, "
+            "and each - counts twice"
+        )
+    return found
+
+
+def _clashes_between_filesystems(filesystems: dict[str, FilesystemSection]) -> Iterator[str]:
+    owners: dict[tuple[str, str], str] = {}
+    for name, section in filesystems.items():
+        group = section.vg or f"vg_{name}"
+        first = owners.get(("vg", group), name)
+        shares_group = first != name and filesystems[first].resource == section.resource
+        claims = [("mount", section.mount), ("lv", f"{group}/{section.lv or name}")]
+        claims += [] if shares_group else [("resource", section.resource), ("vg", group)]
+        for key, value in claims:
+            owner = owners.setdefault((key, value), name)
+            if owner != name:
+                yield f"filesystem.{name}.{key}: file system {owner} has {value} already"
+        if shares_group and section.also_on:
+            yield f"filesystem.{name}.also_on: write it in [filesystem.{first}], the first one in {group}"
+        last = owners.get(("last", group), name)
+        if shares_group and filesystems[last].size in ("100%FREE", "100%VG"):
+            yield f"filesystem.{last}.size: {name} is in {group}, too, so a size that leaves room was expected"
+        owners["last", group] = name
+
+
+def rhcs_problems(config: Config) -> Iterator[str]:
+    """What the profile rhcs does not have, each as `key: what was expected`. Limits of names: cman 3 and mkfs.gfs2 of
+    that time."""
+    if len(config.cluster.name) > 15:
+        yield f"cluster.name: cman takes 15 characters at most, found {len(config.cluster.name)}"
+    yield from (
+        f"filesystem.{name}: GFS2 of RHEL 6 takes 16 characters at most, found {len(name)}"
+        for name in config.filesystem
+        if len(name) > 16
+    )
+    if len({section.resource for section in config.filesystem.values()}) < len(config.filesystem):
+        yield "filesystem: with profile rhcs, each file system needs a resource of its own"
+    if config.samba.clustering == "ctdb":
+        yield (
+            'samba.clustering: profile rhcs has no ctdb. "plain" with serve_on = ["ONE-NODE"], or "none", was expected'
+        )
+    yield from (
+        f"node.{node}.storage: profile rhcs supports two nodes only, and no third one that votes"
+        for node in config.quorum_only_nodes
+    )

@@ -1,0 +1,32 @@
+"""Starts `tickle.py` for an address that was there before: after an adoption, or from an older release."""
+
+from __future__ import annotations
+
+import shlex
+
+from orchestrator.config import Config
+from orchestrator.layers.connections.steps import TICKLE_SCRIPT, tickle_arguments
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import CommandExited, Transport
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice
+
+CONNECTIONS_UNRECORDED = ProblemKind("connections-unrecorded", Severity.NOTICE)
+
+
+async def record_connections(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
+    """Sends nothing if the connections of all services are being recorded."""
+    problems = []
+    for name, section in config.service.items():
+        for node in facts.nodes:
+            if not (node.layer(f"address {name}").unrecorded and (words := tickle_arguments(section))):
+                continue
+            script = f"{read_scripts(TICKLE_SCRIPT)}\n{shlex.join(('keep_tickles', *words))}"
+            outcome = await transport.run(Command(node.name, ("sh", "-c", script), CommandEffect.IDEMPOTENT))
+            if not isinstance(outcome, CommandExited) or outcome.code:
+                what = f"waiting clients of {name} would not be told of a take-over"
+                seen = f"orchestrate-connections-{words[0]}.service does not start on {node.name}"
+                problems.append(Problem(CONNECTIONS_UNRECORDED, node.name, what, seen, Advice("to try again", UP)))
+    return problems

@@ -1,0 +1,44 @@
+# What ctdb runs at its events, so that only a node whose smbd answers has addresses. It comes before ctdb's 10.interface.
+RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered
+handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
+	case $1 in
+	setup) set_our_tunables ;;
+	releaseip) note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
+	ipreallocated) tickle_released; return 0 ;;
+	monitor) monitor_smbd ;;
+	ended) drop_addresses ;; # from systemd. A ctdb that was killed leaves its addresses behind, and the other node takes them
+	esac
+}
+
+# ctdb logs a line for each question. So without a suspicion, only a new smbd is asked, and then once a minute.
+monitor_smbd() {
+	find_smbd || { printf 'smbd does not run\n'; return 1; }
+	smbd_listens || { printf 'smbd does not listen\n'; return 1; }
+	read -r uptime _ </proc/uptime
+	question="$smbd_pid $((${uptime%.*} / 60))"
+	if [ -r $ANSWERED ] && read -r answered <$ANSWERED && [ "$answered" = "$question" ] && ! smbd_is_suspect; then return 0; fi
+	! smbd_is_silent || { printf 'smbd does not answer\n'; return 1; }
+	printf '%s\n' "$question" >$ANSWERED
+	return 0 # also if /run is full
+}
+
+set_tunables() { # TUNABLE=VALUE...: those of the owner's file go first
+	for tunable; do
+		grep -qsi "^[[:space:]]*${tunable%=*}[[:space:]]*=" /etc/ctdb/ctdb.tunables || ctdb setvar "${tunable%=*}" "${tunable#*=}" || return
+	done
+}
+
+# When its address goes, smbd withdraws a connection from ctdb's list, so the new node does not
+# tell the client (Samba 4.22). A client that only waits would lose its durable handles. It answers a tickle ACK to the new node, which resets it.
+note_connections() { ss -Htn state established "src [$1]" | while read -r _ _ server client; do printf '%s %s\n' "$client" "$server"; done >>$RELEASED; }
+tickle_released() {
+	[ -s $RELEASED ] || return 0
+	ctdb tickle <$RELEASED
+	sleep 0.6 # the first answer may have gone to the old node, and Linux gives only two a second
+	ctdb tickle <$RELEASED
+	rm $RELEASED
+}
+
+drop_addresses() {
+	held_addresses | while read -r address interface; do ip addr del "$address" dev "$interface" || exit; done
+}

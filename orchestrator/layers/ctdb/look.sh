@@ -1,0 +1,34 @@
+# What ctdb says of itself and of its addresses.
+EVENT_SCRIPT=/etc/ctdb/events/legacy/08.orchestrate.script CTDB_DATABASES=/var/lib/ctdb/persistent
+look_ctdb() { # SMB_CONF
+	[ ! -e "$EVENT_SCRIPT" ] || say ctdb-asks-smbd
+	if ! running ctdb; then look_plain_users "$1"; return; fi
+	[ ! -r $CTDB_NAME_FILE ] || { say ctdb-name; first $CTDB_NAME_FILE; }
+	[ ! -e $CTDB_MERGE_FILE ] || say ctdb-merging
+	say ctdb
+	timeout -k 1 5 ctdb nodestatus 2>&1 # `status` was seen to take 9 s
+	node_flags=$?
+	printf 'code %s\n' $node_flags
+	[ -e "$EVENT_SCRIPT" ] || return 0
+	case $node_flags in 2 | 4 | 6) # UNHEALTHY, DISABLED, or both
+		say ctdb-runstate; timeout -k 1 5 ctdb runstate 2>&1
+		say ctdb-monitor; timeout -k 1 5 ctdb event status legacy monitor 2>&1 ;;
+	esac
+}
+
+look_addresses() {
+	say addresses-held; held_addresses
+	say addresses-listed; [ ! -r "$PUBLIC_ADDRESSES" ] || [ -e $CTDB_RELOAD_FILE ] || copy "$PUBLIC_ADDRESSES"
+}
+
+look_plain_users() { # SMB_CONF
+	has_only_plain_state "$1" || return 0
+	say plain-users
+	timeout -k 1 10 tdbdump "$(plain_setting "$1" 'private dir')/passdb.tdb" 2>/dev/null | grep -c '^key([0-9]*) = "USER_'
+}
+
+has_only_plain_state() { # SMB_CONF: this node has served our shares, and never with ctdb
+	for database in "$CTDB_DATABASES"/passdb.tdb.*; do [ ! -e "$database" ] || return 1; done
+	have ltdbtool && grep -qs '^[[:space:]]*include = /etc/samba/orchestrate.conf' "$1"
+}
+plain_setting() { timeout -k 1 10 testparm -s --option=clustering=no --parameter-name="$2" "$1" 2>/dev/null; } # SMB_CONF NAME

@@ -1,0 +1,18 @@
+# Starting ctdb.
+# RECOVERY-LOCK SMB_CONF SEED ADDRESSES NAME NODE...: it may run already. SEED: see take_plain_state. ADDRESSES: yes if it has to move some
+start_ctdb() {
+	recovery_lock=$1 smb_conf=$2 seed=$3 moves_addresses=$4 ctdb_ran=''
+	shift 4
+	mkdir -p "${recovery_lock%/*}" || return
+	! smbd_is_unclustered || stop_samba || return # before the other node serves with ctdb, and before its passwords are read
+	[ "$moves_addresses" = yes ] || forget_addresses || return
+	if running ctdb; then ctdb_ran=yes; else take_plain_state "$seed" && read_ctdb_unit && service start ctdb || return; fi
+	await 110 ctdb_is_ready && keep_sid "$@" && merge_plain_users
+}
+
+read_ctdb_unit() { [ ! -e "$EVENT_SCRIPT" ] || [ "$(systemctl show -p NeedDaemonReload --value ctdb)" = no ] || systemctl daemon-reload; }
+
+ctdb_is_ready() { # for smbd. With our event script, the node is not healthy before smbd answers
+	ctdb nodestatus
+	case $? in 0) ;; 2 | 4 | 6) [ -e "$EVENT_SCRIPT" ] && ctdb runstate running ;; *) return 1 ;; esac
+}

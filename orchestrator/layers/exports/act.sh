@@ -1,0 +1,29 @@
+# Makes the folders of the exports, and tells the NFS server what has changed. After shares/folders.sh.
+
+# VERSION ADDRESS [NAME MOUNT PATH open|leave]...: VERSION stands for the exports, so that the call changes with them. ADDRESS: the server
+# runs where that is, or always for "-". A folder that cannot be made holds back neither the others nor a withdrawn right.
+apply_exports() {
+	followed=$2 exports_code=0
+	shift 2
+	while [ $# -ge 4 ]; do
+		(make_export_folder "$2" "$3" "$4") || { printf 'so the export %s is not as cluster.toml says\n' "$1"; exports_code=1; }
+		shift 4
+	done
+	reload_exports && return "$exports_code"
+}
+
+make_export_folder() { # MOUNT PATH open|leave. NFS lets machines in, so each of their users may create files
+	enter_folder "$1" "$2" || return
+	[ "$3" = open ] && is_unused_folder || return 0
+	chmod 1777 . && sync .
+}
+
+reload_exports() { # clients keep their connections and locks, unless the server is older than the first export, or than the address
+	if [ "$followed" != - ] && [ -z "$(ip -o addr show to "$followed")" ]; then
+		! nfsd_runs || service stop nfs-server
+		return
+	fi
+	[ "$followed" = - ] || serves_for "$followed" || { systemctl daemon-reload && service restart nfs-server; } || return
+	timeout -k 1 30 exportfs -r
+}
+serves_for() { nfsd_runs && [ -r $NFS_SETTINGS_FILE ] && read -r _ served_for <$NFS_SETTINGS_FILE && [ "$served_for" = "$1" ]; } # ADDRESS

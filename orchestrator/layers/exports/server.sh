@@ -1,0 +1,99 @@
+# Runs the NFS server with its lists of clients on the replicated disk, so that they reclaim their locks from the other node.
+# systemd and ctdb call it. After look.sh. The lines above it set $mount, $state, $address, $lease_seconds and $grace_seconds.
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+NOTIFIER=orchestrate-nfs-notify
+
+at_once() { systemctl --job-mode=ignore-dependencies "$@"; } # the job of nfs-server waits for this script
+has_entries() { for entry in "$1"/*; do [ -e "$entry" ]; return; done; } # FOLDER
+
+take_state() {
+	! nfsd_runs && mountpoint -q "$mount" || return 0
+	{ [ -d "$RUN" ] || mkdir -p "$RUN"; } && echo "# $address" >$NFS_SETTINGS_FILE || return
+	prepare_state || { echo "$state cannot be used, so clients lose their locks at a move"; return 1; }
+	printf '[nfsdcld]\nstoragedir = "%s"\n[statd]\nstate-directory-path = "%s"\n' "$state/nfsdcld" "$state/statd" >>$NFS_SETTINGS_FILE
+	at_once restart nfsdcld rpc-statd || { systemctl reset-failed nfsdcld rpc-statd; at_once start nfsdcld rpc-statd; }
+}
+
+# sm-notify gets a list of its own. From statd's list it would also remove the clients that have come back already.
+list_clients_to_notify() { ! has_entries "$state/statd/sm" || ln -f "$state/statd/sm/"* "$state/notify/sm.bak/"; }
+
+# A client that waits for a lock can outlast lockd in the kernel ("couldn't shutdown host module"). The next lockd of this boot then takes
+# it for recorded, and never tells statd of it. So what is left in statd's list after a stop is put back at the next start here.
+keep_monitored_clients() {
+	[ ! -d $NFS_MONITORED_DIR ] || rm -r $NFS_MONITORED_DIR
+	! has_entries "$state/statd/sm" || cp -r "$state/statd/sm" $NFS_MONITORED_DIR
+}
+renew_list_of_statd() {
+	! has_entries "$state/statd/sm" || rm -f "$state/statd/sm/"* || return
+	! has_entries $NFS_MONITORED_DIR || { cp "$NFS_MONITORED_DIR"/* "$state/statd/sm/" && sync "$state/statd/sm/"* "$state/statd/sm"; }
+}
+
+prepare_state() {
+	case $(stat -c %u:%A "${state%/*}" 2>/dev/null) in '' | 0:d????-??-?) ;; *) return 1 ;; esac # only root may have written there
+	[ -d "$state/notify/sm.bak" ] || mkdir -p "$state/nfsdcld" "$state/statd/sm" "$state/notify/sm" "$state/notify/sm.bak" || return
+	list_clients_to_notify && renew_list_of_statd || return
+	owned_as=/ # statd runs as the owner of its list. Its user may have another number on the other node, or no way into the mount
+	case $(stat -L -c %A "$mount") in *[xt]) for usual in /var/lib/nfs/sm /var/lib/nfs/statd/sm; do [ ! -d "$usual" ] || owned_as=$usual; done ;; esac
+	chown -R --reference="$owned_as" "$state/statd/sm" "$state/notify/sm" "$state/notify/sm.bak"
+}
+
+# An NFSv4.1 client reclaims only from a server with the same scope, which is the host name. Older nfs-utils have no setting for it.
+serve() {
+	[ -e $NFS_SETTINGS_FILE ] || exec rpc.nfsd
+	# shellcheck disable=SC2016 # another shell reads its variables
+	unshare -u sh -c 'echo "$0" >/proc/sys/kernel/hostname; exec rpc.nfsd "$@"' "nfs-$address" -L "$lease_seconds" -G "$grace_seconds" || return
+	if has_entries "$state/notify/sm.bak"; then start_notifier; else echo Y >/proc/fs/lockd/nlm_end_grace; fi
+	return 0
+}
+
+start_notifier() { # sm-notify sends only from an address that has a name, so it gets an /etc/hosts of its own
+	{ cat /etc/hosts; printf '\n%s %s\n' "$address" "$address"; } >"$RUN/nfs-hosts"
+	systemd-run -q --no-block --collect --unit "$NOTIFIER" -p DefaultDependencies=no \
+		-p BindReadOnlyPaths="$RUN/nfs-hosts":/etc/hosts -p InaccessiblePaths=-/run/nscd /bin/sh "$0" notify
+}
+notify() { # it gives a client up after 15 minutes
+	until [ -n "$(ip -o addr show to "$address" -tentative)" ]; do sleep 0.3; done
+	sm-notify -d -f -P "$state/notify" -v "$address"
+	rm -f "$state/notify/sm.bak/"*
+}
+
+stop_nfsd() {
+	read -r uptime _ </proc/uptime
+	rpc.nfsd 0 &
+	echo "$! ${uptime%.*}" >$NFS_STOPPING_FILE
+	wait $! && rm -f $NFS_STOPPING_FILE
+}
+stop_serving() { # a lockd that stops has statd forget its clients, although they still count on their locks
+	grep -qs statd $NFS_SETTINGS_FILE || exec rpc.nfsd 0
+	list_clients_to_notify
+	stop_nfsd && keep_monitored_clients
+}
+
+release_state() { # a node that mounts NFSv3 itself keeps its lockd, and needs statd again
+	[ -e $NFS_SETTINGS_FILE ] || return 0
+	! nfsd_runs || stop_nfsd # systemd has given up stop_serving, which waited for the disk. The server would hold the mount
+	rm -f $NFS_SETTINGS_FILE
+	at_once stop nfsdcld rpc-statd "$NOTIFIER*"
+	grep -q '^[^ ]* [^ ]* nfs ' /proc/mounts || return 0
+	echo "$mount" >/proc/fs/nfsd/unlock_filesystem
+	systemctl start --no-block rpc-statd
+}
+
+# ctdb bans a node whose event fails or lasts too long, and Samba's clients must not pay for NFS. systemd's job goes on after the limit.
+start_server() { timeout 6 systemctl restart nfs-server; return 0; }
+stop_server() { # if this only cancels a start, systemd runs no ExecStopPost
+	timeout 15 systemctl --job-mode=ignore-dependencies stop orchestrate-nfs-state nfs-server && release_state
+	return 0
+}
+
+case $1 in
+take-state) take_state ;;
+serve) serve ;;
+notify) notify ;;
+stop-serving) stop_serving ;;
+release-state) release_state ;;
+stop) stop_server ;;
+monitor) ! nfsd_hangs || { echo 'the NFS server hangs, so it could not start with an address'; exit 1; } ;;
+takeip) [ "$3" != "$address" ] || start_server ;;
+releaseip) [ "$3" != "$address" ] || stop_server ;;
+esac

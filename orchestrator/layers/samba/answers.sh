@@ -1,0 +1,35 @@
+# Whether smbd answers. The kernel accepts connections for an smbd that hangs. Looks, supervisors and ctdb's event script all ask this way.
+find_smbd() { # into $smbd_pid: the process that accepts connections
+	for pid_file in /run/samba/smbd.pid /run/smbd.pid; do
+		[ -r "$pid_file" ] && read -r smbd_pid <"$pid_file" && [ -r "/proc/$smbd_pid/stat" ] || continue
+		read -r _ smbd_name smbd_does _ <"/proc/$smbd_pid/stat" && [ "$smbd_name" = '(smbd)' ] && [ "$smbd_does" != Z ] && return
+	done
+	return 1
+}
+
+smbd_listens() { # a client is let in (0A: LISTEN). Other ports than 445 are not looked for
+	! grep -sq ': [0-9A-F]*:01BD [0-9A-F:]* 0A ' /proc/net/tcp /proc/net/tcp6 || return 0
+	case " $(timeout -k 1 5 testparm -s --parameter-name='smb ports' 2>/dev/null) " in '  ' | *' 445'[\ ,]* | *' tcp'[\ ,]*) return 1 ;; esac
+}
+
+# A question costs smbd a new process, so a look asks only for a reason: the process is stopped or waits in the kernel, it has left
+# the last question unanswered, or a client waits in the queue of port 445.
+smbd_is_suspect() {
+	find_smbd || return
+	case $smbd_does in [TtD]) return 0 ;; esac
+	smbd_was_silent || grep -sq ':01BD [0-9A-F:]* 0A [0-9A-F]*:0*[1-9A-F]' /proc/net/tcp /proc/net/tcp6
+}
+smbd_was_silent() { [ -r $SMBD_SILENT_FILE ] && read -r silent_pid <$SMBD_SILENT_FILE && [ "$silent_pid" = "$smbd_pid" ]; }
+
+# The question is SMB2 NEGOTIATE with the dialect 2.0.2 alone ([MS-SMB2] 2.2.3). For later dialects smbd looks the client up in a
+# database, which waits while ctdb has lost a node. A refusal is an answer, too.
+# shellcheck disable=SC2016 # the script is for another shell
+smbd_is_silent() { # after find_smbd
+	smbd_was_silent && patience=3 || patience=10
+	timeout -k 1 "$patience" bash -c 'exec 3<>/dev/tcp/127.0.0.1/445 || exit; z="\0\0\0\0\0\0\0\0"
+		printf "\0\0\0\x66\xfeSMB\x40\0$z\1\0$z$z$z$z$z$z\x24\0\1\0\1\0\0\0\0\0\0\0$z$z$z\2\2" >&3; read -r -n 1 <&3' >/dev/null 2>&1
+	case $? in 124 | 137) mkdir -p "${SMBD_SILENT_FILE%/*}" && printf '%s\n' "$smbd_pid" >$SMBD_SILENT_FILE; return 0 ;; esac
+	[ ! -e $SMBD_SILENT_FILE ] || rm -f $SMBD_SILENT_FILE
+	return 1
+}
+smbd_hangs() { smbd_is_suspect && smbd_is_silent; }

@@ -1,0 +1,74 @@
+"""The lines of smb.conf for one share: its folder, who may use it, and when Samba answers.
+
+The lists decide at the share's door. Inside, all who came in are of one group, which owns the folder. So a changed list
+holds for every file at once, no file has to be touched for it, and a list may name a user that is made later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from orchestrator.config import Config
+from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, ShareSection
+from orchestrator.config.validate_shares import option_id
+
+SHARES_GROUP, SHARES_GID = "smb-shares", 60999
+"""The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""
+EVERYONE_SID, AUTHENTICATED_USERS_SID = "S-1-1-0", "S-1-5-11"
+SYNC_LINES = ("strict sync = yes", "sync always = yes", "syncops:onmeta = no")
+"""Changes of names are left to the mount, because the syncops of Samba 4.22 flushes only a share's top folder."""
+
+
+def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
+    """An option of the owner replaces ours, except that lists of modules and of hidden names are joined."""
+    options = dict(share.options)
+    yield f"path = {config.folder_of(share)}"
+    if share.is_managed:
+        yield from _access_lines(share)
+        yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
+        own = _take_option(options, "vfsobjects", "vfsobject").replace(",", " ").split()
+        clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
+        yield f"vfs objects = {' '.join(dict.fromkeys((*clustered, *own, *share_modules(share))))}"
+        yield from SYNC_LINES if share.sync else ()
+    else:
+        yield "read only = no"
+    if not share.folder_names and _hides_state(config):
+        yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
+    yield from (f"{key} = {value}" for key, value in options.items())
+
+
+def share_modules(share: ShareSection) -> tuple[str, ...]:
+    """acl_xattr keeps rights as Windows sets them. syncops flushes a file at its close, with its size, its times, and what
+    the server has copied into it."""
+    return ("acl_xattr", *(("syncops",) if share.sync else ())) if share.is_managed else ()
+
+
+def guest_lines(config: Config) -> Iterator[str]:
+    """For [global]. Windows always sends a user's name, so an unknown name has to count as a guest."""
+    if any(share.guests for share in config.share.values()):
+        yield "map to guest = bad user"
+
+
+def _hides_state(config: Config) -> bool:
+    return bool(config.service or config.file_server_layers(""))
+
+
+def _access_lines(share: ShareSection) -> Iterator[str]:
+    named = (*share.read, *share.write)
+    users_write = EVERY_USER in share.write or not (named or share.guests)
+    yield f"guest ok = {'yes' if share.guests else 'no'}"
+    # An empty list is written, too, because a reload would keep the old one.
+    yield _list_line("valid users", () if share.guests or EVERY_USER in named else named)
+    # `read only` alone would not do: a connected client keeps its right to write until a list says otherwise.
+    yield from ("read only = yes", _list_line("read list", [EVERYONE_SID]))
+    writers = [EVERYONE_SID] if share.guests == "write" else [AUTHENTICATED_USERS_SID] if users_write else share.write
+    yield _list_line("write list", writers)
+
+
+def _list_line(option: str, names: Iterable[str]) -> str:
+    return f"{option} =" + "".join(f' "{name}"' for name in dict.fromkeys(names))
+
+
+def _take_option(options: dict[str, str], *ids: str) -> str:
+    values = [options.pop(key) for key in list(options) if option_id(key) in ids]
+    return values[-1] if values else ""

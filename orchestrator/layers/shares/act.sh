@@ -1,0 +1,53 @@
+# Makes the folders of the shares, and tells a running smbd what has changed. After group.sh and folders.sh.
+
+# VERSION GROUP GID SMB_CONF CTDB-MOUNTS [NAME MOUNT PATH writable|make|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
+# A folder that cannot be made holds back neither the others nor a withdrawn right.
+apply_shares() {
+	shares_gid=$3 shares_code=0 shares_now=''
+	make_shares_group "$2" "$3" || shares_code=1
+	# shellcheck disable=SC2086 # several words
+	[ -z "$5" ] || include_shares "$4" $5 || shares_code=1
+	shift 5
+	while [ $# -ge 4 ]; do
+		[ "$4" = leave ] || (make_share_folder "$2" "$3" "$4") || { printf 'so the share %s is not ready\n' "$1"; shares_code=1; }
+		shares_now="$shares_now
+$1|$2/$3
+"
+		shift 4
+	done
+	reload_shares && return $shares_code
+}
+
+make_share_folder() { # MOUNT PATH writable|make
+	enter_folder "$1" "$2" || return
+	if ! is_unused_folder; then
+		[ "$3" = writable ] && is_for_root_alone || return 0
+		printf 'only root may write in %s (to open it, see: orchestrate explain shares), ' "$PWD"
+		return 1
+	fi
+	if [ -n "$2" ]; then mode=2770; else mode=2771; fi # others have to pass through the top of a mount
+	chgrp "$shares_gid" . && chmod "$mode" . && sync .
+}
+
+is_for_root_alone() { # the current folder and all in it, as far as that can be told in a moment
+	case $(stat -c %u:%g:%a .) in 0:*[0145][0145]) ;; *) return 1 ;; esac
+	entry=$(timeout -k 1 2 find . \( -name .orchestrate -o -name .ctdb \) -prune -o ! -type l \( ! -uid 0 -o -perm /022 \) -print -quit) && [ -z "$entry" ]
+}
+
+with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was mounted before it had such a share
+	while read -r what where _ how _; do
+		[ "$where" != "$1" ] || case ,$how, in *",$2,"*) ;; *) mount -o "remount,$how,$2" "$what" "$1" </dev/null || remount_failed=yes; break ;; esac
+	done </proc/mounts
+	shift 2
+	"$@" && [ -z "${remount_failed:-}" ]
+}
+
+reload_shares() { # a client keeps its connection, unless its share is gone, lies elsewhere, or gives it other rights
+	smbcontrol smbd reload-config || return
+	[ ! -r $SERVED_SHARES_FILE ] || while IFS= read -r served; do
+		case $shares_now in *"
+$served
+"*) ;; *) [ -z "$served" ] || smbcontrol -- smbd close-share "${served%%|*}" </dev/null || return ;; esac
+	done <$SERVED_SHARES_FILE
+	smbcontrol smbd close-denied-share '*' && mkdir -p "$RUN" && printf '%s' "$shares_now" >$SERVED_SHARES_FILE
+}

@@ -1,0 +1,42 @@
+"""Finds what limits DRBD's fence handler on a node. The script there is `look_fence_handler.sh`."""
+
+from __future__ import annotations
+
+import re
+
+from orchestrator.node import look
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited
+from states.health.fence_handler_limits import KERNEL_DOMAIN, FenceHandlerLimits
+
+SCRIPT = read_scripts("node/look_fence_handler.sh")
+
+
+async def fetch_fence_handler_limits(remote: NodeScriptRunner, node: str) -> FenceHandlerLimits:
+    """The node is asked only if a resource has a handler."""
+    config = remote.config
+    if all(config.wanted_resource_state(name).fencing == "dont-care" for name in config.resource):
+        return FenceHandlerLimits(node)
+    script = f"{look.SCRIPT}\n{SCRIPT}\nlook_fence_handler ''"
+    outcome = await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, 60.0))
+    return parse_fence_handler_limits(
+        node, decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+    )
+
+
+def parse_fence_handler_limits(node: str, text: str) -> FenceHandlerLimits:
+    """From the output of the script."""
+    sections = OutputSections.parse(text)
+    limits = re.findall(r"(?m)^\s*0*([1-9][0-9]{0,8})\s*;(.*)$", sections.get("limits") or "")
+    domain = ""
+    if (context := sections.get("context")) is not None:
+        found = re.search(r":(\w+_t)\b", context)
+        domain = found[1] if found else KERNEL_DOMAIN
+    permissive = f"permissive_{domain}" in (sections.get("modules") or "").split()
+    return FenceHandlerLimits(
+        node, sections.whole, tuple((file, int(seconds)) for seconds, file in limits), "" if permissive else domain
+    )

@@ -1,0 +1,27 @@
+"""How clients reach the shares that cluster.toml describes."""
+
+from __future__ import annotations
+
+import shlex
+from urllib.parse import quote
+
+from orchestrator.config import Config
+
+
+def share_address_lines(config: Config) -> list[str]:
+    """For the first share. Nothing if no address follows the node that serves."""
+    service = config.service.get(config.samba_service or "")
+    address = (service.address if service else next(iter(config.samba.addresses), "")).partition("/")[0]
+    if not config.share or not address:
+        return []
+    share = next(iter(config.share))
+    # a UNC path cannot have a colon
+    windows, mac = (
+        (f"{address.replace(':', '-')}.ipv6-literal.net", f"[{address}]") if ":" in address else (address,) * 2
+    )
+    return [
+        f"To open the share {share}:",
+        f"  Windows  \\\\{windows}\\{share}",
+        f"  macOS    smb://{mac}/{quote(share)}",
+        f"  Linux    sudo mount -t cifs -o user=USER,hard {shlex.quote(f'//{address}/{share}')} /mnt",
+    ]

@@ -1,0 +1,23 @@
+"""Reads a length of time as people write it: 30s, 1.5h, 7d."""
+
+from __future__ import annotations
+
+import re
+from fractions import Fraction
+
+UNIT_SECONDS: dict[str, Fraction | int] = {
+    "ms": Fraction(1, 1000),
+    "s": 1,
+    "m": 60,
+    "min": 60,
+    "h": 3600,
+    "d": 86400,
+    "w": 7 * 86400,
+}
+DURATION = re.compile(rf"^([0-9]{{1,9}}(?:\.[0-9]{{1,9}})?) ?({'|'.join(UNIT_SECONDS)})$")
+
+
+def parse_duration(text: str) -> Fraction | None:
+    """Its seconds, without a rounding error. None for any other text."""
+    found = DURATION.fullmatch(text)
+    return None if found is None else Fraction(found[1]) * UNIT_SECONDS[found[2]]

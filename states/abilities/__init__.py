@@ -1,0 +1,1 @@
+"""What a pair can do besides serving. Each ability is a folder."""

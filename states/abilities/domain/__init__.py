@@ -1,0 +1,1 @@
+"""The pair as one machine in an Active Directory."""

@@ -1,0 +1,1 @@
+"""Room for DRBD's metadata, and larger volumes."""

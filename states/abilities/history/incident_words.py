@@ -1,0 +1,290 @@
+"""An incident in sentences: what failed, what clients got, what was done and by whom, and whether data was at risk.
+
+The terminal, the page and the report print the same sentences. Each of them adds the times in its own way.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator
+from itertools import groupby, pairwise
+
+from attrs import frozen
+
+from states.abilities.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
+from states.abilities.history.periods import Period, Service
+from states.abilities.history.records import WRITES_WAITED, Condition, Deed, DeedKind
+from states.health.data_safety import CopiesState
+from states.health.serving_summary import list_names
+
+CAUSE_SECONDS = 3.0
+"""A node that is lost so soon after the beginning is the cause."""
+MAX_EVENTS = 40
+KIND_WORDS = {
+    IncidentKind.OUTAGE: "Outage",
+    IncidentKind.COPIES_DIFFER: "Copies differ",
+    IncidentKind.UNKNOWN: "Not known",
+    IncidentKind.PLANNED: "Planned",
+    IncidentKind.NO_SPARE: "No spare",
+    IncidentKind.NOTICE: "Notice",
+}
+DEED_WORDS = {
+    DeedKind.FENCE: "{by} had {node} switched off.",
+    DeedKind.FENCE_ACK: "{by} confirmed that {node} has no power.",
+    DeedKind.CONSENT: "{by} agreed that {node} loses its changes of {about}.",
+    DeedKind.MAINTENANCE: "{node} was put into maintenance: {about}.",
+}
+UNKNOWN_NOW = "Whether clients are served is not known."
+SERIOUS_DEEDS = (DeedKind.FENCE, DeedKind.FENCE_ACK, DeedKind.CONSENT)
+
+
+@frozen
+class Event:
+    """One line of an incident."""
+
+    at: float
+    words: str
+
+
+def format_span(seconds: float) -> str:
+    """A length of time in its two largest units."""
+    whole = round(seconds)
+    for large, size, small, part in (("d", 86400, "h", 3600), ("h", 3600, "min", 60), ("min", 60, "s", 1)):
+        if whole >= size:
+            rest = whole % size // part
+            return f"{whole // size} {large}{f' {rest} {small}' if rest else ''}"
+    return f"{whole} s" if whole else "less than 1 s"
+
+
+def format_availability(part: float) -> str:
+    """A percentage that is never rounded up, so that only a time without an outage has 100 %."""
+    return "100 %" if part == 1 else f"{math.floor(part * 1e5) / 1e3:.3f} %"
+
+
+def summarize_history(history: History) -> str:
+    """Availability and outages, and for how long neither is known."""
+    part, count = history.availability, len(history.outages)
+    planned, unknown, unwatched = map(history.seconds, (Service.PLANNED, Service.UNKNOWN, Service.UNWATCHED))
+    if part is None and not planned and not unknown:
+        return "No supervisor has recorded anything about this time."
+    lasted = format_span(history.seconds(Service.OUTAGE))
+    found = [
+        "No outage." if not count else f"1 outage of {lasted}." if count == 1 else f"{count} outages, {lasted} in all."
+    ]
+    if part is not None:
+        found.append(f"Availability: {format_availability(part)}.")
+    for seconds, words in ((planned, "Stopped on purpose"), (unknown, "Not known"), (unwatched, "Not watched")):
+        if seconds >= 1:
+            found.append(f"{words}: {format_span(seconds)}.")
+    return " ".join(found)
+
+
+# -- the summary of an incident ----------------------------------------------------------------------------------------
+
+
+def describe_cause(incident: Incident) -> str:
+    """What failed, or who began it."""
+    seen = [(one.start, one.condition) for one in incident.periods if one.condition is not None]
+    if not seen:
+        return f"Alarm: {incident.alarm}." if incident.alarm else next(_deed_events(incident.deeds)).words
+    began, first = seen[0]
+    if leaving := {name: None for at, one in seen if at <= began + CAUSE_SECONDS for name in one.leaving}:
+        return f"{list_names(tuple(leaving))} {'was' if len(leaving) == 1 else 'were'} shut down."
+    if incident.began_on_purpose:
+        asked = [one for one in incident.deeds if one.what in (DeedKind.COMMAND, DeedKind.MAINTENANCE)]
+        asked = [one for one in asked if one.at <= began + CAUSE_SECONDS and one.about]
+        if asked:
+            return _describe_deed(asked[-1])
+        return (
+            "A command was at work."
+            if first.command or not first.marked
+            else f"{list_names(first.marked)}: maintenance."
+        )
+    noticed = incident.periods[0].end if first.why == WRITES_WAITED else began
+    lost = {name: None for at, one in seen if at <= noticed + CAUSE_SECONDS for name in one.lost}
+    if lost:
+        gone = incident.outages or any(one.off for _, one in seen)
+        return f"{list_names(lost)} {'could not be reached' if not gone else 'was lost' if len(lost) == 1 else 'were lost'}."
+    old = incident.before.condition.alarms if incident.before and incident.before.condition else ()
+    alarms = [alarm for at, one in seen if at <= began + CAUSE_SECONDS for alarm in one.alarms if alarm not in old]
+    if first.why or alarms:
+        return first.why or f"{alarms[0]}."
+    differed = any(one.copies is CopiesState.DIFFER for _, one in seen)
+    return "Each node went on with its own data." if differed else "The replication was interrupted."
+
+
+def describe_clients(incident: Incident) -> str:
+    """What clients got; "" if the incident says nothing about that."""
+    outages = incident.outages
+    if not outages:
+        unknown = sum(one.seconds for one in incident.periods if one.service is Service.UNKNOWN)
+        if incident.ongoing and incident.periods:
+            return "Clients are served." if incident.periods[-1].service is Service.SERVED else UNKNOWN_NOW
+        if unknown >= FLICKER_SECONDS:
+            return f"For {format_span(unknown)} it is not known whether clients were served."
+        return "Clients were served all the time." if incident.periods else ""
+    if outages[-1].ongoing:
+        return "Clients are not served."
+    lasted = f"{'' if all(one.exact for one in outages) else 'about '}"
+    lasted += format_span(sum(one.end - one.start for one in outages))
+    times = 1 + sum(one.end < other.start for one, other in pairwise(outages))
+    words = f"Clients were not served {f'for {lasted}' if times == 1 else f'{times} times, for {lasted} in all'}"
+    served = [one for one in (*incident.periods, incident.after) if one and one.start >= outages[-1].end]
+    nodes = next((one.condition.nodes for one in served if one.condition and one.condition.nodes), ())
+    before = incident.before.condition.nodes if incident.before and incident.before.condition else ()
+    if not nodes or not before or set(before) <= set(nodes):
+        return f"{words}."
+    return f"{words}, until {list_names(nodes)} {'went on alone' if set(nodes) < set(before) else 'took over'}."
+
+
+def describe_data(incident: Incident) -> str:
+    """Whether data was at risk; "" if the incident says nothing about that."""
+    seen = [(one.seconds, one.condition) for one in incident.periods if one.condition is not None]
+    if not seen:
+        return ""
+    consents = [one.node for one in incident.deeds if one.what is DeedKind.CONSENT]
+    chosen = f" The changes of {list_names(consents)} were chosen to be discarded." if consents else ""
+    for states, past, present in (
+        ((CopiesState.DIFFER,), "The copies had different data for {span}.", "The copies have different data."),
+        ((CopiesState.NONE,), "No node had a good copy for {span}.", "No node has a good copy."),
+        (
+            (CopiesState.ONE, CopiesState.COPYING),
+            "For {span}, only {nodes} had the newest data.",
+            "Only {nodes} has the newest data.",
+        ),
+        ((CopiesState.APART,), "The copies were not connected for {span}.", "The copies are not connected."),
+        ((CopiesState.UNKNOWN,), "The copies could not be compared for {span}.", "The copies cannot be compared."),
+    ):
+        found = [(seconds, one) for seconds, one in seen if one.copies in states]
+        if found:
+            now = incident.ongoing and seen[-1][1].copies in states
+            holders = {one.newest for _, one in (found[-1:] if now else found) if one.newest}
+            nodes = list_names(holders.pop()) if len(holders) == 1 else "one node"
+            span = format_span(sum(seconds for seconds, _ in found))
+            return (present if now else past).format(span=span, nodes=nodes) + chosen
+    return f"The copies of the data stayed the same.{chosen}"
+
+
+def describe_actors(incident: Incident) -> str:
+    """Who acted. The events have each deed."""
+    said = [_describe_deed(one) for one in incident.deeds if one.what in SERIOUS_DEEDS]
+    typed = [_describe_deed(one) for one in incident.deeds if one.what is DeedKind.COMMAND]
+    steps = [one for one in incident.deeds if one.what is DeedKind.STEP]
+    hosts = dict.fromkeys(one.by for one in steps) if incident.periods or incident.alarm else {}
+    repaired = [_summarize_steps(host, [one for one in steps if one.by == host]) for host in hosts]
+    cause = describe_cause(incident)
+    return " ".join(one for one in dict.fromkeys((*said, *typed[:3], *repaired)) if one != cause)
+
+
+def _summarize_steps(host: str, steps: list[Deed]) -> str:
+    """One clause for each kind of step."""
+    kinds: dict[str, list[Deed]] = {}
+    for one in steps:
+        kinds.setdefault(one.step.kind.value, []).append(one)
+    clauses = []
+    for do, run in kinds.items():
+        names = list(dict.fromkeys(one.step.subject or "the node" for one in run))
+        about = (
+            list_names(names)
+            if len(names) <= 2
+            else f"{len(names)} {'layers' if run[0].step.of_layer else 'resources'}"
+        )
+        words = run[0].step.kind.history_words[0]
+        clauses.append(words.format(do=do, about=about, node=list_names(one.node for one in run)))
+    return f"The supervisor on {host} {list_names(clauses)}."
+
+
+def summarize_incident(incident: Incident) -> list[str]:
+    """The sentences that follow the cause."""
+    return [words for say in (describe_clients, describe_actors, describe_data) if (words := say(incident))]
+
+
+def describe_verify(deed: Deed) -> str:
+    """What a verify found."""
+    found = f"{deed.blocks} blocks of 4 KiB that differ" if deed.blocks else "no difference"
+    return f"The verify of {deed.about} on {deed.node} found {found}."
+
+
+# -- the course of an incident -----------------------------------------------------------------------------------------
+
+
+def incident_events(incident: Incident) -> list[Event]:
+    """What happened, oldest first. Of a very long incident, the beginning and the end."""
+    periods = [*incident.periods, *([incident.after] if incident.after else [])]
+    found = [*_deed_events(incident.deeds)]
+    last = incident.before.condition if incident.before else None
+    for before, one in zip([incident.before, *periods], periods, strict=False):
+        found += [Event(one.start, words) for words in _describe_change(before, one, last)]
+        last = one.condition or last
+    if incident.alarm and not incident.ongoing:
+        found.append(Event(incident.end, "The alarm was last seen."))
+    found.sort(key=lambda one: one.at)
+    if len(found) <= MAX_EVENTS:
+        return found
+    half = MAX_EVENTS // 2
+    return [*found[:half], Event(found[half].at, f"{len(found) - 2 * half} more events follow."), *found[-half:]]
+
+
+def _describe_change(before: Period | None, period: Period, last: Condition | None) -> Iterator[str]:
+    """`last`: the last condition before this period."""
+    new, was = period.condition, before.service if before else Service.UNWATCHED
+    if new is None:
+        if period.seconds >= FLICKER_SECONDS:
+            yield "No supervisor watches."
+    else:
+        host, paused = (
+            new.watch.partition(" ")[0],
+            before is not None and before.condition is None and before.seconds >= FLICKER_SECONDS,
+        )
+        if last is not None and (paused or last.watch.partition(" ")[0] != host):
+            yield f"The supervisor on {host} begins to watch."
+        yield from _describe_node_changes(last or Condition(0, "", 0, new.served), new)
+    if period.service in NOT_SERVED and was not in NOT_SERVED:
+        yield "Clients are not served."
+    elif period.service is Service.UNKNOWN and was is not Service.UNKNOWN and period.seconds >= FLICKER_SECONDS:
+        yield UNKNOWN_NOW
+    elif new is not None and new.nodes and (last is None or last.nodes != new.nodes or was in NOT_SERVED):
+        yield f"Clients are served by {list_names(new.nodes)}."
+
+
+def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
+    yield from (f"{name} no longer answers." for name in new.lost if name not in old.lost)
+    yield from (
+        f"{name} is {'shut out' if new.shut_out else 'known to be off'}." for name in new.off if name not in old.off
+    )
+    yield from (f"{name} answers again." for name in old.lost if name not in new.lost)
+    yield from (f"Alarm: {alarm}." for alarm in new.alarms if alarm not in old.alarms)
+    words = {
+        CopiesState.DIFFER: "The copies have different data.",
+        CopiesState.COPYING: "A resync begins.",
+        CopiesState.EQUAL: "The copies are the same again.",
+    }
+    if new.copies is not old.copies and new.copies in words:
+        yield words[new.copies]
+
+
+def _deed_events(deeds: Iterable[Deed]) -> Iterator[Event]:
+    """Steps of one kind that follow each other on one node are one line."""
+    for _, group in groupby(deeds, lambda one: (one.what, one.by, one.node, one.step.kind.value)):
+        run = list(group)
+        if run[0].what in (DeedKind.STEP, DeedKind.FAILED_STEP):
+            yield Event(run[0].at, _describe_steps(run))
+        else:
+            yield from (Event(one.at, _describe_deed(one)) for one in run)
+
+
+def _describe_steps(steps: list[Deed]) -> str:
+    first = steps[0]
+    do, failed = first.step.kind, first.what is DeedKind.FAILED_STEP
+    names = (one.step.subject or "the node" for one in steps)
+    words = do.history_words[failed].format(do=do.value, about=list_names(names), node=first.node)
+    again = len(steps) // len({one.about for one in steps})
+    return f"The supervisor {'could not ' * failed}{words}{f' ({again} times)' if again > 1 else ''}."
+
+
+def _describe_deed(deed: Deed) -> str:
+    if deed.what is DeedKind.MAINTENANCE and not deed.about:
+        return f"{deed.node} is no longer left alone."
+    return DEED_WORDS.get(deed.what, '{by} typed "orchestrate {about}".').format(
+        by=deed.by, node=deed.node, about=deed.about
+    )

@@ -1,0 +1,233 @@
+"""Groups periods and deeds into incidents, and adds up what clients got in a stretch of time."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Collection, Iterator
+from enum import Enum
+from itertools import groupby
+
+from attrs import evolve, frozen
+
+from states.abilities.history.pauses import with_pauses
+from states.abilities.history.periods import BRIDGE_SECONDS, Period, Service, periods_from_records
+from states.abilities.history.records import Deed, DeedKind, HistoryRecord
+from states.health.data_safety import CopiesState
+
+CALM_SECONDS = 5.0
+"""Trouble that follows sooner belongs to the same incident."""
+FLICKER_SECONDS = 3.0
+"""Shorter trouble is no incident, if clients were served and nothing was done."""
+DEED_BEFORE_SECONDS, DEED_AFTER_SECONDS = 30.0, 10.0
+"""A deed belongs to an incident that begins so soon after it, or that ended so shortly before it."""
+NOT_SERVED = (Service.OUTAGE, Service.PLANNED)
+
+
+class IncidentKind(Enum):
+    """The worst that happened in an incident, the worst first."""
+
+    OUTAGE = "outage"
+    COPIES_DIFFER = "copies-differ"
+    UNKNOWN = "unknown"
+    PLANNED = "planned"
+    NO_SPARE = "no-spare"
+    NOTICE = "notice"
+
+
+@frozen
+class Outage:
+    """Clients were not served. `exact`: one supervisor saw all of it."""
+
+    start: float
+    end: float
+    planned: bool
+    exact: bool
+    ongoing: bool
+
+
+@frozen
+class Incident:
+    """`periods`: those of the trouble. `before`, `after`: the periods beside them. `alarm`: the sentence of an alarm
+    that is all of the incident."""
+
+    start: float
+    end: float
+    ongoing: bool = False
+    periods: tuple[Period, ...] = ()
+    before: Period | None = None
+    after: Period | None = None
+    deeds: tuple[Deed, ...] = ()
+    alarm: str = ""
+
+    @property
+    def outages(self) -> tuple[Outage, ...]:
+        """Each stretch in which clients were not served."""
+        found, before = [], self.before
+        for service, group in groupby(self.periods, lambda one: one.service):
+            run = list(group)
+            if service in NOT_SERVED:
+                after = next((one for one in self.periods if one.start >= run[-1].end), self.after)
+                seen = [one.condition for one in (before, *run, after) if one is not None]
+                exact = before is not None and None not in seen and len({one.watch for one in seen if one}) == 1
+                exact = exact and all(one.number for one in seen if one)
+                found.append(Outage(run[0].start, run[-1].end, service is Service.PLANNED, exact, after is None))
+            before = run[-1]
+        return tuple(found)
+
+    @property
+    def began_on_purpose(self) -> bool:
+        """A command or a maintenance explains how it began."""
+        first = self.periods[0] if self.periods else None
+        if first is None or first.condition is None or first.service is Service.OUTAGE:
+            return False
+        found = first.condition
+        explained = (found.command or bool(found.marked)) and set(found.lost) <= set(found.marked)
+        return first.service is Service.PLANNED or explained
+
+    @property
+    def kind(self) -> IncidentKind:
+        """See IncidentKind."""
+        services = {one.service for one in self.periods}
+        if Service.OUTAGE in services:
+            return IncidentKind.OUTAGE
+        if any(one.condition is not None and one.condition.copies is CopiesState.DIFFER for one in self.periods):
+            return IncidentKind.COPIES_DIFFER
+        if sum(one.seconds for one in self.periods if one.service is Service.UNKNOWN) >= FLICKER_SECONDS:
+            return IncidentKind.UNKNOWN
+        if Service.PLANNED in services or self.began_on_purpose:
+            return IncidentKind.PLANNED
+        return IncidentKind.NO_SPARE if any(map(_lacks_spare, self.periods)) else IncidentKind.NOTICE
+
+
+@frozen
+class History:
+    """All that is told of the time from `since` to `until`. An incident that reaches into that time is told whole."""
+
+    since: float
+    until: float
+    periods: tuple[Period, ...]
+    incidents: tuple[Incident, ...]
+    verifies: tuple[Deed, ...]
+
+    def seconds(self, service: Service) -> float:
+        """For how long clients got this."""
+        return sum(one.seconds for one in self.periods if one.service is service)
+
+    @property
+    def outages(self) -> list[Outage]:
+        """Those that were not planned."""
+        found = (one for incident in self.incidents for one in incident.outages if not one.planned)
+        return [one for one in found if one.end > self.since and one.start < self.until]
+
+    @property
+    def availability(self) -> float | None:
+        """The served part of the time that was either served or an outage, 0 to 1. None if there is no such time."""
+        served, down = self.seconds(Service.SERVED), self.seconds(Service.OUTAGE)
+        return served / (served + down) if served + down else None
+
+
+def history_from_records(records: Collection[HistoryRecord], since: float, until: float | None, now: float) -> History:
+    """The history that these records tell, in whatever order they come. `until`: None for `now`."""
+    periods = with_pauses(periods_from_records(records, now), records)
+    deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
+    troubles = list(_troubles(periods))
+    found = _with_deeds(troubles, list(_lone_alarms(periods, troubles)), deeds)
+    latest = periods[-1].end if periods else now
+    until = latest if until is None else min(until, latest)
+    whole = [Period(since, periods[0].start if periods else until, None), *periods]
+    cut = (evolve(one, start=max(one.start, since), end=min(one.end, until)) for one in whole)
+    return History(
+        since,
+        until,
+        tuple(one for one in cut if one.seconds > 0),
+        tuple(one for one in found if one.end >= since and one.start <= until and not _is_flicker(one)),
+        tuple(one for one in deeds if one.what is DeedKind.VERIFY and since <= one.at <= until),
+    )
+
+
+def _lacks_spare(period: Period) -> bool:
+    return period.condition is not None and (
+        period.condition.copies is not CopiesState.EQUAL or bool(period.condition.lost)
+    )
+
+
+def _is_flicker(incident: Incident) -> bool:
+    done = incident.deeds or incident.outages or incident.alarm
+    return not done and incident.end - incident.start < FLICKER_SECONDS
+
+
+def _troubles(periods: list[Period]) -> Iterator[Incident]:
+    """Each stretch in which clients were not served, or the next fault would have stopped that."""
+    groups: list[list[int]] = []
+    for place, one in enumerate(periods):
+        if one.service in (*NOT_SERVED, Service.UNKNOWN) or _lacks_spare(one):
+            between = periods[groups[-1][-1] + 1 : place] if groups else []
+            calm = sum(each.seconds for each in between if each.condition is not None)
+            if groups and calm < CALM_SECONDS and sum(each.seconds for each in between) <= BRIDGE_SECONDS:
+                groups[-1].append(place)
+            else:
+                groups.append([place])
+    for group in groups:
+        first, last = group[0], group[-1]
+        after = periods[last + 1] if last + 1 < len(periods) else None
+        inside = tuple(periods[first : last + 1])
+        yield Incident(
+            inside[0].start, inside[-1].end, after is None, inside, periods[first - 1] if first else None, after
+        )
+
+
+def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[Incident]:
+    """Alarms that began outside of all trouble. One that stands for weeks must not swallow what happens meanwhile."""
+    watched = [one for one in periods if one.condition is not None]
+    spans: dict[str, list[list[float]]] = {}
+    for before, one in zip([None, *watched], watched, strict=False):
+        for alarm in one.condition.alarms if one.condition is not None else ():
+            known = spans.setdefault(alarm, [])
+            stood = before is not None and before.condition is not None and alarm in before.condition.alarms
+            if known and (stood or one.start - known[-1][1] <= BRIDGE_SECONDS):
+                known[-1][1] = one.end
+            else:
+                known.append([one.start, one.end])
+    for alarm, known in spans.items():
+        for start, end in known:
+            if not any(one.start - CALM_SECONDS <= start < one.end for one in troubles):
+                yield Incident(start, end, end == periods[-1].end, alarm=alarm)
+
+
+def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[Deed]) -> list[Incident]:
+    """All incidents, oldest first, each with its deeds. Deeds that belong to none make incidents of their own, except
+    commands and marks that disturbed nothing."""
+    starts, found = [one.start for one in troubles], [*troubles, *alarms]
+    owned: dict[int, list[Deed]] = {}
+    alone: list[list[Deed]] = []
+    for deed in (one for one in deeds if one.what is not DeedKind.VERIFY):
+        place = _trouble_of_deed(troubles, bisect_right(starts, deed.at) - 1, deed)
+        if place is None and deed.what in (DeedKind.COMMAND, DeedKind.MAINTENANCE):
+            continue
+        if place is None:
+            near = (
+                number
+                for number, one in enumerate(alarms, len(troubles))
+                if -CALM_SECONDS <= deed.at - one.start <= BRIDGE_SECONDS
+            )
+            place = next(near, None)
+        if place is not None:
+            owned.setdefault(place, []).append(deed)
+        elif alone and deed.at - alone[-1][-1].at <= 2 * BRIDGE_SECONDS:
+            alone[-1].append(deed)
+        else:
+            alone.append([deed])
+    found = [evolve(one, deeds=tuple(owned.get(place, ()))) for place, one in enumerate(found)]
+    found += [Incident(group[0].at, group[-1].at, deeds=tuple(group)) for group in alone]
+    return sorted(found, key=lambda one: (one.start, one.alarm))
+
+
+def _trouble_of_deed(troubles: list[Incident], last: int, deed: Deed) -> int | None:
+    """`last`: the place of the last trouble that began before the deed, or -1."""
+    if last >= 0 and deed.at <= troubles[last].end:
+        return last
+    causes = deed.what not in (DeedKind.STEP, DeedKind.FAILED_STEP)
+    lead = DEED_BEFORE_SECONDS if causes else CALM_SECONDS
+    if last + 1 < len(troubles) and troubles[last + 1].start - deed.at <= lead:
+        return last + 1
+    return last if last >= 0 and deed.at - troubles[last].end <= DEED_AFTER_SECONDS else None

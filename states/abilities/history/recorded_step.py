@@ -1,0 +1,29 @@
+"""Reads the key of a step, which is all that journals and the history keep of it."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from states.machines.all_tables import STEP_KINDS
+from states.model.step_definition import StepKind
+from states.model.step_kinds import Action
+
+
+class RecordedStep(NamedTuple):
+    """`subject`: its layer, else its resource."""
+
+    kind: StepKind
+    subject: str
+    of_layer: bool
+
+
+def read_step_key(key: str) -> RecordedStep:
+    """The reverse of `Step.key`: ACTION:[PART:][RESOURCE:]NODE, with a dash for the blank in a layer's name. A kind that
+    only another release has keeps its name."""
+    action, *parts = key.split(":")[:-1] or [key]
+    of_layer = bool(parts) and action in (Action.START_LAYER.value, Action.STOP_LAYER.value)
+    return RecordedStep(
+        STEP_KINDS.get(action) or StepKind(action, 0),
+        parts[0].replace("-", " ", 1) if of_layer else "".join(parts[-1:]),
+        of_layer,
+    )

@@ -1,0 +1,1 @@
+"""Supervisors on the nodes, and the hand-over before a shutdown."""

@@ -1,0 +1,83 @@
+"""What `up` has installed on a node for `on_nodes` and `hand_over`, compared with what cluster.toml wishes."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+from enum import Enum
+
+from attrs import frozen
+
+from states.abilities.rehearsal.facts import Rehearsal
+
+
+class Installed(Enum):
+    """One part on a node."""
+
+    NO = "no"
+    OTHER = "other"  # of another version, or of another cluster.toml
+    SAME = "same"
+
+
+@frozen
+class NodeLogin:
+    """How a supervisor on a node logs in to this node. `addresses`: first the one for SSH, then the others that it may
+    come from. `public_key`: this node's own; "" if it has none."""
+
+    node: str
+    user: str
+    addresses: tuple[str, ...]
+    port: int
+    host_key: str
+    public_key: str
+
+
+@frozen
+class NodePlatform:
+    """What a compiled library has to fit. `cryptography`: the version of the node's own package; "0" if it has none."""
+
+    machine: str
+    libc: str
+    libc_version: str
+    cryptography: str
+
+
+BACK = "back"
+
+
+@frozen
+class RebootNote:
+    """Another node has said that it reboots. `boot_id`: the one that it had then, or BACK once it has answered with a
+    new one. `since`: the uptime of the node that keeps the note."""
+
+    node: str
+    boot_id: str
+    since: float
+
+
+@frozen
+class Installation:
+    """`cluster`, `resources`: those of the cluster.toml that it was installed for; empty if nothing is there. `admits`:
+    the `logins_digest` of the keys that this node has. `lacks`: programs that are needed, and missing."""
+
+    cluster: str = ""
+    resources: tuple[str, ...] = ()
+    program: Installed = Installed.NO
+    settings: Installed = Installed.NO
+    hand_over: Installed = Installed.NO
+    supervisor_runs: bool = False
+    login: NodeLogin | None = None
+    admits: str = ""
+    lacks: tuple[str, ...] = ()
+    reboot_note: RebootNote | None = None
+    platform: NodePlatform | None = None
+    wheel_to_fetch: str = ""  # the command that fetches a library for that platform; "" if none is missing
+    keys_gone_from: str = ""  # the authorized_keys that has lost our lines
+    python_gone: str = ""  # the interpreter that the program was installed for
+    settings_digest: str = ""  # of the cluster.toml that its supervisor has
+    rehearsal: Rehearsal | None = None  # None if its supervisor makes none
+
+
+def logins_digest(logins: Iterable[NodeLogin]) -> str:
+    """A short name for the keys and addresses of all nodes."""
+    return hashlib.sha256(repr(sorted(logins, key=lambda one: one.node)).encode()).hexdigest()[:16]

@@ -1,0 +1,64 @@
+"""Which of several supervisors should lead, if the nodes run one each. The order is fixed, and there is no election.
+
+Safety does not depend on it, because the lease keeps runs apart. It only puts the lead where it survives the loss of
+the node that serves, so that a take-over need not wait for a lock to run out.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.diagnosis.formatting import join_with_and
+from states.model.facts import ClusterFacts
+from states.model.remedy import UP, Advice
+from states.model.state_enums import Role
+from states.model.supervisor_status import SupervisorIdentity, SupervisorStatus, describe_supervisor_status
+
+LEAVING_UNSEEN, ELSEWHERE, STANDING_BY, SERVING, LEAVING = range(5)
+"""Places of a supervisor, the best first. LEAVING_UNSEEN: its node shuts down, and the leader has no login there. It
+may get no new one, so only the node's own supervisor can move the service."""
+
+
+def rank_of_host(facts: ClusterFacts, host: str) -> int:
+    """The place of a supervisor on this machine."""
+    node = next((one for one in facts.nodes if one.name == host and (one.sides or not one.reachable)), None)
+    if node is None:
+        return ELSEWHERE
+    if node.leaving:
+        return LEAVING_UNSEEN if node.watcher is None and not node.watcher_logged_in else LEAVING
+    return SERVING if any(side.role is Role.PRIMARY for _, side in node.sides) else STANDING_BY
+
+
+def leaders_seen(facts: ClusterFacts) -> frozenset[SupervisorIdentity]:
+    """The supervisors that have the lock of a node that answers."""
+    return frozenset(node.watcher for node in facts.nodes if node.reachable and node.watcher is not None)
+
+
+def is_lead_free(facts: ClusterFacts) -> bool:
+    """A node answers, and no supervisor has the lock of one that does."""
+    return any(node.reachable for node in facts.nodes) and not leaders_seen(facts)
+
+
+def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> SupervisorIdentity | None:
+    """The leader that a supervisor on `host` should take the lead from; None if there is none. One with another
+    cluster.toml only observes, and none interrupts a repair or a command."""
+    leaders = leaders_seen(facts)
+    if len(leaders) != 1 or any(node.lease_holder for node in facts.nodes):
+        return None
+    (leader,) = leaders
+    if any(node.name == leader.host and not node.reachable for node in facts.nodes):
+        return None  # the leader sees a node that this supervisor does not see
+    better = rank_of_host(facts, host) < rank_of_host(facts, leader.host)
+    return leader if better and leader.digest == digest else None
+
+
+def supervisor_status_of_nodes(facts: ClusterFacts, digest: str) -> SupervisorStatus:
+    """Whether a supervisor watches. `digest`: of the asker's cluster.toml."""
+    found = describe_supervisor_status([node.watcher for node in facts.nodes if node.reachable], digest)
+    own = [node.name for node in facts.nodes if node.installation is not None and node.installation.supervisor_runs]
+    if own and not found.watched:
+        return SupervisorStatus(True, None, f"A supervisor runs on {join_with_and(own)}, and is about to lead.")
+    leads_on_node = any(one.host in own for one in leaders_seen(facts))
+    if leads_on_node and found.same_file is False:
+        return evolve(found, advice=Advice("to give the nodes this cluster.toml", UP))
+    return found

@@ -1,0 +1,67 @@
+"""Why a take-over that the plan allows may fail. That withdraws the promise and raises an alarm.
+
+Only an old copy also forbids something.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, advise_repair
+
+NOT_READY = ProblemKind("not-ready", Severity.WARNING)
+FIRST_RESULT_SECONDS = 600.0
+"""After a boot."""
+
+
+def rehearsal_of(node: NodeFacts) -> Rehearsal | None:
+    """None if no supervisor there rehearses."""
+    return node.installation.rehearsal if node.installation and node.installation.supervisor_runs else None
+
+
+def failed_trials(node: NodeFacts) -> tuple[FailedTrial, ...]:
+    """A result that is no longer renewed counts as a failure, because the supervisor would have to take over."""
+    found = rehearsal_of(node)
+    if found is None:
+        return ()
+    silent = node.uptime > FIRST_RESULT_SECONDS if found.age_seconds is None else found.age_seconds > STALE_SECONDS
+    if not silent:
+        return found.failures
+    said = f"it has reported no rehearsal for more than {STALE_SECONDS} s"
+    task = "read `journalctl -u orchestrate-node` and `df / /run`, and type `systemctl restart orchestrate-node`"
+    return (*found.failures, FailedTrial("has a supervisor that does not work", said, task))
+
+
+def doubt_about_take_over(node: NodeFacts) -> str:
+    """Why this node may fail to take over; "" if it has rehearsed that, or is not asked to."""
+    if failures := failed_trials(node):
+        return f"{node.name} {failures[0].what}: {failures[0].said}"
+    found = rehearsal_of(node)
+    return f"{node.name} has not rehearsed a take-over yet" if found is not None and not found.complete else ""
+
+
+def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
+    """What shows that this node's disk has gone back in time, and the way on while its peer runs."""
+    found = node.installation.rehearsal if node.installation else None
+    for one in found.failures if found else ():
+        if one.old_copy_of == resource:
+            return f"{node.name} {one.what}", advise_repair(node.name, f"on {node.name}, {one.task}", UP)
+    return None
+
+
+def doubt_about_going_on(node: NodeFacts) -> str:
+    """Why this Primary may stay frozen without its peer."""
+    return next((f"{node.name} {one.what}: {one.said}" for one in failed_trials(node) if one.freezes), "")
+
+
+def rehearsal_problems(facts: ClusterFacts, kept: frozenset[str] = frozenset()) -> Iterator[Problem]:
+    """One for each node, about its first failure, which often causes the others. `kept`: nodes in maintenance."""
+    for node in (one for one in facts.nodes if one.name not in kept):
+        for first in failed_trials(node)[:1]:
+            repair = advise_repair(node.name, f"on {node.name}, {first.task}", UP)
+            advice = repair if first.task else Advice(f"to repair {node.name}", UP)
+            what = f"{node.name} may not serve without its peer, because it {first.what}"
+            yield Problem(NOT_READY, node.name, what, first.said, advice)

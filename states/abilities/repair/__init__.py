@@ -1,0 +1,1 @@
+"""What a supervisor repairs by itself, and when it gives up."""

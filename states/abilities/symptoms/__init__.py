@@ -1,0 +1,1 @@
+"""Faults that the states of DRBD and of the layers do not show."""

@@ -1,0 +1,40 @@
+"""The way on after a step has failed, by what its program and the kernel have said."""
+
+from __future__ import annotations
+
+import re
+
+from attrs import field, frozen
+
+from states.model.goal import Refused, Step
+from states.model.layer_id import layer_id
+from states.model.remedy import ManualTask, ManualTaskKind
+from states.model.usual_errors import READ_THE_LOG, way_on
+
+DAMAGE = re.compile(
+    r"Structure needs cleaning|Bad message|can't read superblock"
+    r"|(?:EXT4-fs|XFS|JBD2|BTRFS|gfs2)\b[^\n]*(?:[Cc]orrupt|xfs_repair|error loading journal|consistency error)"
+)
+CHECKERS = {"EXT4-fs": "e2fsck -f", "XFS": "xfs_repair -n", "BTRFS": "btrfs check --readonly"}
+"""By the name of a file system in the kernel's log."""
+
+
+@frozen
+class StepFailed(Refused):
+    """The refusal of a step that has failed on its node."""
+
+    step: Step = field(kw_only=True, eq=False)
+
+
+def task_after_failure(step: Step, said: str, device: str = "") -> ManualTask:
+    """What a person has to do before the step can succeed. `device`: the one that the step mounts, if that is known."""
+    mounts = bool(step.layer) and layer_id(step.layer).kind == "mount" and not step.kind.stops
+    words = way_on(said, "")
+    if not words and mounts and DAMAGE.search(said):
+        checker = next((f" with `{tool} {device}`" for name, tool in CHECKERS.items() if device and name in said), "")
+        words = (
+            f"check the file system{checker} while that node is Primary, and never on the disk below DRBD. "
+            "Read first: `orchestrate explain fsck`"
+        )
+    words = words or READ_THE_LOG
+    return ManualTask(ManualTaskKind.REPAIR_NODE, f"on {step.node}, {words}", step.node)

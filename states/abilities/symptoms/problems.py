@@ -1,0 +1,228 @@
+"""The problems that follow from the nodes' symptoms, and how they change the next step."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from states.abilities.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal
+from states.model.problem import Problem, ProblemKind, Severity, SideOf, worst_first
+from states.model.remedy import (
+    CHECK,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_edit,
+    advise_repair,
+)
+from states.model.state_enums import DiskState, Layer, Role
+from states.model.usual_errors import way_on
+from states.planning.plan import build_plan
+
+STEP_FAILED = ProblemKind("step-failed", Severity.WARNING)
+FAILED_ON_STANDBY = ProblemKind("failed-on-standby", Severity.NOTICE)
+LARGE_PACKETS_LOST = ProblemKind("large-packets-lost", Severity.WARNING)
+PACKETS_LOST = ProblemKind("packets-lost", Severity.WARNING)
+BUFFERS_CHANGED = ProblemKind("buffers-changed", Severity.WARNING)
+DIGEST_FAILED = ProblemKind("digest-failed", Severity.WARNING)
+CONNECTION_BREAKS = ProblemKind("connection-breaks", Severity.NOTICE)
+FILE_SYSTEM_ERRORS = ProblemKind("file-system-errors", Severity.WARNING)
+ADDRESS_TAKEN = ProblemKind("address-taken", Severity.WARNING)
+MAYBE_RESTORED = ProblemKind("maybe-restored", Severity.NOTICE)
+WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
+ALARM_KINDS = (
+    WRITES_WAIT,
+    LARGE_PACKETS_LOST,
+    PACKETS_LOST,
+    BUFFERS_CHANGED,
+    DIGEST_FAILED,
+    FILE_SYSTEM_ERRORS,
+    ADDRESS_TAKEN,
+)
+"""A failed step has the alarms of its layer and of its repair."""
+
+HOUR_SECONDS, DAY_SECONDS, WEEK_SECONDS = 3600, 86400, 7 * 86400
+FREQUENT_BREAKS = 3
+"""In one day. Fewer are explained by a power cut, or by work on the network."""
+STUCK_RESENDS = 4
+"""TCP has then tried one packet for 3 s or more. A link that is only full does not lose the same packet so often."""
+
+
+def symptom_problems(
+    goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms], verified_ago: Mapping[str, float]
+) -> tuple[Problem, ...]:
+    """The worst first. `verified_ago`: seconds since the last complete verify of each resource began."""
+    found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(nodes)]
+    for name in (wanted.name for wanted in goal.resources):
+        lost = worst_first(_lost_packets(name, nodes))[:1]  # both ends see the same fault
+        found += (*lost, *_waiting_writes(name, nodes, lost))
+        found += _broken_connections(name, nodes)
+        found += _standbys_that_may_be_restored(name, facts, nodes, verified_ago.get(name, WEEK_SECONDS))
+    return worst_first(found)
+
+
+def alarming_symptoms(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Those for which a supervisor raises an alarm. A stored alarm has kept only the code of its kind."""
+    return tuple(one for one in problems if any(one.code == kind.code for kind in ALARM_KINDS))
+
+
+def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem]) -> Advice | None:
+    """The planned step, unless it repeats what has failed or waits for packets that do not arrive."""
+    serious = [one for one in problems if one.severity is not Severity.NOTICE]
+    blocking: tuple[ProblemKind, ...] = ()
+    if planned is None or (planned.first is not None and planned.first.kind is ManualTaskKind.WAIT):
+        blocking = (WRITES_WAIT, LARGE_PACKETS_LOST, PACKETS_LOST)
+    elif planned.first is None and planned.command == UP:
+        blocking = (STEP_FAILED,)
+    return next((one.advice for one in serious if one.kind in blocking), planned)
+
+
+def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:
+    """A machine that is no node has answered for the address of a service."""
+    return Problem(
+        ADDRESS_TAKEN,
+        service,
+        f"another machine has {address}, so clients may reach that machine instead",
+        f"{mac} answers when {asker} asks for that address, and no node has this MAC address",
+        advise_edit(f"take {address} from that machine, or write a free `address` in [service.{service}]", UP),
+    )
+
+
+def _failed_steps(goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    failures = [(seen.node, one) for seen in nodes for one in seen.failures]
+    planned = {item.step.key for item in build_plan(goal, facts).items if item.step is not None} if failures else set()
+    for node, one in failures:
+        what = f"the last attempt to {one.what} has failed"
+        if one.key in planned:
+            yield Problem(STEP_FAILED, node, what, one.said, advise_repair(node, one.task, UP))
+        elif one.starts and facts.node(node).layer(one.starts).state is Layer.DOWN:
+            advice = advise_repair(node, f"{one.task}. Then try that node with `orchestrate move`")
+            if goal.stack is not None and goal.stack.profile.fails_over:
+                yield Problem(FAILED_ON_STANDBY, node, f"{what}, so a take-over may fail, too", one.said, advice)
+
+
+def _waiting_writes(resource: str, nodes: Sequence[NodeSymptoms], lost: Sequence[Problem]) -> Iterator[Problem]:
+    """A disk is blamed only if writes wait for it, and the network only if it loses packets."""
+    waiting = [(seen.node, one) for seen in nodes for one in seen.waiting if one.resource == resource]
+    for writer, above in [(node, one) for node, one in waiting if not one.disk][:1]:
+        node, cause = next(((node, one) for node, one in waiting if one.disk), (writer, above))
+        if cause.disk:
+            seen = f"{cause.disk} on {node} completes none either"
+            task = way_on(cause.said, f"test {cause.disk} and its controller, with `dmesg` and `smartctl`")
+            advice = advise_repair(node, f"on {node}, {task}", CHECK)
+        elif lost:
+            seen, advice = lost[0].what, lost[0].advice
+        else:
+            seen = "no disk was seen to stand still, and no packet to be lost"
+            task = "look on both nodes for a suspended volume with `dmsetup info`, and for a blocked task with `dmesg`"
+            advice = advise_repair("", task, CHECK)
+        quoted = f'. The kernel of {node} said: "{cause.said}"' if cause.said else ""
+        what = f"clients wait, because DRBD on {writer} has completed no write for {STALL_SECONDS} s"
+        yield Problem(WRITES_WAIT, resource, what, seen + quoted, advice)
+
+
+def _damaged_file_systems(nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    for seen in nodes:
+        for one in seen.file_systems:
+            yield Problem(
+                FILE_SYSTEM_ERRORS,
+                SideOf(one.resource, seen.node),
+                f"the file system on {one.device} has recorded errors",
+                one.said,
+                advise_decision("choose a time to check it, because clients are not served meanwhile", "fsck"),
+            )
+
+
+def _breaks_within(seconds: float, resource: str, seen: NodeSymptoms) -> list[ConnectionBreak]:
+    return [one for one in seen.breaks if one.resource == resource and one.seconds_ago < seconds]
+
+
+def _advise_network_repair(words: str) -> Advice:
+    return Advice(command=CHECK, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words))
+
+
+def _lost_packets(resource: str, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    """Lost pings alone are a note, because some firewalls drop only large pings."""
+    paths = [(seen.node, one) for seen in nodes for one in seen.paths if one.resource == resource]
+    causes = {one.cause for seen in nodes for one in _breaks_within(HOUR_SECONDS, resource, seen)}
+    suffers = BreakCause.SEND_TIMEOUT in causes or any(one.resent >= STUCK_RESENDS for _, one in paths)
+    for node, path in sorted(paths, key=lambda one: not one[1].lost_bytes):
+        network = f"the network from {node} to {path.peer}"
+        if path.lost_bytes:
+            yield Problem(
+                LARGE_PACKETS_LOST,
+                resource,
+                f"{network} loses large packets, so writes and resyncs {'' if suffers else 'may '}stand still",
+                f"small pings pass, and those of {path.lost_bytes} bytes, the MTU of {path.interface}, do not",
+                _advise_network_repair(
+                    f"give every port between the nodes an MTU of {path.lost_bytes} or more, or lower the MTU on both nodes"
+                ),
+                Severity.WARNING if suffers else Severity.NOTICE,
+            )
+        elif path.resent >= STUCK_RESENDS:
+            yield Problem(
+                PACKETS_LOST,
+                resource,
+                f"{network} loses DRBD's packets, so writes and resyncs stand still",
+                f"TCP has sent one packet {path.resent} more times without an answer",
+                _advise_network_repair("check the cables, the switch, the MTU and the firewalls between the nodes"),
+            )
+
+
+def _broken_connections(resource: str, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    """A changed buffer also shows as a wrong digest at the other end, so it is asked for first."""
+    today = {seen.node: _breaks_within(DAY_SECONDS, resource, seen) for seen in nodes}
+    for cause, kind, why, task in (
+        (
+            BreakCause.CHANGED_BUFFER,
+            BUFFERS_CHANGED,
+            "a program changes its data while DRBD sends it",
+            "remove data-integrity-alg from DRBD's configuration on both nodes",
+        ),
+        (
+            BreakCause.WRONG_DIGEST,
+            DIGEST_FAILED,
+            "data arrives with a wrong checksum",
+            "test the network cards, the cables and the memory of both nodes",
+        ),
+    ):
+        for node, breaks in today.items():
+            if such := [one for one in breaks if one.cause is cause]:
+                what, advice = f"the connection breaks because {why}", advise_decision(task, "data-integrity-alg")
+                severity = Severity.WARNING if such[-1].seconds_ago < HOUR_SECONDS else Severity.NOTICE
+                yield Problem(kind, resource, what, _describe_breaks(node, such), advice, severity)
+                return
+    node = max(today, key=lambda name: len(today[name]), default="")
+    if node and len(today[node]) >= FREQUENT_BREAKS:
+        advice = advise_decision("unless you have caused that, look up the kernel's reason", "symptoms")
+        what = "the connection breaks again and again"
+        yield Problem(CONNECTION_BREAKS, resource, what, _describe_breaks(node, today[node]), advice)
+
+
+def _describe_breaks(node: str, breaks: Sequence[ConnectionBreak]) -> str:
+    often = "once" if len(breaks) == 1 else f"{len(breaks)} times"
+    last = breaks[-1]
+    return f'{often} within a day. The kernel of {node} said {last.seconds_ago / 60:.0f} min ago: "{last.said}"'
+
+
+def _standbys_that_may_be_restored(
+    resource: str, facts: ClusterFacts, nodes: Sequence[NodeSymptoms], verified_ago: float
+) -> Iterator[Problem]:
+    """To DRBD a restored disk looks like one that has lost its power, so only a comparison tells them apart."""
+    primaries = (seen for seen in nodes if facts.node(seen.node).side(resource).role is Role.PRIMARY)
+    breaks = [one for seen in primaries for one in _breaks_within(min(verified_ago, WEEK_SECONDS), resource, seen)]
+    for node in (facts.node(seen.node) for seen in nodes if seen.is_virtual):
+        side = node.side(resource)
+        ready = side.role is Role.SECONDARY and side.connected and side.disk is DiskState.UP_TO_DATE
+        # a virtual machine may have booted before its peer misses it
+        if ready and any(-60 < one.seconds_ago - node.uptime < DAY_SECONDS for one in breaks):
+            yield Problem(
+                MAYBE_RESTORED,
+                SideOf(resource, node.name),
+                "if this virtual machine was restored from a snapshot, its copy is old although DRBD calls it UpToDate",
+                "the Primary lost it without notice, it has booted, and the copies were not compared since",
+                advise_decision("if it was restored, have it copied anew before it serves", "restored"),
+            )

@@ -1,0 +1,73 @@
+"""What keeps a node from having the pair's users and groups."""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, advise_decision
+
+ACCOUNT_CONFLICT = ProblemKind("account-conflict", Severity.WARNING)
+ACCOUNTS_BEHIND = ProblemKind("accounts-behind", Severity.WARNING)
+ACCOUNTS_EXPORTED = ProblemKind("accounts-exported", Severity.WARNING)
+SHOWN = 4
+
+
+@frozen
+class Conflict:
+    """An account of the pair that a node cannot have. There, its name has `other_number`, or `holder` has its number."""
+
+    kind: str
+    name: str
+    number: int
+    other_number: int | None = None
+    holder: str = ""
+
+    def __str__(self) -> str:
+        if self.holder:
+            return f"the {self.kind} {self.holder} has {self.number}, which is the number of {self.name}"
+        return f"the {self.kind} {self.name} has {self.other_number} instead of {self.number}"
+
+
+@frozen
+class AccountDifferences:
+    """Between one node and the pair's list. `pending`: accounts that only have to be made, changed or deleted there.
+    `error`: what the node's tools said when they tried. `exported`: an NFS export through which clients reach the list."""
+
+    node: str
+    conflicts: tuple[Conflict, ...] = ()
+    pending: tuple[str, ...] = ()
+    error: str = ""
+    exported: str = ""
+
+
+def account_problems(found: AccountDifferences) -> list[Problem]:
+    """At most one of each kind."""
+    problems = []
+    if found.conflicts:
+        what = f"{found.node} has accounts with wrong numbers, so some users are kept out while it serves"
+        seen = _shorten([str(one) for one in found.conflicts])
+        problems.append(Problem(ACCOUNT_CONFLICT, found.node, what, seen, _advise_renumbering(found)))
+    if found.pending or found.error:
+        what = f"the accounts of {found.node} differ from the pair's users and groups"
+        seen = ": ".join(filter(None, (_shorten(list(found.pending)), found.error)))
+        problems.append(Problem(ACCOUNTS_BEHIND, found.node, what, seen, Advice("to make them equal", UP)))
+    if found.exported:
+        what = f"root on an NFS client of {found.node} can read and change the pair's own data, such as its users"
+        advice = advise_decision("on both nodes, give that export root_squash, or export a folder below the mount")
+        problems.append(Problem(ACCOUNTS_EXPORTED, found.node, what, f"{found.exported} lets root in", advice))
+    return problems
+
+
+def _advise_renumbering(found: AccountDifferences) -> Advice:
+    first = next((one for one in found.conflicts if not one.holder), None)
+    if first is None:
+        holder = found.conflicts[0]
+        return advise_decision(f"give the {holder.kind} {holder.holder} on {found.node} another number", "users")
+    command = (f"{first.kind}mod", "-o", f"-{first.kind[0]}", str(first.number), first.name)
+    cost = f"Files of {first.name} on the node's own disks may keep the old number"
+    return Advice(f"if it is the same {first.kind}", command, found.node, cost)
+
+
+def _shorten(items: list[str]) -> str:
+    return "; ".join(items[:SHOWN]) + (f"; and {len(items) - SHOWN} more" if len(items) > SHOWN else "")

@@ -1,0 +1,57 @@
+"""What the nodes keep about verifies."""
+
+from __future__ import annotations
+
+import json
+import math
+
+from attrs import frozen
+
+from states.abilities.verify.rules import VerifyResult
+from states.model.facts import ClusterFacts
+
+
+@frozen
+class VerifyRecord:
+    """What the nodes keep about the verifies of one resource.
+
+    `serial` grows with each change, so that the newer of two records is known without a clock. `since`: when the record
+    was first written. `running_on`: the node that started a verify whose result was not read yet, at `started`.
+    `last`: the last verify that compared every block; it began at `last_started`.
+    """
+
+    serial: int = 0
+    since: float = 0.0
+    started: float = 0.0
+    running_on: str = ""
+    last: VerifyResult | None = None
+    last_started: float = 0.0
+
+
+def parse_verify_record(resource: str, text: str) -> VerifyRecord:
+    """A damaged record counts as none, so that the next verify is due."""
+    try:
+        found = json.loads(text)
+        last = found["last"] and VerifyResult(
+            resource,
+            _seconds(found["last"]["at"]),
+            str(found["last"]["node"]),
+            int(found["last"]["blocks"]),
+            str(found["last"]["generation"]),
+        )
+        times = {key: _seconds(found[key]) for key in ("since", "started", "last_started")}
+        return VerifyRecord(int(found["serial"]), running_on=str(found["running_on"]), last=last or None, **times)
+    except (ValueError, KeyError, TypeError, OverflowError):
+        return VerifyRecord()
+
+
+def _seconds(value: float) -> float:
+    if not math.isfinite(value) or not 0 <= value < 1e11:
+        raise ValueError(value)
+    return value
+
+
+def last_verifies(facts: ClusterFacts) -> dict[str, VerifyResult]:
+    """The newest result of each resource that any node keeps."""
+    kept = (parse_verify_record(*one).last for node in facts.nodes if node.records for one in node.records.verifies)
+    return {one.resource: one for one in sorted(filter(None, kept), key=lambda one: one.at)}

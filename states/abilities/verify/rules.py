@@ -1,0 +1,99 @@
+"""When the two sides of a resource may be compared block by block (`drbdadm verify`)."""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, DrbdGeneration
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import advise_decision
+from states.model.state_enums import DiskState, ReplicationState, Role
+
+BLOCKS_DIFFER = ProblemKind("blocks-differ", Severity.CRITICAL)
+
+
+@frozen
+class VerifyResult:
+    """A verify that came to its end. `at`: when, seconds since the epoch; `node`: where it ran; `blocks` of 4 KiB
+    differ. `generation`: of the DRBD that compared them, "" where that was not written down."""
+
+    resource: str
+    at: float
+    node: str
+    blocks: int
+    generation: str = ""
+
+    @property
+    def repair_instructions(self) -> str:
+        """What to type where blocks differ."""
+        if self.generation in (DrbdGeneration.V84.value, DrbdGeneration.V9.value):
+            return f"orchestrate verify {self.resource} --repair NODE, where NODE is the side with the wrong data"
+        return "decide which side has the wrong data, and repair that side: orchestrate explain 'suspect'"
+
+
+def blocks_differ_alarm(found: VerifyResult) -> Problem:
+    """The alarm for a verify that found different blocks. It stays until a later verify finds none, whatever DRBD
+    reports."""
+    return Problem(
+        BLOCKS_DIFFER,
+        found.resource,
+        f"the two sides of {found.resource} hold different data",
+        f"the verify on {found.node} found {found.blocks} blocks of 4 KiB that differ",
+        advise_decision(found.repair_instructions),
+    )
+
+
+def nodes_without_verify_alg(pair: Pair) -> list[str]:
+    """The nodes whose connection has no algorithm to compare blocks with."""
+    return [side.node for side in pair.sides if not dict(side.running).get("verify-alg")]
+
+
+def why_verify_cannot_run(pair: Pair) -> tuple[str, str] | None:
+    """verify-at-rest: what stands in the way, and what to type next; None where nothing does."""
+    if not pair.is_connected_and_in_sync or any(
+        side.replication is not ReplicationState.ESTABLISHED for side in pair.sides
+    ):
+        seen = ", ".join(
+            f"{side.node} {side.disk.value}, {side.connection.value}, {side.replication.value}" for side in pair.sides
+        )
+        return (
+            seen,
+            "wait until both sides are connected and UpToDate, and nothing is copied or compared. To see that: "
+            "orchestrate status",
+        )
+    if any(side.suspended for side in pair.sides):
+        return "IO is suspended", "to see how to resume it: orchestrate status"
+    lacking = nodes_without_verify_alg(pair)
+    if lacking:
+        mend = f'write verify_alg = "crc32c" in [resource.{pair.wanted.name}], then: orchestrate up --apply-config'
+        return f"verify-alg is not set on {' and '.join(lacking)}", mend
+    return None
+
+
+def why_repair_cannot_run(pair: Pair, facts: ClusterFacts, bad: str, *, complete: bool) -> tuple[str, str] | None:
+    """repair-from-a-primary: why reconnecting `bad` would not copy the found blocks from its peer to it, or they could
+    not be saved before; None where nothing stands in the way. `complete`: it is known which blocks they are.
+
+    DRBD copies marked blocks at a reconnection only if the Primary has taken a new identifier meanwhile. 8.4 does so
+    when its peer goes (capture C07). DRBD 9 does so at the next request, and else forgets the marks (capture
+    40-verify), so a repair reads from the device first.
+    """
+    good = next(side for side in pair.sides if side.node != bad)
+    generations = {facts.node(side.node).generation for side in pair.sides}
+    if pair.wanted.is_link or generations not in ({DrbdGeneration.V84}, {DrbdGeneration.V9}):
+        return (
+            "--repair works only with two copies, and with DRBD 8.4 on both nodes or DRBD 9 on both",
+            f"copy what you need from {bad}; then: orchestrate explain 'suspect'",
+        )
+    if good.role is not Role.PRIMARY or good.disk is not DiskState.UP_TO_DATE:
+        return (
+            f"{good.node} is {good.role.value}/{good.disk.value}, and blocks are copied only from an UpToDate Primary",
+            "first: orchestrate up",
+        )
+    if not complete:
+        return (
+            "the kernel log no longer lists the blocks that differ, so they cannot be saved first",
+            "save the whole disk: orchestrate explain split-brain",
+        )
+    return None

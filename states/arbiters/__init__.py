@@ -1,0 +1,1 @@
+"""Who decides that a node may go on alone."""

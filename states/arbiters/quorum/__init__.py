@@ -1,0 +1,1 @@
+"""DRBD 9's quorum, and the tie-breaker that only votes."""

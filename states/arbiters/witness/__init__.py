@@ -1,0 +1,1 @@
+"""A third device that grants each round to one node."""

@@ -1,0 +1,379 @@
+"""What is wrong with a cluster, as alarms: read off the machines' states, the lowest cause only, in words for people.
+
+An alarm stands as long as its cause is seen. Who is in maintenance is not alarmed about; what has parted from its peer
+always is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.abilities.drift.problems import missing_safeguard_problems
+from states.abilities.recovery.assessment import SideSummary, assess_without_victim_plans
+from states.arbiters.quorum.voting import (
+    IO_ERROR,
+    has_quorum_without_peer,
+    is_primary_without_quorum,
+    tie_breaker_is_primary,
+)
+from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
+from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice_for_state
+from states.health.machine_health import is_at_or_beyond_goal_state
+from states.health.outage_alarms import STATUS_ADVICE, full_file_system_alarms, outage_alarms
+from states.health.problem_kinds import (
+    CRITICAL,
+    DEGRADED,
+    DIVERGED,
+    FENCING,
+    FROZEN,
+    LAYER_DOWN,
+    LAYER_FAILED,
+    LAYER_HUNG,
+    LAYER_STARTING,
+    LAYER_UNSEEN,
+    NO_TIE_BREAKER,
+    NODE_OFF,
+    NODE_UNREACHABLE,
+    NOT_SERVED,
+    NOT_WHOLE,
+    NOTICE,
+    ONE_PRIMARY,
+    SPLIT_BRAIN,
+    STAND_ALONE,
+    SUSPECT,
+    SYNC_STALLED,
+    SYNCING,
+    UNGUARDED,
+    UNRELATED,
+    UNSEEN,
+    WARNING,
+)
+from states.health.serving_summary import ServingState, ServingSummary
+from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
+from states.machines.resource import UNCERTAIN_STATES, classify_pair, worst_pair
+from states.machines.resource_pair import Pair
+from states.model.facts import ClusterFacts, LayerFact, NodeFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import Goal, RunState, WantedResource
+from states.model.problem import LayerOnNode, Problem, ProblemKind
+from states.model.profiles import LayerStack, PlacedLayer, layer_spec_by_name
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.resource_on_node import ResourceOnNode
+from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
+from states.planning.frozen_io_advice import advice_while_io_frozen
+from states.planning.next_step_advice import next_step
+from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node
+
+S, L = Resource, Layer
+
+ALARM_BY_RESOURCE_STATE = {
+    S.SPLIT_BRAIN: (SPLIT_BRAIN, "is in split brain: each side has changes that the other one does not have"),
+    S.DIVERGED: (DIVERGED, "does not connect, because DRBD would have to overwrite a Primary"),
+    S.UNRELATED: (UNRELATED, "has two disks that never belonged together"),
+    S.SUSPECT: (SUSPECT, "is connected, but its two sides hold different data"),
+    S.FROZEN: (FROZEN, "is frozen: reads and writes wait"),
+    S.SYNC_STALLED: (SYNC_STALLED, "has a resync that does not advance"),
+    S.SYNCING: (SYNCING, "is being copied; until that ends, only one side has a good copy"),
+    S.DEGRADED: (DEGRADED, "is served by one side only"),
+    S.STAND_ALONE: (STAND_ALONE, "has given up its connection"),
+    S.UNKNOWN: (UNSEEN, "has a side whose state is not known"),
+    S.PRIMARY: (ONE_PRIMARY, "has one Primary, but two are wanted"),
+}
+THREE_COPY_ALARM_TEXTS = {
+    S.SYNCING: "is being copied to one of its nodes",
+    S.DEGRADED: "is served, and one of its nodes is not connected",
+}
+"""The same states of a resource with three copies."""
+ALARM_BY_LAYER_STATE = {
+    L.DOWN: (LAYER_DOWN, "is down"),
+    L.STARTING: (LAYER_STARTING, "is starting, or not ready yet"),
+    L.STOPPING: (LAYER_STARTING, "is stopping"),
+    L.FAILED: (LAYER_FAILED, "has a fault"),
+    L.HUNG: (LAYER_HUNG, "hangs"),
+    L.UNKNOWN: (LAYER_UNSEEN, "is in an unknown state"),
+}
+
+
+def cluster_alarms(
+    run: RunState, serving: ServingSummary, kept: frozenset[str], off: frozenset[str]
+) -> tuple[Problem, ...]:
+    """What is wrong with nodes, resources and layers. `kept`: nodes in maintenance. `off`: machines without alarms."""
+    goal, facts = evolve(run.goal, degraded=bool(run.facts.nodes_known_off)), run.facts
+    pairs = [(wanted, worst_pair(facts, wanted, run.ledger)) for wanted in goal.resources if wanted.name not in off]
+    outages = {one.key: one for one in outage_alarms(goal, facts, serving, kept, off)}
+    # One key has one alarm. That of a service names its clients, and that of a cluster file system its resource.
+    resources = {
+        one.key: one
+        for wanted, pair in pairs
+        for one in _resource_alarms(goal, facts, wanted, pair, kept)
+        if not (serving.services and one.key in outages)
+    }
+    layers = [*_layer_alarms(goal, facts, kept, off), *_service_on_standby_alarms(goal, facts, kept | off)]
+    if not serving.services and not serving.nodes:
+        layers = [evolve(one, severity=CRITICAL) if one.severity is WARNING else one for one in layers]
+    found = (
+        *(one for one in outages.values() if one.key not in resources),
+        *(one for node in facts.nodes if node.name not in kept for one in _node_alarms(goal, facts, serving, node)),
+        *(
+            Problem(UNGUARDED, wanted.name, one.evidence, "nothing is taken over until that changes", one.advice)
+            for wanted, pair in pairs
+            for one in missing_safeguard_problems(facts, wanted)
+        ),
+        *resources.values(),
+        *(one for wanted, pair in pairs for one in _missing_tie_breaker_alarms(facts, wanted, kept)),
+        *(one for wanted, pair in pairs for one in _drbd_prerequisite_alarms(goal, facts, wanted, pair, kept)),
+        *layers,
+        *full_file_system_alarms(goal, facts, off),
+    )
+    return _add_next_step_advice(tuple({one.key: one for one in found}.values()), run)
+
+
+def _add_next_step_advice(alarms: tuple[Problem, ...], run: RunState) -> tuple[Problem, ...]:
+    """Give the next step of `status` to the alarms that have no advice of their own."""
+    storage = {name for wanted in run.goal.resources for name in wanted.nodes}
+
+    def needs_advice(alarm: Problem) -> bool:
+        lost = alarm.kind is NODE_UNREACHABLE and alarm.severity is CRITICAL and alarm.about in storage
+        return lost or (alarm.advice == STATUS_ADVICE and alarm.severity is not NOTICE)
+
+    known = all(node.fresh for node in run.facts.nodes if node.reachable)
+    plain = evolve(run.goal, fences=False)  # as for `status`: the step is one that a person takes
+    advice = next_step(plain, run.facts, run.ledger) if known and any(map(needs_advice, alarms)) else None
+    # on old facts nobody is told to fence: the lost node may be the only one with the newest data
+    advice = advice if known else STATUS_ADVICE
+    return tuple(
+        evolve(alarm, advice=advice) if advice is not None and needs_advice(alarm) else alarm for alarm in alarms
+    )
+
+
+# -- nodes -------------------------------------------------------------------------------------------------------------
+
+
+def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node: NodeFacts) -> Iterator[Problem]:
+    name, words = node.name, goal.arbiter.words
+    if node.reachable:
+        for one in node.fencing:
+            yield Problem(
+                FENCING,
+                one.victim,
+                words.waits.format(node=name, peer=one.victim),
+                one.said or words.no_error_yet,
+                advice_for_pending_fence(goal, facts, name, one.victim),
+            )
+    elif name in facts.nodes_known_off:
+        task = ManualTask(
+            ManualTaskKind.SWITCH_ON,
+            f"{words.bring_back.format(peer=name)}; it is taken back automatically when it has booted",
+            name,
+        )
+        yield Problem(
+            NODE_OFF,
+            name,
+            f"{name} {facts.describe_off()}, and the others continue without it",
+            node.why,
+            Advice(first=task),
+        )
+    elif heard := evidence_node_is_running(facts, name):
+        task = ManualTask(
+            ManualTaskKind.MAKE_REACHABLE,
+            f"repair the SSH access to {name}; until then nothing is repaired there",
+            name,
+        )
+        yield Problem(
+            NODE_UNREACHABLE,
+            name,
+            f"{name} cannot be reached, but it is running",
+            f"{node.why}; {heard}",
+            Advice(first=task),
+        )
+    elif (serving.services and serving.answer is ServingState.YES) or _resources_survive_node_loss(goal, facts, name):
+        task = ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {name} on, or repair the network to it", name)
+        yield Problem(
+            NODE_UNREACHABLE,
+            name,
+            f"{name} cannot be reached, and the others continue without it",
+            node.why,
+            Advice(first=task),
+        )
+    else:
+        yield Problem(
+            NODE_UNREACHABLE,
+            name,
+            f"{name} cannot be reached, and it is not known whether it is off",
+            node.why,
+            how_to_fence_node(goal, name),
+            CRITICAL,
+        )
+
+
+def _resources_survive_node_loss(goal: Goal, facts: ClusterFacts, lost: str) -> bool:
+    """The lost node has no disk, or every resource has a Primary whose quorum does without it."""
+
+    def resource_survives(wanted: WantedResource) -> bool:
+        sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost]
+        return lost not in wanted.nodes or any(
+            side.role is Role.PRIMARY and (has_quorum_without_peer(side) or has_left_in_order(side)) for side in sides
+        )
+
+    def has_left_in_order(side: ResourceOnNode) -> bool:
+        return goal.hand_over and side.peer_disk in (DiskState.OUTDATED, DiskState.INCONSISTENT) and not side.suspended
+
+    return all(map(resource_survives, goal.resources))
+
+
+# -- resources ---------------------------------------------------------------------------------------------------------
+
+
+def _kind_and_words(
+    facts: ClusterFacts, wanted: WantedResource, pair: Pair, state: Resource
+) -> tuple[ProblemKind, str]:
+    if state in ALARM_BY_RESOURCE_STATE:
+        return ALARM_BY_RESOURCE_STATE[state]
+    if pair.primary_sides:
+        return NOT_WHOLE, "is served, but one side is missing or has a fault"
+    if tie_breaker_is_primary(facts, wanted):
+        return NOT_WHOLE, f"is Primary on {wanted.tie_breaker}, which has no disk"
+    return NOT_SERVED, "is not served by any node"
+
+
+def _resource_alarms(
+    goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair, kept: frozenset[str]
+) -> Iterator[Problem]:
+    state = classify_pair(pair)
+    kind, what = _kind_and_words(facts, wanted, pair, state)
+    if is_at_or_beyond_goal_state(goal, wanted, state) or (kept & set(wanted.nodes) and not kind.in_maintenance):
+        return
+    if state in UNCERTAIN_STATES and not all(
+        facts.node(name).reachable and facts.node(name).fresh for name in wanted.nodes
+    ):
+        return  # the node's own alarm says it, or a look is under way
+    if pair.has_unobserved_side and any(side.connected for side in pair.sides):
+        return  # it is whole, as far as the one that is seen knows: only the way to the other one is cut
+    sides = "; ".join(
+        f"{side.node} {side.role.value}/{side.disk.value}, {side.connection.value}" for side in pair.sides
+    )
+    remedy: str | Advice
+    evidence, remedy = (
+        evidence_and_advice_for_state(goal, facts, pair, state) if state in RESOURCE_WAY_OUT else (sides, STATUS_ADVICE)
+    )
+    failing = [
+        side.node
+        for side in pair.sides
+        if is_primary_without_quorum(side) and side.on_no_quorum == IO_ERROR and not side.suspended
+    ]
+    writers = [side.node for side in pair.sides if side.role is Role.PRIMARY]
+    if state is S.FROZEN and failing:
+        what = f"has no quorum on {' and '.join(failing)}: reads and writes fail there"
+    elif wanted.node_pair_links:
+        what = THREE_COPY_ALARM_TEXTS.get(state, what)
+    elif state is S.FROZEN and not pair.has_unobserved_side:
+        remedy = advice_while_io_frozen(goal, facts) or remedy
+    elif state is S.SPLIT_BRAIN:
+        evidence, remedy = (
+            _describe_split_brain(goal, facts, wanted.name),
+            Advice(command=orchestrate_command("recover-splitbrain", wanted.name, "--plan")),
+        )
+    elif state is S.DIVERGED and writers:  # what `status` says of the copies holds only for the moment of its look
+        evidence = f"{sides}; {' and '.join(writers)} can still write, so this can become a split brain"
+        remedy = (
+            remedy
+            if len(writers) == 1
+            else Advice("to see what each side has changed by now", orchestrate_command("status"))
+        )
+    yield Problem(kind, wanted.name, f"{wanted.name} {what}", evidence.removeprefix(f"{state.value}: "), remedy)
+
+
+def _missing_tie_breaker_alarms(facts: ClusterFacts, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Problem]:
+    """It is missed while both copies are there: afterwards it is too late."""
+    third = wanted.tie_breaker
+    sides = [facts.node(name).side(wanted.name) for name in wanted.nodes]
+    lost = [
+        side.node
+        for side in sides
+        if side.connected and (side.tie is None or side.tie.state is not ConnectionState.CONNECTED)
+    ]
+    if third and lost and third not in kept:
+        yield Problem(
+            NO_TIE_BREAKER,
+            wanted.name,
+            f"{wanted.name} has no tie-breaker: if a node is lost now, the other one stops",
+            f"{third} is not connected to {' and '.join(lost)}",
+            Advice(command=UP, first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {third} reachable", third)),
+        )
+
+
+def _describe_split_brain(goal: Goal, facts: ClusterFacts, resource: str) -> str:
+    """What each side changed, and what would happen if the sides connected."""
+    found = assess_without_victim_plans(goal, facts, resource)
+    idle = [side.node for side in found.sides if side.role != Role.PRIMARY.value]
+    free = f"; {found.harmless} has changed nothing" if found.harmless in idle else ""
+    return f"{'; '.join(map(_describe_side_changes, found.sides))}{free}; connecting would end in {found.alone}"
+
+
+def _describe_side_changes(side: SideSummary) -> str:
+    """An alert is read later than it was written, so the amount of a Primary is only a lower bound."""
+    amount = f"{'?' if side.changed is None else side.changed} KiB{side.crash_overcount_note}"
+    if side.role != Role.PRIMARY.value:
+        return f"{side.node} ({side.role}) changed {amount}"
+    return f"{side.node} ({side.role}) {f'changed {amount} so far, and ' if side.changed else ''}can still write"
+
+
+def _drbd_prerequisite_alarms(
+    goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair, kept: frozenset[str]
+) -> Iterator[Problem]:
+    """DRBD's own layers: files that differ, units that start it at boot. What is not there yet is the resource's
+    alarm."""
+    there = is_at_or_beyond_goal_state(goal, wanted, classify_pair(pair))
+    for node in (facts.node(name) for name in wanted.nodes if name not in kept):
+        for fact in (
+            node.layer(name) for name in wanted.layers if node.reachable and not layer_spec_by_name(name).holds_role
+        ):
+            if fact.state is L.FAILED or (there and fact.state is L.DOWN):
+                yield _alarm_of_layer(fact, node.name)
+
+
+# -- layers ------------------------------------------------------------------------------------------------------------
+
+
+def _alarm_of_layer(fact: LayerFact, node: str) -> Problem:
+    kind, what = ALARM_BY_LAYER_STATE[fact.state]
+    return Problem(kind, LayerOnNode(fact.name, node), f"{fact.name} on {node} {what}", fact.detail, STATUS_ADVICE)
+
+
+def _layer_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str], off: frozenset[str]) -> Iterator[Problem]:
+    """On each node the lowest layer that is not Up, and the lowest one that hangs, because only a power cycle ends
+    that."""
+    stack = stack_with_services_placed(goal, facts)
+    for node in (node for node in facts.nodes if node.reachable and node.name not in kept):
+        for placed in (placed for placed in stack.layers if node.name in placed.nodes):
+            fact = effective_layer_fact(stack, facts, placed, node.name)
+            if (
+                fact.state is not L.UP
+                and (node.fresh or fact.state is not L.UNKNOWN)  # else a look is under way
+                and f"{placed.name} on {node.name}" not in off
+                and is_lowest_faulty_layer(goal, stack, facts, placed, node)
+            ):
+                yield _alarm_of_layer(fact, node.name)
+
+
+def _service_on_standby_alarms(goal: Goal, facts: ClusterFacts, out: frozenset[str]) -> Iterator[Problem]:
+    """What runs of a service on a node that does not serve it. `out`: machines and nodes without alarms."""
+    homes = {placed.name: placed.nodes for placed in stack_with_services_placed(goal, facts).layers}
+    for placed in goal.stack.layers if goal.stack is not None else ():
+        for node in placed.nodes if placed.spec.single and placed.spec.stop else ():
+            machine, fact = f"{placed.name} on {node}", facts.node(node).layer(placed.name)
+            if node not in homes[placed.name] and fact.state not in (L.DOWN, L.UNKNOWN) and not {machine, node} & out:
+                what = f"{machine} is not down, though {homes[placed.name][0]} serves"
+                yield Problem(LAYER_FAILED, LayerOnNode(placed.name, node), what, fact.detail, STATUS_ADVICE)
+
+
+def is_lowest_faulty_layer(
+    goal: Goal, stack: LayerStack, facts: ClusterFacts, placed: PlacedLayer, node: NodeFacts
+) -> bool:
+    """True if the trouble of a layer does not come from below: all that the layer needs is Up, or it hangs and nothing
+    below it does."""
+    if placed.spec.data and not can_side_serve_layer(goal, facts, placed, node.name):
+        return False
+    below = {effective_layer_fact(stack, facts, need, node.name).state for need in stack.layers_below(placed.name)}
+    hangs = effective_layer_fact(stack, facts, placed, node.name).state is L.HUNG
+    return below <= {L.UP} or (hangs and L.HUNG not in below)

@@ -1,0 +1,67 @@
+"""The health of a cluster, judged once from its facts.
+
+`status`, the alarms, the page, the plugin line, the metrics, the DNS name and the history select from it. `check` also
+judges the set-up, and reports problems of the same kinds (`cluster_findings.py`).
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+from attrs import Factory, frozen
+
+from states.abilities.installation.problems import installation_alarms
+from states.abilities.rehearsal.problems import rehearsal_problems
+from states.abilities.repair.plan import RepairPolicies
+from states.health.alarms import cluster_alarms
+from states.health.data_safety import DataSafety, cluster_data_safety
+from states.health.last_tests import LastTests, last_tests
+from states.health.serving_summary import ServingSummary, summarize_serving
+from states.health.take_over_readiness import TakeOverReadiness, take_over_readiness
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, RunLedger, RunState
+from states.model.problem import Problem
+
+
+@frozen(slots=False, eq=False)
+class Assessment:
+    """Each answer is worked out when it is first asked for. `ignored`: resources and layers whose policy is "off"."""
+
+    goal: Goal
+    facts: ClusterFacts
+    ledger: RunLedger = Factory(RunLedger)
+    ignored: frozenset[str] = frozenset()
+
+    @cached_property
+    def serving(self) -> ServingSummary:
+        """Whether clients are served, and by which nodes."""
+        return summarize_serving(self.goal, self.facts)
+
+    @cached_property
+    def data(self) -> DataSafety:
+        """Which nodes have a good copy."""
+        return cluster_data_safety(self.goal, self.facts)
+
+    @cached_property
+    def tests(self) -> LastTests:
+        """The last drill and verify."""
+        return last_tests(self.goal, self.facts)
+
+    @cached_property
+    def excused(self) -> frozenset[str]:
+        """Nodes in maintenance, and those that shut down. If one of those does not come back, that is a problem."""
+        return frozenset(node.name for node in self.facts.nodes if node.maintenance or node.leaving)
+
+    @cached_property
+    def problems(self) -> tuple[Problem, ...]:
+        """What is wrong now. Of faults that follow from each other, only the lowest one."""
+        return (
+            *cluster_alarms(RunState(self.goal, self.facts, self.ledger), self.serving, self.excused, self.ignored),
+            *installation_alarms(self.goal, self.facts, self.excused),
+            *rehearsal_problems(self.facts, self.excused),
+            *self.goal.arbiter.alarms(self.facts, self.excused),
+        )
+
+    def take_over(self, policies: RepairPolicies | None) -> TakeOverReadiness | None:
+        """Whether the other node would take over now, under a supervisor with these policies, or under none."""
+        return take_over_readiness(self.goal, self.facts, policies)

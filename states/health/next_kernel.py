@@ -1,0 +1,55 @@
+"""Whether a node still has its DRBD after the next boot. Pure."""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+
+NEXT_KERNEL = ProblemKind("next-kernel", Severity.WARNING)
+
+
+@frozen
+class NextKernel:
+    """`release`: the kernel that the node boots next. `drbd`: the version of that kernel's module; None if it has
+    none, "" if the module tells no version. `running`, `running_drbd`: the same of the kernel that runs. `is_guessed`:
+    the boot loader did not say which kernel it starts, so this is the newest one. `wants_drbd_9`: cluster.toml says so."""
+
+    node: str
+    release: str
+    drbd: str | None
+    running: str
+    running_drbd: str | None
+    is_guessed: bool = False
+    wants_drbd_9: bool = False
+
+
+def next_kernel_finding(kernel: NextKernel) -> Problem | None:
+    """What is wrong with the next kernel. None also for a node that has no DRBD now, which is a finding of its own."""
+    now, then = kernel.running_drbd, kernel.drbd
+    if now is None:
+        return None
+    upgrades = bool(now and then) and (_generation(now), _generation(then or "")) == ("8.4", "9")
+    if upgrades and kernel.wants_drbd_9:
+        return None
+    if then is None:
+        what = "the kernel that boots next has no DRBD"
+    elif now and then and _generation(now) != _generation(then):
+        what = f"the kernel that boots next has DRBD {_generation(then)}, but DRBD {_generation(now)} runs"
+    else:
+        return None
+    which = "the newest installed kernel" if kernel.is_guessed else "the next kernel"
+    seen = f"{which} is {kernel.release}, with {f'DRBD {then}' if then else 'no module drbd'}; "
+    seen += f"{kernel.running} runs, with DRBD {now or 'of an unknown version'}"
+    task = f"on {kernel.node}, install DRBD{f' {_generation(now)}' if now else ''} for {kernel.release} before it boots"
+    task += ". To go to DRBD 9 instead, write drbd_version = 9 in [cluster] of cluster.toml" if upgrades else ""
+    page = orchestrate_command("explain", "kernel-upgrade")
+    advice = Advice("to see how", page, first=ManualTask(ManualTaskKind.REPAIR_NODE, task, kernel.node))
+    return Problem(NEXT_KERNEL, kernel.node, what, seen, advice)
+
+
+def _generation(version: str) -> str:
+    """8.3, 8.4 or 9: versions of one generation have the same metadata and configuration."""
+    major, _, rest = version.partition(".")
+    return f"8.{rest.partition('.')[0]}" if major == "8" else major

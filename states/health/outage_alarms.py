@@ -1,0 +1,90 @@
+"""Alarms about what clients notice: an outage, whatever its cause, and a file system that runs out of room."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.health.problem_kinds import NOT_SERVED
+from states.health.service_status import ServiceStatus
+from states.health.serving_summary import ServingState, ServingSummary
+from states.machines.layer_state import node_to_run_service
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Goal
+from states.model.problem import ClientsOf, Problem, ProblemKind, Severity
+from states.model.profiles import FULL_PERCENT, NEARLY_FULL_PERCENT, NO_STACK
+from states.model.remedy import STATUS, Advice, advise_repair
+from states.model.state_enums import Layer
+from states.rules.node_reachability import evidence_node_is_running
+
+FILE_SYSTEM_FULL = ProblemKind("file-system-full", Severity.WARNING)
+STATUS_ADVICE = Advice(command=STATUS)
+
+
+def outage_alarms(
+    goal: Goal, facts: ClusterFacts, serving: ServingSummary, kept: frozenset[str], off: frozenset[str]
+) -> Iterator[Problem]:
+    """One alarm for each service, or cluster file system, whose clients are not served.
+
+    `kept`: nodes in maintenance. `off`: machines without alarms."""
+    if goal.stack is not None and not serving.services and serving.answer is ServingState.NO and not kept and not off:
+        yield Problem(
+            NOT_SERVED,
+            ClientsOf(goal.resources[0].name),
+            "clients are not served by any node",
+            serving.summary.rstrip("."),
+            STATUS_ADVICE,
+        )
+    for service in (one for one in serving.services if not one.runs and one.resource not in off):
+        # if its node is off, the reason lies with the node that has to take over
+        node = facts.node(
+            node_to_run_service(goal, facts, next(one for one in goal.resources if one.name == service.resource))
+        )
+        how, why = _describe_service_outage(goal, facts, service, node)
+        if why and node.name not in kept:
+            yield Problem(
+                NOT_SERVED, ClientsOf(service.resource), f"clients of {service.name} are {how}", why, STATUS_ADVICE
+            )
+
+
+def _describe_service_outage(
+    goal: Goal, facts: ClusterFacts, service: ServiceStatus, node: NodeFacts
+) -> tuple[str, str]:
+    """How sure it is that clients are not served, and why; empty if nothing speaks against their being served."""
+    layers = [
+        node.layer(placed.name)
+        for placed in (goal.stack or NO_STACK).layers_on_resource(service.resource)
+        if placed.spec.stop
+    ]
+    broken = next((fact for fact in layers if fact.state not in (Layer.UP, Layer.UNKNOWN)), None)
+    if broken is not None:
+        return (
+            "not served",
+            f"{broken.name} on {node.name} is {broken.state.value}{f' ({broken.detail})' if broken.detail else ''}",
+        )
+    if service.runs is False:
+        return "not served", service.why
+    lost = not node.reachable and not evidence_node_is_running(facts, node.name)
+    return ("not served by any node that can be reached", service.why) if lost else ("", "")
+
+
+def full_file_system_alarms(goal: Goal, facts: ClusterFacts, off: frozenset[str]) -> Iterator[Problem]:
+    """An alarm for each mounted file system that is nearly full, or full. It stays the same alarm when the service
+    moves."""
+    for placed in goal.stack.layers if goal.stack is not None else ():
+        seen = [
+            (facts.node(name).layer(placed.name).used or 0, name)
+            for name in placed.nodes
+            if f"{placed.name} on {name}" not in off
+        ]
+        used, node = max(seen, default=(0, ""))
+        if used >= NEARLY_FULL_PERCENT:
+            name, full = placed.subject, used >= FULL_PERCENT
+            what = f"the file system of {name} is {'full, so clients cannot write' if full else 'nearly full'}"
+            yield Problem(
+                FILE_SYSTEM_FULL,
+                name,
+                what,
+                f"{used} % of its blocks or inodes are used on {node}",
+                advise_repair(node, f"on {node}, delete files that are not needed, or enlarge the file system"),
+                Severity.CRITICAL if full else Severity.WARNING,
+            )

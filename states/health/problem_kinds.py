@@ -1,0 +1,70 @@
+"""The kinds of problem of nodes, resources and layers, and how an alarm is stored."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from states.model.problem import ClientsOf, LayerOnNode, Problem, ProblemKind, Scope, Severity
+
+NOTICE, WARNING, CRITICAL = Severity.NOTICE, Severity.WARNING, Severity.CRITICAL
+
+NODE_UNREACHABLE = ProblemKind(
+    "node-unreachable",
+    WARNING,
+    immediate=True,
+    reboot_explains=Scope.NODE,
+    take_over_ends=True,
+    implied_in_history=True,
+)
+NODE_OFF = ProblemKind("node-off", WARNING, immediate=True, reboot_explains=Scope.NODE, implied_in_history=True)
+FENCING = ProblemKind("fencing", CRITICAL, immediate=True, take_over_ends=True, implied_in_history=True)
+NO_SUPERVISOR = ProblemKind("no-supervisor", WARNING, reboot_explains=Scope.NODE)
+NO_GUARD = ProblemKind("no-guard", WARNING, reboot_explains=Scope.NODE)
+
+SPLIT_BRAIN = ProblemKind("split-brain", CRITICAL, immediate=True, in_maintenance=True)
+DIVERGED = ProblemKind("diverged", CRITICAL, immediate=True, in_maintenance=True)
+UNRELATED = ProblemKind("unrelated", CRITICAL, immediate=True, in_maintenance=True)
+SUSPECT = ProblemKind("suspect", CRITICAL, immediate=True, in_maintenance=True)
+FROZEN = ProblemKind("frozen", CRITICAL, immediate=True, take_over_ends=True, implied_in_history=True)
+UNGUARDED = ProblemKind("unguarded", CRITICAL, immediate=True)
+NOT_SERVED = ProblemKind("not-served", CRITICAL, implied_in_history=True)
+DEGRADED = ProblemKind("degraded", WARNING, reboot_explains=Scope.RESOURCE, implied_in_history=True)
+NOT_WHOLE = ProblemKind("not-whole", WARNING, reboot_explains=Scope.RESOURCE, implied_in_history=True)
+UNSEEN = ProblemKind("unseen", WARNING, reboot_explains=Scope.RESOURCE, implied_in_history=True)
+STAND_ALONE = ProblemKind("stand-alone", WARNING, reboot_explains=Scope.RESOURCE)
+ONE_PRIMARY = ProblemKind("one-primary", WARNING, reboot_explains=Scope.RESOURCE)
+NO_TIE_BREAKER = ProblemKind("no-tie-breaker", WARNING, reboot_explains=Scope.RESOURCE)
+REFUSED = ProblemKind("refused", WARNING, reboot_explains=Scope.RESOURCE)
+SYNCING = ProblemKind("syncing", NOTICE, reboot_explains=Scope.RESOURCE)
+SYNC_STALLED = ProblemKind("sync-stalled", WARNING)
+
+LAYER_DOWN = ProblemKind("layer-down", WARNING, reboot_explains=Scope.LAYER)
+LAYER_STARTING = ProblemKind("layer-starting", NOTICE, reboot_explains=Scope.LAYER)
+LAYER_UNSEEN = ProblemKind("layer-unseen", WARNING, reboot_explains=Scope.LAYER)
+LAYER_FAILED = ProblemKind("layer-failed", WARNING)
+LAYER_HUNG = ProblemKind("layer-hung", CRITICAL, immediate=True)
+
+_BY_CODE = {kind.code: kind for kind in tuple(globals().values()) if isinstance(kind, ProblemKind)}
+
+
+def alarm_to_record(alarm: Problem) -> dict[str, str]:
+    """An alarm as alerts and their file have it."""
+    return {
+        "name": alarm.code,
+        "about": alarm.about,
+        "severity": alarm.severity.value,
+        "what": alarm.what,
+        "evidence": alarm.evidence,
+        "remedy": alarm.remedy,
+    }
+
+
+def alarm_from_record(record: Mapping[str, Any]) -> Problem:
+    """An alarm that an earlier supervisor has stored, perhaps one of another release. KeyError or ValueError if the
+    record is damaged."""
+    severity, about = Severity(record["severity"]), str(record["about"])
+    kind = _BY_CODE.get(record["name"]) or ProblemKind(record["name"], severity)
+    layer, _, node = about.partition(" on ")
+    subject = ClientsOf(about) if kind is NOT_SERVED else LayerOnNode(layer, node) if node else about
+    return Problem(kind, subject, record["what"], record["evidence"], record["remedy"], severity)

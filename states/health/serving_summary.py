@@ -1,0 +1,243 @@
+"""Are the files served, and by which node? `status` answers this before anything else.
+
+What could not be seen is never called served. A node that cannot be reached may be serving, and the answer says so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from enum import Enum
+
+from attrs import frozen
+
+from states.arbiters.quorum.voting import tie_breaker_is_primary
+from states.health.service_status import ServiceStatus, service_statuses
+from states.health.usability import FROZEN, Obstacle, is_given_up_by_frozen_peer, obstacle_in_drbd, obstacle_in_layers
+from states.machines.resource import classify_pair, worst_pair
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.profiles import FILE_SERVER_LAYERS, LayerStack
+from states.model.state_enums import Resource
+
+
+class ServingState(Enum):
+    """Whether files are served, or where there is no stack, whether the data can be used."""
+
+    __hash__ = object.__hash__
+
+    YES = "yes"
+    PARTLY = "partly"
+    NO = "no"
+    UNKNOWN = "unknown"
+
+
+@frozen
+class ServingSummary:
+    """The answer. `nodes`: those that serve all files, or run a service. `summary`: the answer in plain words.
+    `obstacles`: each node that is meant to serve, and why clients do not get everything from it; "" if they do."""
+
+    answer: ServingState
+    nodes: tuple[str, ...]
+    summary: str
+    obstacles: Mapping[str, str]
+    services: tuple[ServiceStatus, ...] = ()
+
+
+@frozen
+class SummaryTemplates:
+    """How the answer is put: with a stack files are served, with DRBD alone data can be used."""
+
+    yes: str
+    partly: str
+    no: str
+    unknown: str
+    not_here: str
+    maybe: str
+
+
+SERVED_FILES_TEMPLATES = SummaryTemplates(
+    yes="Files are served by {}",
+    partly="Only some files are served: {}",
+    no="No files are served: {}",
+    unknown="Whether files are served is not known: {}",
+    not_here="{} does not serve them: {}.",
+    maybe="{}, so {} may be serving files, too.",
+)
+MOUNTED_FILES_TEMPLATES = SummaryTemplates(
+    yes="Files can be used on {}",
+    partly="Only some files can be used: {}",
+    no="No files can be used: {}",
+    unknown="Whether files can be used is not known: {}",
+    not_here="They cannot be used on {}: {}.",
+    maybe="{}, so {} may be using them, too.",
+)
+DRBD_ONLY_TEMPLATES = SummaryTemplates(
+    yes="The data can be used on {}",
+    partly="Only some data can be used: {}",
+    no="The data cannot be used: {}",
+    unknown="Whether the data can be used is not known: {}",
+    not_here="It cannot be used on {}: {}.",
+    maybe="{}, so {} may be using the data, too.",
+)
+
+
+@frozen
+class UsabilityOnNode:
+    """One file system, or one DRBD resource, on one node. `usable`: None if that could not be seen. `why`: what is in
+    the way. `away`: the node does not answer, and `why` follows its name."""
+
+    part: str
+    node: str
+    usable: bool | None
+    why: str = ""
+    away: bool = False
+
+
+def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
+    """Whether files are served now, and by which nodes."""
+    if services := service_statuses(goal, facts):
+        return _summarize_services(goal, services)
+    uses = _usability_with_stack(goal.stack, facts) if goal.stack is not None else _usability_without_stack(goal, facts)
+    parts = {use.part: tuple(one.node for one in uses if one.part == use.part and one.usable) for use in uses}
+    obstacles = {
+        use.node: next((one.why for one in uses if one.node == use.node and not one.usable), "") for use in uses
+    }
+    everywhere = tuple(node for node in obstacles if all(node in nodes for nodes in parts.values()))
+    answer, sentences = _answer_and_sentences(goal, facts, uses, parts)
+    meant = {node: why for node, why in obstacles.items() if any(node in one.nodes for one in goal.resources)}
+    return ServingSummary(answer, everywhere, " ".join(sentences), meant)
+
+
+def _answer_and_sentences(
+    goal: Goal, facts: ClusterFacts, uses: list[UsabilityOnNode], parts: dict[str, tuple[str, ...]]
+) -> tuple[ServingState, list[str]]:
+    """`parts`: the nodes on which each file system or resource can be used."""
+    words = (
+        DRBD_ONLY_TEMPLATES
+        if goal.stack is None
+        else SERVED_FILES_TEMPLATES
+        if any(placed.name in FILE_SERVER_LAYERS for placed in goal.stack.layers)
+        else MOUNTED_FILES_TEMPLATES
+    )
+    unknown = _first_of_each_node(use for use in uses if use.usable is None)
+    if not any(parts.values()):
+        why = f"{_describe_unusable_reasons([*unknown.values(), *uses])}."
+        return (
+            (ServingState.UNKNOWN, [words.unknown.format(why)])
+            if unknown
+            else (ServingState.NO, [words.no.format(why)])
+        )
+    later = [words.maybe.format(_describe_unusable_reasons([use]), node) for node, use in unknown.items()]
+    nodes, *others = set(parts.values())
+    if others:
+        each = "; ".join(f"{part} on {list_names(nodes)}" for part, nodes in parts.items())
+        whole = goal.stack is None and all(parts.values())  # resources may have their Primaries on different nodes
+        said = f"All data can be used: {each}." if whole else words.partly.format(each) + "."
+        apart = filter(None, (_diverging_data(facts, one, parts.get(one.name, ())) for one in goal.resources))
+        return ServingState.YES if whole else ServingState.PARTLY, [said, *(f"But {one}." for one in apart), *later]
+    # With DRBD alone and one Primary, the Secondary is as it should be.
+    if goal.stack is not None or all(wanted.primaries == 2 for wanted in goal.resources):
+        for node, use in _first_of_each_node(use for use in uses if not use.usable and use.node not in unknown).items():
+            later.append(f"{node} {use.why}." if use.away else words.not_here.format(node, use.why))
+    but = next((f", but {found}" for one in goal.resources if (found := _diverging_data(facts, one, nodes))), "")
+    return ServingState.YES, [f"{words.yes.format(list_names(nodes))}{but}.", *later]
+
+
+def why_unreachable(node: NodeFacts) -> str:
+    """The reason, to stand behind "NODE cannot be reached": without the word and the name that this has said
+    already."""
+    return node.why.removeprefix("unreachable: ").removeprefix(f"{node.name}: ")
+
+
+def _summarize_services(goal: Goal, found: tuple[ServiceStatus, ...]) -> ServingSummary:
+    """Each service has a node of its own."""
+    running = {one.runs for one in found}
+    answer = ServingState.PARTLY if True in running else ServingState.UNKNOWN if None in running else ServingState.NO
+    if running == {True}:
+        answer = ServingState.YES
+    nodes = tuple(dict.fromkeys(node for one in found if one.runs for node in (one.node, one.also) if node))
+    obstacles = {
+        node: next((one.description for one in found if not one.runs or node not in (one.node, one.also)), "")
+        for wanted in goal.resources
+        for node in wanted.nodes
+    }
+    words = "; ".join(one.description for one in found)
+    return ServingSummary(
+        answer, nodes, f"{words[0].upper() if found[0].runs is None else words[0]}{words[1:]}.", obstacles, found
+    )
+
+
+def _first_of_each_node(uses: Iterable[UsabilityOnNode]) -> dict[str, UsabilityOnNode]:
+    found: dict[str, UsabilityOnNode] = {}
+    for use in uses:
+        found.setdefault(use.node, use)
+    return found
+
+
+def _describe_unusable_reasons(uses: Iterable[UsabilityOnNode]) -> str:
+    """The first reason of each node. Nodes with the same one are named together."""
+    first = _first_of_each_node(uses).values()
+    reasons = {(use.why, use.away): list_names(one.node for one in first if one.why == use.why) for use in first}
+    return ", and ".join(f"{nodes} {why}" if away else f"{why} on {nodes}" for (why, away), nodes in reasons.items())
+
+
+def list_names(names: Iterable[str]) -> str:
+    """Such as "a, b and c". Each name comes once."""
+    *first, last = dict.fromkeys(names) or ("no node",)
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+def _diverging_data(facts: ClusterFacts, wanted: WantedResource, nodes: tuple[str, ...]) -> str:
+    """What to know if these nodes use a resource without being connected."""
+    if not set(wanted.nodes) <= set(nodes) or (pair := worst_pair(facts, wanted, RunLedger())).is_connected:
+        return ""
+    if classify_pair(pair) is Resource.SPLIT_BRAIN:
+        return f"each has its own version of the data ({wanted.name} is in split brain)"
+    return f"{wanted.name} is not connected: their data may differ"
+
+
+# -- one node ----------------------------------------------------------------------------------------------------------
+
+
+def _usability_with_stack(stack: LayerStack, facts: ClusterFacts) -> list[UsabilityOnNode]:
+    mounts = [placed for placed in stack.layers if placed.spec.name == "mount"]
+    servers = [placed for placed in stack.layers if placed.name in FILE_SERVER_LAYERS]
+    nodes = [node for node in stack.nodes if any(node in placed.nodes for placed in servers or mounts)]
+    return [
+        _usability(
+            mount.subject,
+            mount.resource,
+            facts,
+            node,
+            obstacle_in_layers(
+                node, (*stack.layers_below(mount.name), mount, *(one for one in servers if node.name in one.nodes))
+            ),
+        )
+        for mount in mounts
+        for node in map(facts.node, nodes)
+        if node.name in mount.nodes
+    ]
+
+
+def _usability_without_stack(goal: Goal, facts: ClusterFacts) -> list[UsabilityOnNode]:
+    return [
+        _usability(wanted.name, wanted.name, facts, node, obstacle_in_drbd(wanted.name, node.side(wanted.name)))
+        for wanted in goal.resources
+        for node in map(
+            facts.node, (*wanted.nodes, *([wanted.tie_breaker] if tie_breaker_is_primary(facts, wanted) else []))
+        )
+    ]
+
+
+def _usability(
+    part: str, resource: str, facts: ClusterFacts, node: NodeFacts, obstacle: Obstacle | None
+) -> UsabilityOnNode:
+    """`obstacle`: what the node's own facts show."""
+    if not node.reachable:
+        usable, why = (
+            (False, facts.describe_off()) if node.name in facts.nodes_known_off else (None, "cannot be reached")
+        )
+        return UsabilityOnNode(part, node.name, usable, why, away=True)
+    if obstacle := obstacle or (FROZEN if is_given_up_by_frozen_peer(facts, node, resource) else None):
+        return UsabilityOnNode(part, node.name, False if obstacle.certain else None, obstacle.why)
+    return UsabilityOnNode(part, node.name, True)

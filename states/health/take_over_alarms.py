@@ -1,0 +1,52 @@
+"""What the alarms say while a lost node is dealt with automatically, so that nobody is called to a take-over that needs
+nobody."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from states.abilities.drift.problems import missing_safeguard_problems
+from states.model.copy_age import has_served_alone
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal
+from states.model.problem import Problem, Severity
+from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.state_enums import DiskState
+from states.rules.node_reachability import evidence_node_is_running
+
+
+def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
+    """The node of a service that is lost, and the one that can go on without a person. None if there is no such
+    pair."""
+    if goal.stack is None or not goal.stack.profile.fails_over or not goal.arbiter.is_automatic:
+        return None
+    storage = dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes)
+    lost = [name for name in storage if not facts.node(name).reachable]
+    left = [name for name in storage if name not in lost]
+    if len(lost) != 1 or len(left) != 1 or evidence_node_is_running(facts, lost[0]):
+        return None
+    node = facts.node(left[0])
+    served_last = all(has_served_alone(node.side(one.name)) for one in goal.resources if one.needs_ticket)
+    needs_person = (
+        any(side.disk is DiskState.INCONSISTENT for _, side in node.sides)
+        or any(one.said for one in node.fencing)  # the fence agent has failed
+        or any(any(missing_safeguard_problems(facts, wanted)) for wanted in goal.resources)
+        or not (served_last or goal.arbiter.would_grant(node))
+    )
+    return None if needs_person else (lost[0], left[0])
+
+
+def soften_alarms_during_take_over(alarms: tuple[Problem, ...], lost: str, left: str) -> tuple[Problem, ...]:
+    """The same alarms, with the advice to wait. Only the outage stays critical, if it lasts."""
+    wait = Advice(
+        first=ManualTask(
+            ManualTaskKind.WAIT, f"wait: {left} takes over automatically, and goes on without {lost}", left
+        )
+    )
+
+    return tuple(
+        evolve(one, advice=wait, severity=one.severity if one.is_outage else Severity.WARNING)
+        if one.is_outage or one.kind.take_over_ends
+        else one
+        for one in alarms
+    )

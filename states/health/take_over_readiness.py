@@ -1,0 +1,115 @@
+"""Would the other node take over by itself, if the one that serves were lost now?"""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from attrs import frozen
+
+from states.abilities.drift.problems import why_takeover_is_disabled
+from states.abilities.installation.problems import why_settings_differ
+from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over
+from states.abilities.repair.plan import RepairPolicies
+from states.health.data_safety import CopiesState, resource_data_safety
+from states.health.service_status import service_statuses
+from states.health.what_if import Forecaster
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, RunState, WantedResource
+from states.model.state_enums import Role
+from states.planning.move_target import refuse_unfit_move_target
+
+
+class TakeOver(Enum):
+    """What would follow on the loss of a node that serves."""
+
+    AUTOMATIC = "automatic"
+    BY_HAND = "by-hand"
+    NOT_READY = "not-ready"
+
+
+@frozen
+class TakeOverReadiness:
+    """`ready`: nodes that serve nothing now, and could."""
+
+    answer: TakeOver
+    summary: str
+    ready: tuple[str, ...] = ()
+
+
+def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicies | None) -> TakeOverReadiness | None:
+    """The answer; None if the question does not arise: with DRBD alone, or while a service does not run. `policies`:
+    None if no supervisor watches."""
+    if goal.stack is None:
+        return None
+    if not goal.stack.profile.fails_over:
+        return _readiness_when_both_serve(goal, facts)
+    services = service_statuses(goal, facts)
+    if not services or not all(one.runs and not one.also for one in services):
+        return None
+    below = {placed.resource for placed in goal.stack.layers if placed.spec.single}
+    spares = {
+        (name, wanted): _why_not_ready(goal, facts, wanted, name)
+        for wanted in goal.resources
+        if wanted.name in below
+        for name in wanted.nodes
+        if facts.node(name).side(wanted.name).role is not Role.PRIMARY
+    }
+    servers = {one.node for one in services}
+    unfit = {name: why for (name, _), why in spares.items() if why}
+    ready = tuple(dict.fromkeys(name for name, _ in spares if name not in unfit and name not in servers))
+    if unfit:
+        name, why = next(iter(unfit.items()))
+        return TakeOverReadiness(TakeOver.NOT_READY, f"{name} cannot take over now, because {why}.", ready)
+    disabled = why_takeover_is_disabled(goal, facts)
+    if disabled:
+        return TakeOverReadiness(TakeOver.NOT_READY, disabled)
+    doubts = (why_settings_differ(facts), *(doubt_about_take_over(facts.node(name)) for name, _ in spares))
+    if doubt := next(filter(None, doubts), ""):
+        return TakeOverReadiness(TakeOver.NOT_READY, f"A take-over may fail: {doubt}.")
+    one_spare = len(servers) == len(ready) == 1
+    words = f"If {min(servers)} is lost, {ready[0]}" if one_spare else "If a node is lost, the other one"
+    condition = _what_take_over_waits_for(goal, facts, policies, servers)
+    if condition:
+        return TakeOverReadiness(TakeOver.BY_HAND, f"{words} does not take over by itself: {condition}.", ready)
+    return TakeOverReadiness(TakeOver.AUTOMATIC, f"{words} takes over by itself.", ready)
+
+
+def _why_not_ready(goal: Goal, facts: ClusterFacts, wanted: WantedResource, name: str) -> str:
+    if not facts.node(name).reachable:
+        return f"it {facts.describe_off()}" if name in facts.nodes_known_off else "it cannot be reached"
+    if facts.node(name).maintenance:
+        return "it is in maintenance, or was taken down"
+    data = resource_data_safety(facts, wanted)
+    if data.copies is not CopiesState.EQUAL:
+        return (
+            "it is still being copied to"
+            if data.target == name
+            else f"its copy of {wanted.name} is not kept up to date"
+        )
+    refused = refuse_unfit_move_target(RunState(goal, facts), wanted, name)
+    return "" if refused is None else refused.evidence
+
+
+def _what_take_over_waits_for(
+    goal: Goal, facts: ClusterFacts, policies: RepairPolicies | None, servers: set[str]
+) -> str:
+    """The planner answers, as it does for `status`."""
+    kept = next((node.name for node in facts.nodes if node.maintenance), None)
+    if kept is not None:
+        return f"{kept} is in maintenance"
+    forecasts = map(Forecaster(goal, facts, policies or RepairPolicies(), None, 0.0).node_dies, sorted(servers))
+    return next((one.note for one in forecasts if one.needs_person), "" if policies else "no supervisor watches")
+
+
+def _readiness_when_both_serve(goal: Goal, facts: ClusterFacts) -> TakeOverReadiness | None:
+    """DRBD and the lock manager fence, so no supervisor is needed."""
+    whole = all(resource_data_safety(facts, one).copies is CopiesState.EQUAL for one in goal.resources)
+    if not whole or not all(node.reachable for node in facts.nodes):
+        return None
+    disabled = why_takeover_is_disabled(goal, facts)
+    if disabled:
+        return TakeOverReadiness(TakeOver.NOT_READY, disabled)
+    if doubt := next(filter(None, map(doubt_about_going_on, facts.nodes)), ""):
+        return TakeOverReadiness(TakeOver.NOT_READY, f"A node may not go on alone: {doubt}.")
+    by_hand = TakeOver.BY_HAND if goal.arbiter.has_handler else TakeOver.NOT_READY
+    return TakeOverReadiness(TakeOver.AUTOMATIC if goal.arbiter.fences else by_hand, goal.arbiter.words.both_serve)

@@ -1,0 +1,138 @@
+"""Something that is wrong with a cluster. `check` prints it as a finding, and a supervisor raises it as an alarm."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import Enum
+
+from attrs import Factory, field, frozen
+
+from states.model.remedy import Advice, reword_advice_for_status
+
+
+class Severity(Enum):
+    """How soon somebody has to come, the mildest first. The value is the word of an alarm."""
+
+    __hash__ = object.__hash__
+
+    NOTICE = "notice"  # good to know: somebody will ask why
+    WARNING = "warning"  # the next fault may end the service, or `up` will not reach its goal
+    CRITICAL = "critical"  # clients are not served, or data is in danger
+
+    @property
+    def rank(self) -> int:
+        """Higher is worse."""
+        return list(Severity).index(self)
+
+    @property
+    def weight(self) -> str:
+        """The word of `check` for it."""
+        return ("note", "problem", "danger")[self.rank]
+
+
+class Scope(Enum):
+    """What a problem is about."""
+
+    NODE = "node"
+    LAYER = "layer"
+    RESOURCE = "resource"
+
+
+@frozen
+class ProblemKind:
+    """Stands beside the code that finds it. Kinds with several finders are in `states/health/problem_kinds.py`."""
+
+    code: str
+    """Never changes. For an alarm it is the name in docs/alarms.md."""
+    severity: Severity
+    """Unless the problem has its own."""
+    immediate: bool = False
+    """Raised at the first sign. Other alarms wait for a look, because a command may be their cause."""
+    in_maintenance: bool = False
+    """Raised also while a node is in maintenance, because data is in danger."""
+    reboot_explains: Scope | None = None
+    """No alarm during an announced reboot, if it is about that node, a layer on that node, or a resource."""
+    take_over_ends: bool = False
+    """An automatic take-over ends it, so nobody is called while one is under way."""
+    implied_in_history: bool = False
+    """The history leaves it out, because it records who is served and which nodes are lost."""
+
+
+@frozen
+class LayerOnNode:
+    """The subject of a problem of one layer."""
+
+    layer: str
+    node: str
+
+    def __str__(self) -> str:
+        return f"{self.layer} on {self.node}"
+
+
+@frozen
+class SideOf:
+    """The subject of a problem that a resource has on one node."""
+
+    resource: str
+    node: str
+
+    def __str__(self) -> str:
+        return f"{self.resource} on {self.node}"
+
+
+@frozen
+class ClientsOf:
+    """The subject of an outage: the clients of what stands on a resource."""
+
+    resource: str
+
+    def __str__(self) -> str:
+        return self.resource
+
+
+@frozen
+class Problem:
+    """`subject`: a plain name is that of a node, a resource, or a topic such as "fencing". `what` is one sentence, and
+    `evidence` is what was seen. Both are for people only."""
+
+    kind: ProblemKind
+    subject: str | LayerOnNode | SideOf | ClientsOf
+    what: str
+    evidence: str = ""
+    advice: Advice = field(default=Advice(), converter=reword_advice_for_status)
+    severity: Severity = Factory(lambda self: self.kind.severity, takes_self=True)
+
+    @property
+    def code(self) -> str:
+        """The code of its kind."""
+        return self.kind.code
+
+    @property
+    def where(self) -> str:
+        """What `check` prints before the sentence, which names a layer itself."""
+        return self.subject.node if isinstance(self.subject, LayerOnNode) else self.about
+
+    @property
+    def about(self) -> str:
+        """The subject in words."""
+        return str(self.subject)
+
+    @property
+    def remedy(self) -> str:
+        """The advice in words."""
+        return str(self.advice)
+
+    @property
+    def key(self) -> str:
+        """The same cause has the same key, however its words change."""
+        return f"{self.kind.code}:{self.subject}"
+
+    @property
+    def is_outage(self) -> bool:
+        """True if it says that clients are not served, whatever the cause."""
+        return isinstance(self.subject, ClientsOf)
+
+
+def worst_first(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Problems of one severity keep their order."""
+    return tuple(sorted(problems, key=lambda one: -one.severity.rank))

@@ -1,0 +1,103 @@
+"""What defines a kind of step, and the key that names a step within a run.
+
+The kinds of DRBD and of layers are in `step_kinds.py`. An ability or an arbiter defines its own in its `steps.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Enum, auto
+from operator import attrgetter
+from types import NoneType
+from typing import Any
+
+from attrs import frozen
+
+from states.model.facts import ClusterFacts
+from states.model.resource_on_node import ResourceOnNode
+
+Sides = tuple[ResourceOnNode, ResourceOnNode]
+"""One volume on the step's node, and on its peer."""
+GENERAL_RULES = ("nobody-asked", "other-manager", "cannot-describe", "same-device")
+"""They judge every kind that is not exempt from them."""
+
+
+class ActsOn(Enum):
+    """What a step changes, if its resource has several volumes."""
+
+    ALL_VOLUMES = auto()
+    ONE_VOLUME = auto()
+    NO_VOLUME = auto()
+
+
+class WaitsFor(Enum):
+    """Which steps under way hold a step back, because they change what it stands on."""
+
+    ITSELF = auto()
+    SIDE = auto()  # any step of its resource on its node
+    RESOURCE = auto()  # any step of its resource
+    ALL = auto()
+
+
+class WorksOn(Enum):
+    """The device on which a step works for longer, the larger that device is."""
+
+    DRBD = auto()
+    DISK = auto()  # the one below DRBD, or that of its metadata
+
+
+@frozen(eq=False, repr=False)
+class StepKind:
+    """What is true of every step of one kind. Its call on the node is a `StepCall` in `orchestrator/`."""
+
+    value: str  # its name in plans and journals
+    timeout_seconds: float  # on the node. A layer above DRBD has its own
+    acts_on: ActsOn = ActsOn.ALL_VOLUMES
+    waits_for: WaitsFor = WaitsFor.SIDE
+    takes: type = NoneType  # the class of `Step.args`
+    rules: tuple[str, ...] = ()  # the names of the safety rules that judge it, beside the general ones
+    exempt_from: tuple[str, ...] = ()
+    effect: Callable[[Any], ClusterFacts] | None = None  # the facts that a plan expects after it, from a `PlannedStep`
+    # what a plan then expects of each volume and connection, from its two sides and the `WantedResource`
+    pair_effect: Callable[[ResourceOnNode, ResourceOnNode, Any], Sides] | None = None
+    journal_expect: Callable[[Any], str] = attrgetter("identifiers")  # "expect" in the journal, from the `Step`
+    # for `history`: what was done, and what could not be done
+    history_words: tuple[str, str] = ("ran {do} for {about} on {node}", "run {do} for {about} on {node}")
+    destructive: bool = False  # it ends something for ever if it is wrong, so the node lets it run only once
+    connects: bool = False  # the node begins to look for its peer
+    stops: bool = False  # it is on the way down
+    demotes: bool = False
+    hands_over: bool = False  # it moves the Primary role, and is sent together with the layers of a service
+    excludes_peer: bool = False  # `Step.victim` cannot write afterwards, so that this node may take over
+    of_recovery: bool = False  # the consent to a recovery covers it, on whichever connection
+    leaves_drbd_alone: bool = False  # so it may run although another program manages the resource
+    manager_only: bool = False  # no recovery needs it, so it stays with another manager even while that is paused
+    only_records: bool = False  # it repairs nothing, and does not count against a supervisor's limit of repairs
+    installs: bool = False  # it is about `orchestrate` itself on a node, and about no resource
+    works_on: WorksOn | None = None  # its time limit begins again as long as that device works
+
+    @property
+    def rule_names(self) -> set[str]:
+        """All rules that judge it. A step that cannot be undone also needs readable records of recoveries."""
+        return {*GENERAL_RULES, *self.rules, *(["one-victim"] if self.destructive else [])} - set(self.exempt_from)
+
+    def __repr__(self) -> str:
+        return f"<{self.value}>"
+
+
+ONE, NONE = ActsOn.ONE_VOLUME, ActsOn.NO_VOLUME
+DRBD, DISK = WorksOn.DRBD, WorksOn.DISK
+ITSELF, RESOURCE, ALL = WaitsFor.ITSELF, WaitsFor.RESOURCE, WaitsFor.ALL
+
+
+class StepKey(str):
+    """Names a step within one run: the same facts give the same key. Nodes, the journal and `--json` get its text.
+    Code asks its fields."""
+
+    __slots__ = ("action", "destructive", "layer", "node", "resource")
+
+    action: StepKind
+    node: str
+    resource: str
+    layer: str
+    destructive: bool

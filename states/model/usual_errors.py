@@ -1,0 +1,42 @@
+"""The way on after the usual messages of the kernel and of other programs. They choose words, and never a step."""
+
+from __future__ import annotations
+
+import re
+
+USUAL_ERRORS = {
+    r"out-of-data-space|no free (?:data|metadata) space": "enlarge the thin pool that `lvs` shows as full, with `lvextend`",
+    r"Invalidating snapshot": "remove the full snapshot that `lvs` shows, with `lvremove`",
+    r"too small for target|exceeds size of device|[Aa]ttempt to access beyond end|last sector read failed": (
+        "the device is smaller than its content. Compare `lsblk -b` on both nodes, and give it its former size"
+    ),
+    r"neither local nor remote": "DRBD has no good disk here. Bring back the disk or the node that `orchestrate status` misses",
+    r"Input/output error|I/O error|Local IO failed": "find the disk that fails with `dmesg` and `smartctl`, and repair or replace it",
+    r"No space left on device|Disk quota exceeded": "make room on the file system that `df -h` or `df -i` shows as full",
+    r"Read-only file system": "find out with `dmesg` why that file system is read-only, and check it",
+    r"Out of memory|Cannot allocate memory|oom-kill": "free some memory. `free -m` and `top` show what uses it",
+    r"unknown filesystem type": "install the module of that file system for the running kernel",
+    r"unknown target type": "install that module of the device-mapper for the running kernel",
+    r"unsupported optional features|unknown (?:read-only compatible|incompatible) (?:log )?features": (
+        "this kernel is too old for the file system. Install the kernel of the other node"
+    ),
+    r"Key was rejected by service|Required key not available": "Secure Boot refuses the module. Enrol its key with `mokutil --import`",
+    r"Unknown parameter|[Uu]n(?:known|recognized) mount option": "the kernel refuses a mount option. Correct `options` in cluster.toml",
+    r"duplicate UUID": "unmount the snapshot or copy of this file system. `findmnt -o SOURCE,TARGET,UUID` lists it",
+    r"can't mount journal #|Too many nodes mounting": "GFS2 lacks a journal. Add one with `gfs2_jadd -j 1` where it is mounted",
+    r"cluster name .*(?:mismatch|does not match)": "GFS2 belongs to another cluster name. `tunegfs2 -l` shows it",
+    r"file system withdr[ae]w|about to withdraw": "read with `dmesg` why GFS2 has given up, "
+    "and go on as `orchestrate explain 'a hung layer'` describes",
+    r"Address already in use": "stop the program that has the port. `ss -tulpn` names it",
+    r"status=21[67]/": "create the unit's user and group, with the numbers that they have on the other node",
+    r"status=203/EXEC": "install the program that the unit starts, or make it executable",
+    r"start-limit-hit": "correct what the unit's log complains of, and type `systemctl reset-failed`",
+    r"target is busy|held open by someone": "end what uses the device. `fuser -vm` and `lsblk` show it",
+}
+"""The first one that fits counts, so causes precede their effects."""
+READ_THE_LOG = "correct what the quoted message complains of. `journalctl -e` there has what came before it"
+
+
+def way_on(said: str, otherwise: str = READ_THE_LOG) -> str:
+    """An instruction without its full stop. `otherwise`: for a message that is not known."""
+    return next((task for message, task in USUAL_ERRORS.items() if re.search(message, said)), otherwise)

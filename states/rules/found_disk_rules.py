@@ -1,0 +1,77 @@
+"""Safety rules about a disk as it is found: one that was used before, and one whose sectors have another size."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from states.abilities.growth.steps import Disk
+from states.model.goal import WantedResource
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command, task_then_retry_advice
+from states.model.resource_on_node import ResourceOnNode
+from states.model.state_enums import MetadataState
+from states.rules.rule_context_and_violation import RuleContext, SafetyRule
+
+Found = tuple[str, Advice] | None
+
+
+def wipe_advice(wanted: WantedResource, node: str, otherwise: str) -> Advice:
+    """The way on with a used disk. `otherwise`: what to do if its data is needed."""
+    return Advice(
+        "if nothing on it is needed",
+        orchestrate_command("wipe", wanted.drbdadm_name, node),
+        first=ManualTask(ManualTaskKind.DECIDE, otherwise, node),
+    )
+
+
+def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
+    """The step's `says` is the path of the disk."""
+    side, node, disk = asked.own_side, asked.step.node, asked.step.arguments(Disk).path
+    volume = side.volume
+    if side.attached or volume.elsewhere:
+        return f"DRBD uses {disk} on {node}", Advice("to see its state", STATUS)
+    if volume.holders:
+        task = ManualTask(ManualTaskKind.DECIDE, f"stop what uses it, or write another {side.disk_setting}", node)
+        return f"{disk} on {node} is in use by {', '.join(volume.holders)}", task_then_retry_advice(task)
+    if volume.metadata is MetadataState.VALID:
+        external = ("drbdadm", "wipe-md", f"{asked.wanted.name}/{volume.number}")
+        return f"{disk} on {node} has DRBD's metadata, so it is a copy of this pair or of another one", Advice(
+            "to remove the metadata before you wipe it",
+            external if volume.metadata_on else ("wipefs", "-a", disk),
+            node,
+            "That copy is lost",
+            ManualTask(ManualTaskKind.DECIDE, "make sure that no pair needs it", node),
+        )
+    if volume.metadata is not MetadataState.MISSING:
+        task = ManualTask(ManualTaskKind.DECIDE, f"check {side.disk_setting}, and that drbd-utils is installed", node)
+        why = volume.signature or "its metadata could not be looked for"
+        return f"{disk} on {node} cannot be read: {why}", task_then_retry_advice(task)
+    peer = asked.peer_side.identifiers
+    if node == asked.wanted.data_on and (peer is None or peer.just_created):
+        task = ManualTask(
+            ManualTaskKind.DECIDE, f"if that is wrong, remove data_on from [resource.{asked.wanted.name}]"
+        )
+        return f"cluster.toml says that {node} has the data", task_then_retry_advice(task)
+    return None
+
+
+def mixed_sectors(wanted: WantedResource, sides: Iterable[ResourceOnNode]) -> Found:
+    """What was seen and what to do, if the disks of one volume have different sectors. DRBD passes each write on as it
+    is, and drops a disk that rejects it."""
+    sizes = {side.node: side.volume.sector_bytes for side in sides if side.volume.sector_bytes}
+    if wanted.accept_mixed_sectors or len(set(sizes.values())) < 2:
+        return None
+    words = (
+        f"use disks with one sector size. If all writes are multiples of {max(sizes.values())} bytes, write "
+        f"accept_mixed_sectors = true in [resource.{wanted.name}] instead"
+    )
+    return "a sector has " + " and ".join(f"{size} bytes on {node}" for node, size in sizes.items()), Advice(
+        "to find out",
+        orchestrate_command("explain", "Different sector sizes"),
+        first=ManualTask(ManualTaskKind.DECIDE, words),
+    )
+
+
+RULES: tuple[SafetyRule, ...] = (
+    SafetyRule("wipe-unused-only", _refuse_wipe_of_needed_disk),
+    SafetyRule("same-sector-size", lambda asked: mixed_sectors(asked.wanted, asked.resource_pair.sides)),
+)

@@ -1,0 +1,137 @@
+"""When a problem becomes an alarm, and when that alarm ends. Times are monotonic seconds."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from attrs import Factory, define, frozen
+
+from states.abilities.installation.planned_reboot import (
+    SETTLE_SECONDS,
+    is_explained_by_reboot,
+    may_predate_hand_over,
+    nodes_in_reboot,
+)
+from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
+from states.health.assessment import Assessment
+from states.health.problem_kinds import NOT_SERVED, SUSPECT
+from states.health.serving_summary import ServingState
+from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
+from states.machines.resource import worst_pair
+from states.machines.resource_pair import current_uuids_differ
+from states.model.goal import RunLedger
+from states.model.problem import Problem
+from states.model.state_enums import Role
+from states.watch.supervisor_decision import REPAIR_FAILED
+
+MAX_ALARM_HOLD_SECONDS = 300.0
+"""Seconds after which an alarm is raised even while a command runs. No step of a command takes so long."""
+OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
+"""For which clients are not served before that is an alarm. The second one: while a command such as `move` is at
+work, or a node reboots."""
+GROWING_SECONDS = 20.0
+"""For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
+TAKE_OVER_SECONDS = 60.0
+"""After which a take-over that is still not finished needs a person."""
+
+
+@frozen
+class Moment:
+    """One evaluation of a supervisor. `command`: a typed command holds the lease. `unsettled`: a command or a repair is
+    at work, or a node was not looked at yet, so a problem may pass by itself."""
+
+    health: Assessment
+    decision: SupervisorDecision
+    now: float
+    command: bool = False
+    unsettled: bool = False
+
+
+@define(eq=False)
+class AlarmTimer:
+    """Remembers since when each problem is seen, and until when a take-over may go on without a person."""
+
+    policies: RepairPolicies
+    _first_seen: dict[tuple[str, str], float] = Factory(dict)
+    _take_over_deadline: float | None = None
+
+    def standing_alarms(
+        self,
+        moment: Moment,
+        raised: Mapping[str, Problem],
+        *,
+        certain: tuple[Problem, ...] = (),
+        confirmed: tuple[Problem, ...] = (),
+        outage_age: float = 0.0,
+    ) -> dict[str, Problem]:
+        """The alarms that follow on `raised`, by their keys. `certain`: problems of listeners, which have their own
+        delays. `confirmed`: problems that a repair has seen under the lease. `outage_age`: for how long an earlier
+        supervisor has seen an outage."""
+        seen, unclear = self._softened(moment, moment.decision.alarms), moment.decision.unclear
+        self._first_seen = {
+            (code, about): since
+            for (code, about), since in self._first_seen.items()
+            if code == NOT_SERVED.code and about in unclear
+        } | {
+            (one.code, one.about): self._first_seen.get(
+                (one.code, one.about), moment.now - (outage_age if one.is_outage else 0.0)
+            )
+            for one in seen
+        }
+        due = [one for one in seen if one.key in raised or self._is_due(moment, one)]
+        waiting = {one.about for one in seen if one not in due and not one.is_outage}
+        standing: dict[str, Problem] = {}
+        for one in (
+            *due,
+            *certain,
+            *(one for one in self._softened(moment, confirmed) if not one.is_outage),
+            *(one for one in raised.values() if _may_still_hold(moment, one, waiting)),
+        ):
+            standing.setdefault(one.key, one)
+        return standing
+
+    def _is_due(self, moment: Moment, alarm: Problem) -> bool:
+        """An outage is told when it has lasted, also during a repair. Other alarms wait only while they may be
+        premature."""
+        facts, age = moment.health.facts, moment.now - self._first_seen[alarm.code, alarm.about]
+        if is_explained_by_reboot(facts, alarm) or (may_predate_hand_over(facts, alarm) and age < SETTLE_SECONDS):
+            return False
+        if alarm.is_outage:
+            return age >= (TYPED_OUTAGE_SECONDS if moment.command or nodes_in_reboot(facts) else OUTAGE_SECONDS)
+        suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
+        if suspect is not None and not current_uuids_differ(worst_pair(facts, suspect, RunLedger())):
+            return age >= GROWING_SECONDS
+        return not moment.unsettled or alarm.kind.immediate or age > MAX_ALARM_HOLD_SECONDS
+
+    def _softened(self, moment: Moment, alarms: tuple[Problem, ...]) -> tuple[Problem, ...]:
+        """The alarms as they are told while a lost node is replaced automatically. If that stops, a person is needed
+        from then on."""
+        goal, facts, decision = moment.health.goal, moment.health.facts, moment.decision
+        if (nodes := lost_node_and_successor(goal, facts)) is None:
+            if all(node.reachable for node in facts.nodes):
+                self._take_over_deadline = None
+            return alarms
+        at_work = moment.unsettled or decision.repair is not None or decision.look or facts.node(nodes[1]).fencing
+        allowed = all(self.policies.of_resource(one.name) == REPAIR for one in goal.resources)
+        if not (at_work and allowed) or any(one.kind is REPAIR_FAILED for one in decision.alarms):
+            self._take_over_deadline = moment.now
+        elif self._take_over_deadline is None:
+            self._take_over_deadline = moment.now + TAKE_OVER_SECONDS
+        return soften_alarms_during_take_over(alarms, *nodes) if moment.now < self._take_over_deadline else alarms
+
+
+def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:
+    """An alarm that is not seen any more stays if it is not known whether its cause is gone, or if the alarm that
+    replaces it waits for a look. `waiting`: the subjects of those."""
+    return not _is_disproved(moment.health, alarm) and (
+        alarm.about in moment.decision.unclear
+        or is_explained_by_reboot(moment.health.facts, alarm)
+        or (alarm.about in waiting and not alarm.kind.immediate)
+    )
+
+
+def _is_disproved(health: Assessment, alarm: Problem) -> bool:
+    """The alarm says that no node serves a resource, and one does."""
+    if alarm.is_outage and health.goal.stack is not None:
+        return health.serving.answer is ServingState.YES
+    return alarm.kind is NOT_SERVED and any(node.side(alarm.about).role is Role.PRIMARY for node in health.facts.nodes)

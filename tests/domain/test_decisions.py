@@ -1,0 +1,60 @@
+"""What [domain] means, and when a join is refused."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from orchestrator.errors import ConfigError
+from orchestrator.layers.domain.settings import wanted_membership
+from states.abilities.domain.facts import DomainOnNode
+from states.abilities.domain.problems import obstacles_to_join
+from tests.domain.domain_support import SERVICE, SHARE
+from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
+from tests.support.stack_cluster import loaded
+
+MEMBER = {"realm": "AD.EXAMPLE.COM", "backend": "rid", "ids": "1000000-1999999"}
+
+
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [
+        (SERVICE.replace("ad.example.com", "OFFICE"), "realm"),
+        (SERVICE.replace("ad.example.com", "192.0.2.1"), "realm"),
+        (SERVICE.replace("ad.example.com", "ad.example.com\\n"), "realm"),
+        (SERVICE.replace('address = "10.99.0.50/24"', ""), "realm"),
+        (SERVICE.replace('mount = "', 'units = ["winbind", "smbd"]\nmount = "'), "realm"),
+        (PLAIN + SHARE, "realm"),
+        (SERVICE + 'ids = "10000-999999"', "ids"),
+        (SERVICE + 'ids = "1000000"', "ids"),
+        (SERVICE + 'ids = "2000000-1000000"', "ids"),
+    ],
+    ids=range(9),
+)
+def test_a_mistake_is_named_by_its_key(tmp_path, text, key):
+    with pytest.raises(ConfigError, match=rf"domain\.{key}"):
+        loaded(tmp_path, text)
+
+
+def test_winbind_starts_between_smbd_and_the_addresses(tmp_path):
+    assert loaded(tmp_path, SERVICE).service["files"].units == ["smbd", "winbind"]
+    layers = loaded(tmp_path, with_ctdb("10.99.0.50/24") + SHARE).build_layer_stack().layers
+    needs = {(one.name, lower) for one in layers for lower in one.needs}
+    assert {("samba", "domain"), ("winbind", "samba"), ("addresses", "winbind")} <= needs
+
+
+@pytest.mark.parametrize(
+    ("seen", "codes"),
+    [
+        (MEMBER, []),
+        (MEMBER | {"backend": "ad"}, ["domain-ids-differ"]),
+        (MEMBER | {"realm": "OLD.EXAMPLE.COM"}, ["domain-ids-differ"]),
+        (MEMBER | {"realm": "OLD.EXAMPLE.COM", "ids": "10000-59999"}, []),
+        ({"other_ids": "3000-1000000"}, ["domain-ids-differ"]),
+        ({"clock_offset_seconds": -400}, ["domain-clock-differs"]),
+        ({"has_nss": False}, ["no-nss-winbind"]),
+    ],
+)
+def test_obstacles(tmp_path, seen, codes):
+    node = evolve(DomainOnNode("a", has_nss=True, workgroup="OFFICE", serves=True), **seen)
+    assert [one.code for one in obstacles_to_join(wanted_membership(loaded(tmp_path, SERVICE)), [node])] == codes

@@ -1,0 +1,71 @@
+"""Two administrators, and one whose machine is lost."""
+
+from __future__ import annotations
+
+import anyio
+import pytest
+
+from orchestrator.abilities.installation.fetch import fetch_config
+from orchestrator.abilities.installation.in_force import (
+    describe_difference,
+    read_file_in_force,
+    record_author,
+    refuse_undoing,
+)
+from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.config import load
+from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.errors import ConfigError
+from tests.installation.settings_support import SERVICE, written
+from tests.support.container_transport import ContainerTransport
+from tests.support.containers import started
+
+NODES = ("fs1.example.org", "fs2")
+MOVED = SERVICE.replace("192.0.2.50", "192.0.2.51").replace("ping_timeout", 'shared_secret = "hush-hush"\nping_timeout')
+
+
+@pytest.fixture
+def pair(tmp_path):
+    with started(tmp_path / "machines", NODES) as made:
+        yield ContainerTransport(made)
+
+
+def apply(pair, config, nodes=NODES, now=1e9):
+    before = anyio.run(read_file_in_force, config, pair)
+    for node in nodes:
+        for file in settings_files(config):
+            pair.containers[node].write(f"{NODE_FOLDER}/{file.name}", file.content.decode())
+        assert anyio.run(record_author, config, pair, node, before, now) == ""
+    return anyio.run(read_file_in_force, config, pair)
+
+
+def test_an_older_copy_is_refused_with_the_difference_and_the_author(pair, tmp_path):
+    older, newer = written(tmp_path / "older", SERVICE), written(tmp_path / "newer", MOVED)
+    apply(pair, older)
+    found = apply(pair, newer, NODES[:1], now=1.0)  # the other node is off, and this clock is wrong
+    assert str(newer.path) in refuse_undoing(older, found).evidence
+    assert [line.split(" = ")[0] for line in describe_difference(older, found)] == [
+        "- [resource.r0] shared_secret",
+        "- [service.files] address",
+        "+ [service.files] address",
+    ]
+    assert "hush" not in str(describe_difference(older, found))
+
+
+def test_the_author_may_change_it_and_anybody_may_apply_the_same(pair, tmp_path):
+    own, copy = written(tmp_path / "own", SERVICE), written(tmp_path / "copy", SERVICE)
+    assert refuse_undoing(copy, apply(pair, own)) is None
+    own.path.write_text(own.path.read_text().replace(SERVICE, MOVED))
+    assert refuse_undoing(load(own.path), apply(pair, copy)) is None
+
+
+def test_the_fetched_file_gives_the_nodes_the_same_files_and_overwrites_none(pair, tmp_path):
+    lost, path = written(tmp_path / "lost", MOVED), tmp_path / "new/cluster.toml"
+    found = apply(pair, lost)
+    anyio.run(fetch_config, pair, found, path)
+    assert settings_files(load(path)) == settings_files(lost)
+    assert (load(path).ssh.key, load(path).cluster.journal, path.stat().st_mode & 0o777) == ("", "", 0o600)
+    path.unlink()
+    (path.parent / "bin/tell").write_text("mine")
+    with pytest.raises(ConfigError, match="bin/tell exists"):
+        anyio.run(fetch_config, pair, found, path)

@@ -1,0 +1,78 @@
+"""The real functions for keys and Python, in a real shell. A folder stands for each node, and all share one home."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from orchestrator.text.read_shell_scripts import read_scripts
+
+FUNCTIONS = read_scripts("node/look.sh", "abilities/installation/look.sh", "abilities/installation/steps.sh")
+PEERS = "a owner 192.0.2.1 22\nb owner 192.0.2.2 22"
+ADMIT = f"admit_nodes nas digest owner hosts '{PEERS}' 'ssh-ed25519 A+a' 192.0.2.1 'ssh-ed25519 B/b' 192.0.2.2"
+
+
+@pytest.fixture
+def on(tmp_path):
+    def run(node, script):
+        stand_ins = f"""ON_NODE={tmp_path}/{node}
+        uname() {{ echo {node}; }}
+        runuser() {{ shift 3; "$@"; }}
+        getent() {{ if [ $1 = passwd ]; then echo :::::{tmp_path}; else echo $2 STREAM; fi; }}"""
+        return subprocess.check_output(["sh", "-c", f"{FUNCTIONS}\n{stand_ins}\n{script}"], text=True)
+
+    return run
+
+
+@pytest.fixture
+def keys(tmp_path):
+    (tmp_path / ".ssh").mkdir()
+    (tmp_path / "shared").write_text("ssh-rsa mine")
+    (tmp_path / ".ssh/authorized_keys").symlink_to(tmp_path / "shared")
+    return tmp_path / "shared"
+
+
+def test_nodes_that_share_the_file_keep_each_others_lines(on, keys):
+    nodes = ("a", "b", "a.2", "a-2")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda node: on(node, f"{ADMIT} && {ADMIT}"), nodes))
+    assert len(keys.read_text().splitlines()) == 9
+    on("a.2", "authorize owner ''")
+    assert [node for node in nodes if "keys-gone" in on(node, "look_keys")] == ["a.2"]
+    assert list(keys.parent.glob("shared*")) == [keys]
+
+
+def test_of_lines_with_the_bare_mark_only_those_of_this_pair_are_replaced(on, keys):
+    ours, theirs = (f'restrict,from="127.0.0.1,::1,192.0.2.{n}" ssh-ed25519 K{n} orchestrate-node' for n in (2, 22))
+    keys.write_text(f"{ours}\n{theirs}\n")
+    on("a", f"note peers '{PEERS}'; {ADMIT}")
+    assert [line for line in keys.read_text().splitlines() if not line.endswith(":a")] == [theirs]
+
+
+@pytest.mark.parametrize("damage", ["sed -i /B.b/d", "sed -i s/^restrict/#restrict/", "rm"])
+def test_lost_lines_are_seen_and_written_again(on, keys, damage):
+    assert "keys-gone" in on("a", f"{ADMIT}; {damage} {keys}; look_keys")
+    assert on("a", f"{ADMIT}; look_keys") == "keys-noted\n"
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        ("sys.version_info = (3, 9)", "lacks python3\nlacks _cffi_backend\n"),
+        ("sys.modules['_cffi_backend'] = None", "lacks _cffi_backend\n"),
+    ],
+)
+def test_a_python_that_will_not_do_is_found_by_the_look(on, change, said):
+    python = f'python3() {{ {sys.executable} -c "import platform, sys; {change}\n$3"; }}'
+    assert on("a", f"{python}; PATH=/nowhere; look_python") == said
+
+
+def test_a_noted_python_is_not_started_until_it_is_gone(on, tmp_path):
+    first = on("a", f'python3() {{ {sys.executable} "$@"; }}; look_python; note python "$python_found"')
+    assert len(first.split()) == 5
+    assert on("a", "PATH=/nowhere; look_python") == first
+    (tmp_path / "a/python").write_text("/nowhere/python3 /nowhere/python3.11 / x86_64 glibc 2.36 0\n")
+    assert on("a", "PATH=/nowhere; look_python").startswith("python-gone /nowhere/python3.11\nlacks python3\n")

@@ -1,0 +1,145 @@
+"""The kernel's NFS clients keep their locks and get no error, through a move, a change and a power cut.
+
+With `-s`, the tests print how long the clients have waited.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+
+from fixtures.lab import LabSpec
+from fixtures.lab.layout import CLIENT
+from fixtures.lab.notes import ADDRESS
+from tests.lab.cluster import N1, N2, Cluster, booted
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+
+VERSIONS, OTHER = ("3", "4.2"), {N1: N2, N2: N1}
+FOLDER = "/srv/share0/Büro R&D 19%"
+EXPORT = '\n[export."Büro R&D 19%"]\nwrite = ["10.99.0.0/24"]\n'
+SERVICE = f'[service.files]\nresource = "r0"\nmount = "/srv/share0"\naddress = "{ADDRESS}/24"\n'
+RECORDER = f"orchestrate-connections-{ADDRESS}.service"
+HOLDER = """
+import fcntl, os, sys, time
+with open(f"/mnt/{sys.argv[1]}/held-{sys.argv[1]}", "wb", buffering=0) as file:
+    fcntl.lockf(file, fcntl.LOCK_EX)
+    while True:
+        file.write(b"x")
+        os.fsync(file)
+        print(time.time(), flush=True)
+        time.sleep(0.3)  # the pace of the writer
+"""
+RIVAL = f"""
+import fcntl, glob
+for path in glob.glob("{FOLDER}/held-*"):
+    with open(path, "rb+") as file:
+        try:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except (BlockingIOError, PermissionError):
+            print("held" if set(file.read()) == set(b"x") else "damaged")
+"""
+CONTEND = f"""
+mount --mkdir -t nfs -o vers=3,nosharecache '{ADDRESS}:{FOLDER}' /mnt/again &&
+for mount in 3 again; do systemd-run -q sh -c "while :; do flock /mnt/$mount/turn sleep 2; done"; done
+"""
+"""One of the two always waits for its lock, so that the kernel keeps their machine when lockd stops."""
+STOP_THAT_TIMES_OUT = """
+printf '[Service]\\nTimeoutStopSec=8\\nExecStop=\\nExecStop=/bin/sleep 600\\n' >/etc/systemd/system/nfs-server.service.d/slow.conf
+systemctl daemon-reload && systemctl stop nfs-server
+"""
+
+
+def start_clients(pair):
+    pair.lab.run(CLIENT, "cat >/run/holder.py; systemctl start rpc-statd", stdin=HOLDER, check=True)
+    for version in VERSIONS:
+        mount = f"mkdir /mnt/{version} && mount -t nfs -o vers={version} '{ADDRESS}:{FOLDER}' /mnt/{version}"
+        hold = f"systemd-run -p StandardOutput=append:/run/{version}.log python3 /run/holder.py {version}"
+        pair.lab.run(CLIENT, f"{mount} && {hold}", check=True, timeout=200)
+
+
+def assert_locks_are_kept(pair, serving, event):
+    """An error would end a client, and its log would have words in place of times."""
+
+    def times(version):
+        return [float(line) for line in pair.sh(CLIENT, f"cat /run/{version}.log").splitlines()]
+
+    now = float(pair.sh(CLIENT, "date +%s.%N"))
+    pair.until(lambda: all(max(times(one), default=0) > now for one in VERSIONS), "the clients write", 150)
+    pair.until(lambda: pair.sh(serving, "sleep 1; cat /proc/fs/lockd/nlm_end_grace").startswith("Y"), "no grace period")
+    assert pair.lab.run(serving, "python3", stdin=RIVAL, check=True).stdout.split() == ["held"] * len(VERSIONS)
+    print(event, {one: round(max((b - a for a, b in pairwise(times(one))), default=0), 1) for one in VERSIONS})
+    pair.sh(CLIENT, "truncate -s 0 /run/[34]*.log")
+
+
+def serving_node(pair):
+    (node,) = (
+        name for name, threads in pair.both("cat /proc/fs/nfsd/threads 2>/dev/null").items() if int(threads or 0)
+    )
+    return node
+
+
+def typed(pair, *words):
+    said = pair.run(*words)
+    assert said.code == 0, said.err
+    return said
+
+
+def test_in_a_service(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(memory=400, disk=64, flavour="full", client=True)) as lab:
+        lab.config_path.write_text(lab.config_path.read_text().partition("[filesystem.")[0] + SERVICE + EXPORT)
+        pair = Cluster(lab, tmp_path)
+        pair.up()
+        start_clients(pair)
+        assert_locks_are_kept(pair, N1, "at rest")
+
+        listed = typed(pair, "move", "files", "--json").json()["open_files"]
+        assert {one["path"] for one in listed if one["locked"]} == {f"Büro R&D 19%/held-{one}" for one in VERSIONS}
+        assert_locks_are_kept(pair, N2, "move")
+
+        lab.config_path.write_text(lab.config_path.read_text() + '[export.archive]\nread = ["10.99.0.40"]\n')
+        lab.run(N2, f"systemctl stop {RECORDER}", check=True)
+        pair.up("--apply-config")
+        lab.run(N2, f"systemctl is-active {RECORDER}", check=True)
+        tried = f"mount {ADDRESS}:/srv/share0/archive /media && touch /media/new 2>&1; umount /media"
+        assert "Read-only" in pair.sh(CLIENT, tried)
+        assert_locks_are_kept(pair, N2, "change")
+
+        lab.power_off(N2)
+        pair.until(lambda: "cs:Connected" not in pair.proc(N1), "DRBD misses its peer")
+        typed(pair, "fence", N2, "--yes")
+        pair.up("--degraded")
+        assert_locks_are_kept(pair, N1, "power cut")
+
+        lab.run(N1, STOP_THAT_TIMES_OUT)
+        assert pair.sh(N1, "cat /proc/fs/nfsd/threads").strip() == "0"
+
+
+def test_on_gfs2_the_server_follows_the_first_address(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(memory=700, disk=128, flavour="full", client=True, ctdb=True)) as lab:
+        lab.config_path.write_text(lab.config_path.read_text() + EXPORT)
+        pair = Cluster(lab, tmp_path, {"token = 5000": "token = 10000"})
+        pair.up(timeout=900)
+        start_clients(pair)
+        lab.run(CLIENT, CONTEND, check=True, timeout=200)
+        first = serving_node(pair)
+        assert_locks_are_kept(pair, first, "at rest")
+
+        lab.run(first, "ctdb disable", check=True)
+        pair.until(lambda: ADDRESS in pair.sh(OTHER[first], "ip addr"), "the address has moved")
+        assert_locks_are_kept(pair, OTHER[first], "move")
+        assert serving_node(pair) == OTHER[first]
+
+        pair.up()
+        lab.run(OTHER[first], "ctdb disable", check=True)
+        pair.until(lambda: ADDRESS in pair.sh(first, "ip addr"), "the address is back")
+        assert_locks_are_kept(pair, first, "back")
+        print(pair.sh(first, "dmesg | grep lockd:"))
+        assert lab.run(first, "ls /srv/share0/.orchestrate/nfs/statd/sm", check=True).stdout, "a take-over tells it"
+
+        pair.up()
+        lost = serving_node(pair)
+        assert_locks_are_kept(pair, lost, "both nodes again")
+        lab.power_off(lost)
+        assert_locks_are_kept(pair, OTHER[lost], "power cut")

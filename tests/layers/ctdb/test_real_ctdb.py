@@ -1,0 +1,140 @@
+"""A pair that has served with plain Samba changes to ctdb, and its addresses move."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from fixtures.lab.containers import NAMES
+from orchestrator.layers.ctdb.files import EVENT_SCRIPT
+from states.model.state_enums import Layer
+from tests.layers.ctdb.pair_support import PLAIN, Pair, StepError, until, with_ctdb
+from tests.support import durable_client
+from tests.support.containers import started
+
+ADDRESSES = ("10.99.0.50/24", "10.99.0.51/24")
+pytestmark = pytest.mark.timeout(600)
+
+
+def held(node):
+    return set(re.findall(r"10\.99\.0\.5\d/\d+", node.run("ip -o addr").stdout))
+
+
+def sid_of(node, user):
+    return re.search(r"User SID:\s+(\S+)", node.run('pdbedit -v "$1"', user, check=True).stdout)[1]
+
+
+def add_user(node, user):
+    node.run('smbpasswd -s -a "$1"', user, stdin=f"{user}-secret\n" * 2, check=True)
+
+
+@pytest.fixture
+def machines(tmp_path):
+    with started(tmp_path, (*NAMES, "client")) as (first, second, client):
+        yield Pair(tmp_path, first, second), client
+
+
+def test_users_and_open_files_stay(machines):
+    """One story, because ctdb takes a quarter of a minute to start."""
+    pair, client = machines
+    change_from_plain_samba(pair, client)
+    stop_each_node_under_an_open_file(pair, client)
+    let_smbd_hang(pair)
+
+
+def change_from_plain_samba(pair, client):
+    first, second = pair.nodes
+    pair.configure(PLAIN)
+    pair.start("samba")
+    for node, users in ((first, ["carl"]), (second, ["anna", "bob"])):
+        node.run("for user in anna bob carl; do useradd $user; done", check=True)
+        for user in users:
+            add_user(node, user)
+    before = sid_of(second, "bob")
+    pair.configure(with_ctdb(*ADDRESSES))
+    assert pair.layer(first, "samba").state is Layer.FAILED
+    pair.start("ctdb")
+    assert [pair.layer(first, name).state for name in ("ctdb", "samba", "addresses")] == [Layer.UP, *[Layer.DOWN] * 2]
+    pair.start("samba", "addresses")
+    until(lambda: len(held(first)) == len(held(second)) == 1)
+    for node in pair.nodes:
+        assert {pair.layer(node, name).state for name in ("ctdb", "samba", "addresses")} == {Layer.UP}
+        assert sid_of(node, "bob") == before
+        (address,) = held(node)
+        for user in ("anna", "carl"):
+            said = client.run('rpcclient -U "$1%$1-secret" "${2%/*}" -c getusername', user, address, check=True)
+            assert user in said.stdout
+    assert len({sid_of(first, user) for user in ("anna", "bob", "carl")}) == 3
+
+
+def stop_each_node_under_an_open_file(pair, client):
+    first, second = pair.nodes
+    client.write("/root/client.py", Path(durable_client.__file__).read_text())
+    client.run(': >/root/said; python3 /root/client.py "${1%/*}" public file >/root/said 2>&1 &', *held(first))
+    until(lambda: client.read("/root/said"))
+    pair.stop("addresses", "samba", "ctdb", on=first)
+    until(lambda: client.read("/root/said") != "open\n")
+    assert client.read("/root/said") == "open\nkept\n"
+    pair.start("ctdb", on=first)
+    deaf = "cp /bin/sleep /root/smbd; /root/smbd 60 & echo $! >/run/samba/smbd.pid; until grep -q smbd /proc/$!/comm; do :; done"
+    assert first.run(f"{deaf}; {EVENT_SCRIPT} monitor; code=$?; kill $!; wait; exit $code").returncode == 1
+    assert (held(first), held(second)) == (set(), set(ADDRESSES))
+    pair.start("samba", "addresses", on=first)
+    pair.stop("addresses", on=second)
+    assert pair.layer(second, "addresses").state is Layer.DOWN
+    until(lambda: client.read("/root/said") != "open\nkept\n")
+    assert client.read("/root/said") == "open\nkept\nkept\n"
+    pair.start("addresses", on=second)
+
+
+def let_smbd_hang(pair):
+    first, second = pair.nodes
+    first.run('kill -STOP "$(cat /run/samba/smbd.pid)"', check=True)
+    assert pair.layer(first, "samba").state is Layer.FAILED
+    until(lambda: held(second) == set(ADDRESSES))
+    assert pair.layer(first, "ctdb").state is Layer.UP
+    pair.start("samba", "addresses", on=first)
+    assert pair.layer(first, "samba").state is Layer.UP
+    until(lambda: len(held(first)) == 1)
+
+
+@pytest.mark.long
+def test_addresses_and_name_change_while_ctdb_runs(machines):
+    pair, _ = machines
+    first, second = pair.nodes
+    pair.configure(with_ctdb())
+    pair.start("ctdb", "samba")
+    first.run("useradd anna", check=True)
+    add_user(first, "anna")
+    before = sid_of(first, "anna")
+    pair.configure(with_ctdb("192.0.2.50/24"))
+    with pytest.raises(StepError, match="no interface"):
+        pair.start("addresses")
+    for addresses in (ADDRESSES, ("10.99.0.50/25", "10.99.0.52/24")):
+        pair.configure(with_ctdb(*addresses))
+        assert pair.layer(first, "addresses").state is not Layer.UP
+        pair.start("addresses")
+        until(lambda wished=addresses: (*sorted([*held(first), *held(second)]),) == wished)
+    pair.configure(with_ctdb(name="OTHER"))
+    first.run("net getlocalsid", check=True)  # makes a SID for the new name
+    assert pair.layer(first, "ctdb").state is Layer.FAILED
+    pair.start("ctdb")
+    assert (pair.layer(first, "ctdb").state, held(first), held(second)) == (Layer.UP, set(), set())
+    assert sid_of(first, "anna") == before
+
+
+@pytest.mark.long
+def test_a_waiting_client_of_a_dead_node_is_told(machines):
+    pair, client = machines
+    pair.configure(with_ctdb(ADDRESSES[0]))
+    pair.start("ctdb", "samba", "addresses")
+    client.write("/root/client.py", Path(durable_client.__file__).read_text())
+    client.run(': >/root/said; python3 /root/client.py "${1%/*}" public file >/root/said 2>&1 &', ADDRESSES[0])
+    until(lambda: client.read("/root/said"))
+    survivor, victim = sorted(pair.nodes, key=lambda node: len(held(node)))
+    victim.power_off()
+    until(lambda: "lost" in client.read("/root/said"))
+    client.run('smbclient -N "//${1%/*}/public" -c "get file /root/file"', *held(survivor), check=True)
+    assert client.read("/root/file") == "open"

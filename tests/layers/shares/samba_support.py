@@ -1,0 +1,84 @@
+"""A real smbd in a container, which gets its shares by the scripts that `up` sends."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+from contextlib import contextmanager
+
+from fixtures.sim.layers.service.serving import file_server_config
+from orchestrator.layers.node_file import NodeFile
+from orchestrator.layers.own_files import OUR_SHARES
+from orchestrator.layers.profiles import SERVICE_PROFILE
+from orchestrator.layers.samba.share_lines import guest_lines, share_lines
+from orchestrator.layers.settings import write_settings_argv
+from orchestrator.layers.shares import apply_shares_argv
+from orchestrator.node import look, steps
+from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
+from orchestrator.text.read_shell_scripts import read_scripts
+
+OWN = read_scripts(*(path for name in ("settings", "shares") for path in SERVICE_PROFILE.drivers[name].scripts))
+SCRIPT = "\n".join((look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts, OWN))
+
+
+def statuses(text):
+    return set(re.findall(r"NT_STATUS_(\w+)", text))
+
+
+class Samba:
+    """Its users are the container's own."""
+
+    def __init__(self, node):
+        self.node = node
+
+    def sh(self, script):
+        return self.node.run(script, check=True).stdout.strip()
+
+    def add_user(self, name, *options):
+        self.sh(f"useradd {' '.join(options)} {name} && printf 'word\\nword\\n' | smbpasswd -sa {name}")
+
+    def apply(self, **shares):
+        config = file_server_config(**shares)
+        sections = (ini_section(name, *share_lines(config, one)) for name, one in config.share.items())
+        file = NodeFile(OUR_SHARES, join_nonempty_lines(ini_section("global", *guest_lines(config)), *sections))
+        calls = (
+            shlex.join(write_settings_argv(config, (file,))),
+            "{ smbd_listens || smbd; } && await 60 smbd_listens",
+            shlex.join(apply_shares_argv(config, self.node.name, "files")),
+        )
+        return self.node.run("sh 2>&1", stdin=f"{SCRIPT}\n{' && '.join(calls)}")
+
+    def serve(self, **shares):
+        done = self.apply(**shares)
+        assert done.returncode == 0, done.stdout
+
+    def ask(self, user, share, commands):
+        """The errors that a client gets."""
+        done = self.node.run('"$@" 2>&1', *self._client(user, share), "-c", commands)
+        assert done.returncode == 0 or statuses(done.stdout), done.stdout
+        return statuses(done.stdout)
+
+    def rights(self, user, share):
+        done = self.node.run('"$@" 2>&1', *self._client(user, share), "-c", f"ls; put /etc/hosts by-{user}")
+        return "r" * ("blocks available" in done.stdout) + "w" * ("putting file" in done.stdout)
+
+    @contextmanager
+    def connected(self, user, share):
+        """Yields a function that types a command into one connection, and returns its errors."""
+        argv, pipe = self.node.argv("stdbuf", "-i0", "-o0", *self._client(user, share)), subprocess.PIPE
+        with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True, bufsize=1) as client:
+
+            def type_command(command):
+                client.stdin.write(f"{command}\npwd\n")
+                said = ""
+                while (line := client.stdout.readline()) and "Current directory" not in line:
+                    said += line
+                assert line or statuses(said), said
+                return statuses(said)
+
+            assert not type_command("ls")
+            yield type_command
+
+    def _client(self, user, share):
+        return "smbclient", f"//127.0.0.1/{share}", "-t", "100", "-U", f"{user}%word"

@@ -1,0 +1,163 @@
+"""What clients of a real Samba may do with described shares."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from fixtures.sim.layers.service.serving import file_server_config
+from orchestrator.config.share import ShareSection as Share
+from orchestrator.layers.shares.unknown_names import parse_unknown_names, unknown_names_script
+from orchestrator.text.read_shell_scripts import PACKAGE
+from tests.layers.shares.samba_support import Samba
+from tests.support.containers import started
+
+pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
+
+DENIED = {"ACCESS_DENIED"}
+TREE = "find {} -printf '%p %U %G %m\\n' | sort"
+
+
+@pytest.fixture(scope="module")
+def samba(tmp_path_factory):
+    with started(tmp_path_factory.mktemp("samba"), names=["nas"]) as (node,):
+        made = Samba(node)
+        made.sh("cp /usr/share/samba/smb.conf /etc/samba/ && groupadd office && chmod 755 /srv/files")
+        made.add_user("anna", "-G office")
+        made.add_user("bob", "-G office")
+        made.add_user("carl")
+        yield made
+
+
+def test_the_lists_decide_under_any_name(samba):
+    cases = {  # the rights of anna, bob, carl and a stranger
+        "Büro Daten": (Share(read=["@office"], write=["anna"]), ["rw", "r", "", ""]),
+        "R&D": (Share(), ["rw", "rw", "rw", ""]),
+        "Tom's $(id) #1": (Share(read=["*"], write=["@office"]), ["rw", "rw", "r", ""]),
+        "-資料": (Share(guests="read", write=["*"]), ["rw", "rw", "rw", "r"]),
+        "scans": (Share(path="in/[a] *;b", guests="write"), ["rw", "rw", "rw", "rw"]),
+    }
+    samba.serve(**{name: share for name, (share, _) in cases.items()})
+    for name, (share, rights) in cases.items():
+        assert [samba.rights(user, name) for user in ("anna", "bob", "carl", "stranger")] == rights, name
+        assert samba.node.read(f"/srv/files/{share.path or name}/by-anna")
+    assert samba.node.run("setpriv --reuid carl --regid carl --init-groups ls '/srv/files/R&D'").returncode
+
+
+def test_debians_own_settings_offer_no_homes_and_open_no_pam_session(samba):
+    samba.serve(team=Share())
+    unwanted = r"\[homes\]|obey pam restrictions"
+    assert len(re.findall(unwanted, samba.sh("testparm -s /usr/share/samba/smb.conf"))) == 2
+    assert not re.findall(unwanted, samba.sh("testparm -s"))
+
+
+def test_a_changed_list_holds_for_old_files_and_for_a_user_that_is_made_later(samba):
+    samba.serve(team=Share(write=["anna"]))
+    assert not samba.ask("anna", "team", "mkdir d; put /etc/hosts d/old")
+    before = samba.sh(TREE.format("/srv/files/team"))
+    samba.serve(team=Share(write=["dora", "@nogroupyet"]))
+    assert samba.sh(TREE.format("/srv/files/team")) == before
+    assert samba.rights("anna", "team") == ""
+    samba.add_user("dora")
+    assert not samba.ask("dora", "team", "put /etc/passwd d/old; rename d/old d/new; del d/new; rmdir d")
+
+
+def test_rights_from_windows_narrow_the_lists_and_outlast_a_change(samba):
+    samba.serve(acls=Share(write=["@office"]))
+    assert not samba.ask("anna", "acls", "mkdir own")
+    samba.sh("smbcacls //127.0.0.1/acls own -U anna%word -S 'ACL:anna:ALLOWED/OI|CI/FULL,ACL:carl:ALLOWED/OI|CI/FULL'")
+    assert not samba.ask("anna", "acls", "put /etc/hosts own/letter")
+    samba.serve(acls=Share(write=["@office"], read=["carl"]))
+    assert samba.ask("bob", "acls", "get own/letter /dev/null") == DENIED
+    assert not samba.ask("carl", "acls", "get own/letter /dev/null")
+    assert samba.ask("carl", "acls", "put /etc/hosts own/letter") == DENIED
+
+
+def test_a_change_ends_only_the_connections_that_it_concerns(samba):
+    samba.serve(live=Share(write=["anna", "bob", "carl"]), gone=Share(), moved=Share())
+    with (
+        samba.connected("anna", "live") as kept,
+        samba.connected("bob", "live") as reader,
+        samba.connected("carl", "live") as removed,
+        samba.connected("anna", "gone") as gone,
+        samba.connected("anna", "moved") as moved,
+    ):
+        assert not kept("put /etc/hosts held") | kept("open held")
+        samba.serve(live=Share(write=["anna"], read=["bob"]), moved=Share(path="elsewhere"), new=Share())
+        assert samba.rights("bob", "new") == "rw"
+        assert [bool(client("put /etc/hosts late")) for client in (kept, reader, removed, gone, moved)] == [
+            False,
+            *[True] * 4,
+        ]
+        assert "held" in samba.sh("smbstatus -L")
+    samba.sh("test -d /srv/files/gone")
+
+
+def test_existing_folders_stay_as_they_are(samba):
+    samba.sh(
+        "mkdir /srv/files/old && cd /srv/files/old && mkdir full shut && touch full/.a && chmod 700 shut && install -do anna hers"
+    )
+    before = samba.sh(TREE.format("/srv/files/old"))
+    done = samba.apply(**{name: Share(path=f"old/{name}") for name in ("full", "shut", "hers")})
+    assert (done.returncode, re.findall(r"/srv/files/old/(\w+)", done.stdout)) == (1, ["full", "shut"])
+    assert samba.sh(TREE.format("/srv/files/old")) == before
+    assert [samba.rights(user, "hers") for user in ("anna", "bob")] == ["rw", "r"]
+    (advised,) = re.findall(r"^    (find .*)", (PACKAGE / "docs/shares.md").read_text(), re.MULTILINE)
+    samba.sh(advised.replace("FOLDER", "/srv/files/old/full"))
+    samba.serve(full=Share(path="old/full"))
+    assert not samba.ask("bob", "full", "put /etc/hosts new; del .a")
+
+
+@pytest.mark.parametrize("path", ["link", "link/below", "file"])
+def test_a_path_that_is_no_folder_fails_alone(samba, path):
+    samba.sh("mkdir -p /outside && ln -sfn /outside /srv/files/link && touch /srv/files/file")
+    done = samba.apply(odd=Share(path=path), well=Share(path=f"well/{path}-folder"))
+    assert done.returncode == 1
+    assert f"/srv/files/{path.partition('/')[0]} " in done.stdout
+    assert samba.sh(TREE.format("/outside")) == "/outside 0 0 755"
+    assert samba.rights("anna", "well") == "rw"
+
+
+def test_no_share_leads_to_the_state_of_the_server(samba):
+    samba.sh("mkdir /srv/files/.orchestrate && echo x >/srv/files/.orchestrate/a && echo x >/srv/files/plain")
+    samba.serve(whole=Share(path=".", options={"force user": "root", "Veto Files": "/*.tmp/"}), part=Share())
+    samba.sh("ln -s ../.orchestrate /srv/files/part/up")
+    assert not samba.ask("anna", "whole", "get plain /dev/null")
+    for command in (
+        "get .orchestrate/a /dev/null",
+        "get .ORCHESTRATE/a /dev/null",
+        "rename .orchestrate b",
+        "mkdir b.tmp",
+        "get part/up/a /dev/null",
+    ):
+        assert samba.ask("anna", "whole", command), command
+    assert samba.ask("anna", "part", "get up/a /dev/null")
+
+
+def test_debians_own_shares_are_not_offered(samba):
+    samba.serve(only=Share())
+    assert samba.sh("testparm -s 2>/dev/null | grep '^\\['").split() == ["[global]", "[only]"]
+
+
+def test_a_changed_smb_conf_keeps_its_lines_and_none_of_its_shares_is_merged(samba):
+    tidy, own = (
+        samba.node.read("/etc/samba/smb.conf"),
+        samba.node.read("/usr/share/samba/smb.conf") + " [Mine]\r\npath = /srv\n",
+    )
+    samba.node.write("/etc/samba/smb.conf", own)
+    try:
+        assert samba.apply(mine=Share()).returncode == 1
+        samba.serve(other=Share())
+        assert samba.node.read("/etc/samba/smb.conf").startswith(own.replace("\r", ""))
+    finally:
+        samba.node.write("/etc/samba/smb.conf", tidy)
+
+
+def test_check_names_what_samba_skips_in_a_list(samba):
+    share = Share(write=["Anna", "office", "o'neil"], read=["@Office", "@sales team"])
+    config = file_server_config(typos=share)
+    found = parse_unknown_names(config, "nas", samba.sh(unknown_names_script(config)))
+    assert [one.evidence.split()[0] for one in found] == ["@Office", "@sales", "o'neil", "office"]
+    samba.serve(typos=share)
+    assert [samba.rights(user, "typos") for user in ("anna", "bob")] == ["rw", ""]

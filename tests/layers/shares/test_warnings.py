@@ -1,0 +1,33 @@
+"""What a look says of a service whose mount or whose Samba is older than cluster.toml."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from fixtures.sim.layers.service.serving import file_server_config
+from orchestrator.layers.service.parse import service_layer_fact
+from orchestrator.layers.service.steps import expected_service
+from orchestrator.text.output_sections import OutputSections
+
+CONFIG = file_server_config()
+
+
+def advice(layer, said, config=CONFIG):
+    expected = expected_service(config, "files", config.storage_nodes[0])
+    return [
+        one for _, one in service_layer_fact(f"{layer} files", OutputSections({"service files": said}), expected).notes
+    ]
+
+
+@pytest.mark.parametrize(
+    ("options", "commands"), [("rw,relatime", [("orchestrate", "move", "files")]), ("rw,dirsync", [])]
+)
+def test_a_mount_without_dirsync_is_to_be_moved(options, commands):
+    assert [one.command for one in advice("mount", f"mounted ext4 /dev/drbd1 {options}")] == commands
+
+
+def test_shares_that_outlive_their_description_are_named():
+    assert advice("units", "our-shares", evolve(CONFIG, share={}))
+    assert not advice("units", "", evolve(CONFIG, share={}))
+    assert not advice("units", "our-shares")

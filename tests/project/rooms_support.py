@@ -1,0 +1,14 @@
+"""The set-up that `test_rooms.py` shares with other tests."""
+
+from __future__ import annotations
+
+import ast
+
+
+def named(path):
+    """The full names that a file imports, also for type checkers only."""
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.ImportFrom):
+            yield from (f"{node.module}.{alias.name}" for alias in node.names)
+        elif isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names)

@@ -1,0 +1,115 @@
+"""When trials are made, and when a failure counts. The clock is virtual."""
+
+from __future__ import annotations
+
+from collections import Counter
+from types import SimpleNamespace
+from unittest import mock
+
+import anyio
+import pytest
+import trio.testing
+
+from fixtures.sim.on_nodes.stack import on_nodes_config
+from orchestrator.abilities.rehearsal import rehearser
+from orchestrator.abilities.rehearsal.record import parse_record
+from orchestrator.transport import CommandExited
+from states.health.assessment import Assessment
+from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, lost
+
+
+class Standby:
+    """In the place of the TrialRunner. `broken`: the functions that fail."""
+
+    def __init__(self, folder):
+        self.config, self.folder = on_nodes_config(witness=False), folder
+        self.facts, self.leases, self.stamp, self.broken, self.calls = SERVING, (), "", set(), Counter()
+        self.transport, self.marker = self, b"same"
+
+    async def run(self, command):
+        return CommandExited(0, self.marker if command.argv[2].endswith("1234") else b"1234", b"")
+
+    async def run_trials(self, _, trials):
+        self.calls.update(one.call[0] for one in trials)
+        return {one: one.call[0] * (one.call[0] in self.broken) for one in trials}
+
+    async def read_system_stamp(self, _):
+        return self.stamp
+
+    async def read_dependencies(self, *_):
+        return {}
+
+    def snapshot(self):
+        return SimpleNamespace(
+            facts=self.facts, leases=self.leases, repairing=False, health=Assessment(GOAL, self.facts)
+        )
+
+    async def failures_after(self, seconds):
+        await anyio.sleep(seconds)
+        return [one.said for one in parse_record((self.folder / "record").read_text(), 0).failures]
+
+
+async def a_decay_is_told_within_two_minutes_and_so_is_its_end(node):
+    node.broken, node.stamp = {"try_systemd"}, "changed"
+    assert await node.failures_after(90) == ["try_systemd"]
+    node.broken = set()
+    assert await node.failures_after(60) == []
+
+
+async def one_failure_is_no_alarm(node):
+    node.broken = {"try_agents"}
+    await anyio.sleep(rehearser.ROUND_SECONDS)
+    assert node.calls["try_agents"] == 2
+    node.broken = set()
+    assert not any([await node.failures_after(1) for _ in range(100)])
+
+
+async def a_bmc_that_refuses_is_asked_rarely_unless_up_asks(node):
+    node.broken = {"try_agents"}
+    assert await node.failures_after(1500) == ["try_agents"]
+    assert node.calls["try_agents"] <= 8
+    assert node.calls["try_systemd"] == 2
+    node.broken = set()
+    (node.folder / "request").touch()
+    assert await node.failures_after(5) == []
+    assert not (node.folder / "request").exists()
+
+
+async def nothing_is_tried_during_a_command_or_without_the_peer(node):
+    before, node.leases = node.calls.copy(), ((ONE, "admin:1:0"),)
+    await anyio.sleep(120)
+    node.leases, node.facts = (), lost(SERVING, ONE)
+    await anyio.sleep(120)
+    assert node.calls == before
+
+
+async def an_old_copy_is_told_until_the_markers_are_the_same_again(node):
+    for node.marker, failures in ((b"differs", 1), (b"", 1), (b"same", 0), (b"at 7", 0)):
+        assert len(await node.failures_after(55)) == failures
+
+
+@pytest.mark.parametrize(
+    "story",
+    [
+        a_decay_is_told_within_two_minutes_and_so_is_its_end,
+        one_failure_is_no_alarm,
+        an_old_copy_is_told_until_the_markers_are_the_same_again,
+        a_bmc_that_refuses_is_asked_rarely_unless_up_asks,
+        nothing_is_tried_during_a_command_or_without_the_peer,
+    ],
+)
+def test_rehearser(story, tmp_path):
+    node, log = Standby(tmp_path), mock.Mock()
+
+    async def play():
+        async with anyio.create_task_group() as group:
+            group.start_soon(
+                rehearser.Rehearser(node, OTHER, node.snapshot, log, tmp_path / "record", tmp_path / "request").run
+            )
+            assert await node.failures_after(5) == []
+            await story(node)
+            group.cancel_scope.cancel()
+
+    with mock.patch.object(rehearser, "keep_reserve"):
+        anyio.run(play, backend="trio", backend_options={"clock": trio.testing.MockClock(autojump_threshold=0)})
+    assert log.mock_calls == []

@@ -1,0 +1,42 @@
+"""Described exports on the simulator: both nodes get them, and a change restarts nothing."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from fixtures.sim.layers.service.serving import service_config
+from orchestrator.config.export import ExportSection
+from orchestrator.config.file_server import apply_file_server_defaults
+from orchestrator.config.service_move_goal import goal_for_service_move
+from orchestrator.layers.exports.files import EXPORTS
+from tests.sim.service_support import ONE, OTHER, on, served
+
+
+def exporting(*names):
+    plain = service_config()
+    service = {"files": evolve(plain.service["files"], units=[] if names else ["nfs-server"])}
+    exports = {name: ExportSection(write=["10.99.0.0/24"]) for name in names}
+    return apply_file_server_defaults(evolve(plain, service=service, export=exports))
+
+
+def test_a_change_a_move_and_the_end_of_the_last_export():
+    async def act(scene):
+        scene.world.config, since = exporting("backup", "new"), len(scene.stack.log)
+        assert (await scene.up()).code == 3
+        assert (await scene.operator.run(apply_config=True)).code == 0
+        assert on(scene, ONE, since) == ["exportfs -r"]
+        assert all("/srv/files/new " in machine.files.read(EXPORTS) for machine in scene.world.machines)
+
+        assert (await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))).code == 0
+        assert on(scene, OTHER, since)[-3:] == ["start nfs-server", "address add", "exportfs -r"]
+        again = await scene.up()
+        assert (again.sent, again.facts.node(ONE).layer("files").notes) == ((), ())
+
+        assert not again.facts.node(OTHER).layer("exports files").notes
+        del scene.world.machines[1].files.live["/sys/fs/cgroup/system.slice/nfsdcld.service/cgroup.procs"]
+        assert (await scene.up()).facts.node(OTHER).layer("exports files").notes
+
+        scene.world.config = exporting()
+        assert all(node.layer("files").notes for node in (await scene.up()).facts.nodes)
+
+    served(1, act, exporting("backup"))

@@ -1,0 +1,171 @@
+"""What `up`, `status` and `check` make of the kernel's words, on simulated nodes."""
+
+import json
+from itertools import count, repeat
+
+import pytest
+
+from fixtures.obedient.terminal import Terminal
+from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import UNITS, ServiceStack, service_config
+from fixtures.sim.layers.stage import play
+
+BROKE = "drbd r0: peer( Primary -> Unknown ) conn( Connected -> ProtocolError ) pdsk( UpToDate -> DUnknown )"
+CHANGED = "block drbd1: Digest mismatch, buffer modified by upper layers during write: 18434s +4096"
+WRONG = "drbd r0/0 drbd1 linux-nas01: Digest integrity check FAILED: 18434s +4096"
+
+
+class Pair:
+    def __init__(self, scene, folder):
+        self.scene, self.machines = scene, scene.world.machines
+        self.terminal = Terminal(scene.world, scene.world.config, folder)
+
+    async def type(self, *words):
+        return json.loads((await self.terminal.type("-c", str(self.terminal.file), *words, "--json")).out)
+
+    async def findings(self):
+        return {one["code"]: one for one in await self.type("check")}
+
+    async def symptoms(self):
+        return [one["code"] for one in (await self.type("status")).get("symptoms", ())]
+
+    def log(self, index, *lines):
+        for line in lines:
+            self.machines[index].files.write("/dev/kmsg", f"{line}\n")
+
+
+@pytest.fixture
+def on_pair(tmp_path):
+    def run(act):
+        async def live(scene):
+            await scene.brought_up()
+            await act(Pair(scene, tmp_path))
+
+        assert not play(0, live, service_config(), make=ServiceStack).unknown()
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("logged", "tool"),
+    [
+        ("EXT4-fs (drbd1): group descriptors corrupted!", "e2fsck -f /dev/drbd1"),
+        ("XFS (drbd1): Unmount and run xfs_repair", "xfs_repair -n /dev/drbd1"),
+        ("ext4: Unknown parameter 'notime'", "`options`"),
+        ("newfs: it's a message that $(nobody) knows", "journalctl"),
+    ],
+)
+def test_a_failed_mount_is_quoted_and_not_advised_again_until_it_has_worked(on_pair, logged, tool):
+    async def act(pair):
+        def refuse(call):
+            pair.log(0, logged, "[UFW BLOCK] IN=eth0 OUT= SRC=192.0.2.9")
+            return call.say("wrong fs type, bad option, bad superblock", 32)
+
+        await pair.type("down")
+        pair.log(0, "an old line")
+        await sleep(1)
+        tools = pair.machines[0].tools
+        usual, tools["mount"] = tools["mount"], refuse
+        error = (await pair.type("up"))["error"]
+        assert error["seen"].endswith(f"kernel: {logged}")
+        assert "an old line" not in error["seen"]
+        assert tool in error["advice"]["task"]["words"]
+        assert (await pair.type("status"))["advice"]["task"] == error["advice"]["task"]
+        assert logged in str((await pair.findings())["step-failed"])
+        tools["mount"] = usual
+        assert (await pair.type("up"))["reached"]
+        await pair.type("down")
+        assert (await pair.type("status"))["advice"]["task"] is None
+
+    on_pair(act)
+
+
+def test_a_standby_on_which_a_move_has_failed_is_named_until_one_succeeds(on_pair):
+    async def act(pair):
+        (name,) = pair.terminal.config.service
+        pair.scene.stack.broken[1].add(UNITS[0])
+        assert "error" in await pair.type("move", name)
+        assert "failed-on-standby" in await pair.findings()
+        pair.scene.stack.broken[1].clear()
+        for _ in range(2):
+            await pair.type("move", name)
+        assert "failed-on-standby" not in await pair.findings()
+
+    on_pair(act)
+
+
+@pytest.mark.parametrize(("sender", "code"), [((CHANGED,), "buffers-changed"), ((), "digest-failed")])
+def test_a_wrong_checksum_is_a_problem_at_first_and_a_note_later(on_pair, sender, code):
+    async def act(pair):
+        pair.log(0, *sender, "drbd r0: sock was shut down by peer", BROKE)
+        pair.log(1, WRONG, "drbd r0: error receiving Data, e: -5 l: 4100!", BROKE)
+        assert await pair.symptoms() == [code]
+        assert (await pair.type("status"))["advice"] is None
+        await sleep(3700)
+        assert await pair.symptoms() == []
+        assert code in await pair.findings()
+
+    on_pair(act)
+
+
+def test_frequent_breaks_are_quoted_with_a_reason_that_is_not_known(on_pair):
+    async def act(pair):
+        others = (BROKE.replace("r0", "r01"), BROKE.replace("Connected", "WFReportParams"))
+        pair.log(0, BROKE, BROKE, *others, BROKE.replace("ProtocolError", "TearDown"))
+        assert "connection-breaks" not in await pair.findings()
+        pair.log(0, "drbd r0: something new", BROKE)
+        assert "something new" in str((await pair.findings())["connection-breaks"])
+
+    on_pair(act)
+
+
+def test_errors_of_a_mounted_file_system_count_until_it_is_checked(on_pair):
+    async def act(pair):
+        files = pair.machines[0].files
+        for errors, found in ((2, ["file-system-errors"]), (0, [])):
+            files.live["/sys/fs/ext4/drbd1/errors_count"] = lambda errors=errors: f"{errors}\n"
+            assert await pair.symptoms() == found
+        files.live["/sys/fs/xfs/drbd1/stats"] = lambda: ""
+        pair.log(0, "XFS (drbd1): Metadata corruption detected at xfs_dinode_verify")
+        assert await pair.symptoms() == ["file-system-errors"]
+        pair.log(0, "XFS (drbd1): Mounting V5 Filesystem", "XFS (drbd10): Metadata corruption detected")
+        assert await pair.symptoms() == []
+
+    on_pair(act)
+
+
+@pytest.mark.parametrize("virtual", [True, False])
+def test_a_virtual_standby_that_has_vanished_and_booted_may_be_restored(on_pair, virtual):
+    async def act(pair):
+        pair.machines[1].tools["systemd-detect-virt"] = lambda _: int(not virtual)
+        assert "maybe-restored" not in await pair.findings()
+        assert (await pair.terminal.type("-c", str(pair.terminal.file), "maintenance", "on")).code == 0
+        for switch in (pair.scene.world.power_off, pair.scene.world.power_on):
+            switch(1)
+            await sleep(60)
+        assert (await pair.type("up"))["reached"]
+        assert ("maybe-restored" in await pair.findings()) is virtual
+
+    on_pair(act)
+
+
+def keep_writes_waiting(machine, device, write_times):
+    machine.files.live[f"/sys/class/block/{device}/inflight"] = lambda: "0 3\n"
+    machine.files.live[f"/sys/class/block/{device}/stat"] = lambda: f"1 0 8 1 9 0 72 {next(write_times)} 3 5 5\n"
+
+
+def test_writes_that_wait_are_blamed_on_a_disk_only_if_that_stands_still(on_pair):
+    async def act(pair):
+        keep_writes_waiting(pair.machines[0], "drbd1", count())
+        assert await pair.symptoms() == []
+        keep_writes_waiting(pair.machines[0], "drbd1", repeat(7))
+        assert await pair.symptoms() == ["writes-wait"]
+        assert not (await pair.type("status"))["advice"]["task"]["node"]
+        standby = pair.terminal.config.storage_nodes[1]
+        disk = pair.terminal.config.resource_placement("r0", standby).volumes[0].disk
+        keep_writes_waiting(pair.machines[1], disk.rpartition("/")[2], repeat(7))
+        pair.log(1, "device-mapper: thin: 253:2: switching pool to out-of-data-space (queue IO) mode")
+        task = (await pair.type("status"))["advice"]["task"]
+        assert (task["node"], "thin pool" in task["words"]) == (standby, True)
+
+    on_pair(act)

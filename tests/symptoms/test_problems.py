@@ -1,0 +1,31 @@
+"""Which part is blamed for lost packets, and which next step they replace."""
+
+import pytest
+
+from fixtures.situations import HERE, ONE, OTHER, load
+from states.abilities.symptoms.facts import NodeSymptoms, ReplicationPath
+from states.abilities.symptoms.problems import next_step_with_symptoms, symptom_problems
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+
+WAIT = Advice(first=ManualTask(ManualTaskKind.WAIT, "wait"))
+
+
+@pytest.mark.parametrize(
+    ("resent", "lost", "codes", "waits"),
+    [
+        (1, 0, [], True),
+        (0, 9000, ["large-packets-lost"], True),
+        (5, 9000, ["large-packets-lost"], False),
+        (5, 0, ["packets-lost"], False),
+    ],
+)
+def test_nobody_is_told_to_wait_for_packets_that_do_not_arrive(resent, lost, codes, waits):
+    case = load(HERE / "service-serves")
+    nodes = [
+        NodeSymptoms(ONE, paths=(ReplicationPath("r0", OTHER, resent),)),
+        NodeSymptoms(OTHER, paths=(ReplicationPath("r0", ONE, 0, "eth1", lost),)),
+    ]
+    found = symptom_problems(case.goal, case.facts, nodes, {})
+    assert [one.code for one in found] == codes
+    assert (next_step_with_symptoms(WAIT, found) == WAIT) is waits
+    assert next_step_with_symptoms(Advice(command=UP), found) == Advice(command=UP)

@@ -1,0 +1,170 @@
+"""Users, passwords and ACLs through take-overs, as real clients of a real Samba see them."""
+
+from __future__ import annotations
+
+import shlex
+
+import anyio
+import pytest
+
+from orchestrator.abilities.users.alarms import AccountAlarms
+from orchestrator.abilities.users.directory import read_directory, store_change
+from orchestrator.abilities.users.node_calls import AccountCall
+from states.abilities.users import changes
+from tests.users.pair_support import CLUSTER, add_by_hand, started_pair
+
+pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
+ODD = " Grüße $HOME 'a' \\n %U`x` "
+
+
+@pytest.fixture
+def pair(tmp_path):
+    with started_pair(tmp_path) as made:
+        yield made
+
+
+def test_a_node_that_was_off_serves_the_same_users_passwords_and_acls(pair):
+    pair.serve(pair.first)
+    pair.silent = {pair.second}
+    assert pair.type("user add anna --group sales", "withdrawn")["warnings"]
+    pair.type("user add bob", "bobs-first")
+    pair.put_file_for("bob", "bobs-first", "offer", "bob", "sales")
+    pair.put_file_for("anna", "withdrawn", "diary", "anna")
+    pair.type("user password anna", ODD)
+    pair.second.run(
+        f"smbpasswd -s -r {pair.first.address} -U bob", stdin="bobs-first\nbobs-own\nbobs-own\n", check=True
+    )
+    before = pair.type("user list")
+
+    pair.silent = {pair.first}
+    pair.serve(pair.second)
+    assert pair.type("user list") == before
+    assert pair.can("anna", ODD, "get diary -")
+    assert pair.can("anna", ODD, "get offer -", "sales")
+    assert pair.can("bob", "bobs-own")
+    assert not pair.can("bob", "bobs-own", "get diary -")
+    assert not pair.can("anna", "withdrawn")
+    assert not pair.can("bob", "bobs-first")
+    assert "Home Directories" not in pair.second.run("smbclient -L 127.0.0.1 -U bob%bobs-own", check=True).stdout
+    assert pair.first.run("passwd -S bob").stdout.split()[1] == "L"
+    assert not [text for text in pair.visible if "withdrawn" in text or "Grüße" in text]
+    assert not pair.first.run("grep -rlsE 'withdrawn|bobs-own' /etc /var/log /var/lib/orchestrate /tmp /mnt").stdout
+
+
+@pytest.mark.long
+def test_withdrawn_rights_end_at_once_and_are_not_inherited(pair):
+    pair.serve(pair.first)
+    old = pair.type("user add anna --group sales", "secret")["uid"]
+    pair.type("user add bob --group sales", "secret")
+    pair.put_file_for("anna", "secret", "diary", "anna")
+    pair.silent = {pair.second}
+    with pair.session("anna", "secret") as annas, pair.session("bob", "secret", "sales") as bobs:
+        pair.type("user remove anna --yes")
+        annas.wait(120)
+        assert bobs.poll() is None
+        assert not pair.can("anna", "secret")
+        pair.type("group remove sales bob --yes")
+        bobs.wait(120)
+    assert pair.type("user add anna", "another")["uid"] != old
+
+    pair.silent = set()
+    assert [one.key for one in pair.problems()] == ["accounts-behind:linux-nas02"]
+    pair.serve(pair.second)
+    assert not pair.problems()
+    assert pair.can("anna", "another")
+    assert not pair.can("anna", "another", "get diary -")
+    assert pair.can("bob", "secret")
+    assert not pair.can("bob", "secret", share="sales")
+    pair.type("group remove sales --yes")
+    assert not pair.first.run("getent group sales").stdout
+    assert not pair.second.run("net groupmap list").stdout
+
+
+def test_a_hand_made_pair_keeps_passwords_sid_and_acls(pair):
+    for node, names in ((pair.first, ("anna", "bob", "dora")), (pair.second, ("bob", "anna"))):
+        for uid, name in enumerate(names, 1500):
+            add_by_hand(node, name, uid, f"{name}-{node.name}")
+    add_by_hand(pair.second, "carl", 1600, "carls")
+    pair.first.run("groupadd -g 2000 sales && usermod -aG sales,sudo dora", check=True)
+    pair.serve(pair.first, described=False)
+    pair.put_file_for("anna", "anna-linux-nas01", "diary", "anna")
+    sid = pair.first.run("net getlocalsid").stdout.split()[-1]
+
+    pair.serve(pair.first)
+    assert [one.key for one in pair.problems(repair=True)] == ["account-conflict:linux-nas02"]
+    assert pair.second.run("id -Gn dora").stdout.split() == ["dora", "sales"]
+    assert pair.type("user import --yes")["imported"] == ["carl"]
+
+    pair.path.write_text(f'{CLUSTER}[samba]\nname = "RENAMED"\n')
+    pair.serve(pair.second)  # with swapped numbers, by which bob would own the files of anna
+    assert pair.can("dora", "dora-linux-nas01", share="sales")
+    assert pair.can("carl", "carls")
+    assert not any(pair.can("bob", "bob-linux-nas01", share=share) for share in ("all", "described"))
+    for _ in range(4):  # two users, and their groups
+        pair.second.run(shlex.join(pair.problems()[0].advice.command), check=True)
+    assert not pair.problems(repair=True)
+    assert pair.type("user list")["sid"] == sid
+    assert pair.can("anna", "anna-linux-nas01", "get diary -")
+    assert all(pair.can("bob", "bob-linux-nas01", share=share) for share in ("all", "described"))
+    assert not pair.can("bob", "bob-linux-nas01", "get diary -")
+
+    assert len(pair.type("user remove carl --yes")["warnings"]) == 1  # the account that was made by hand stays
+    assert pair.type("user import --yes")["imported"] == []
+
+
+@pytest.mark.long
+def test_a_node_that_cannot_change_its_accounts_serves_without_the_users_concerned(pair):
+    pair.serve(pair.first)
+    pair.type("user add anna --group sales", "secret")
+    pair.type("user add bob --group sales", "secret")
+    pair.second.run("mount --bind /etc/group /etc/group", check=True)  # so the file cannot be replaced
+    assert pair.type("group remove sales bob --yes")["warnings"]
+    pair.serve(pair.second)
+    assert pair.can("anna", "secret", share="sales")
+    assert not pair.can("bob", "secret", share="sales")
+
+
+def test_neither_a_second_administrator_nor_a_broken_connection_loses_an_account(pair):
+    pair.type("user list", code=3)
+    pair.serve(pair.first)
+    nodes = pair.account_nodes
+    early = anyio.run(read_directory, nodes)
+    pair.type("group add quick")
+    anyio.run(store_change, nodes, early, lambda seen: changes.add_group(seen.pair, seen.local, "slow"))
+    cut_off = AccountCall(("write_list", anyio.run(read_directory, nodes).checksum), "format:1\n")
+    assert anyio.run(nodes.run, pair.first.name, cut_off).code == 1
+    assert {one["name"]: one["gid"] for one in pair.type("group list")["groups"]} == {"quick": 70000, "slow": 70001}
+
+
+def test_a_supervisor_supplies_the_standby_and_tells_of_a_taken_number(pair):
+    pair.serve(pair.first)
+    pair.silent = {pair.second}
+    uid = pair.type("user add anna --group sales", "secret")["uid"]
+    pair.silent = set()
+    pair.second.run(f"useradd -N -u {uid} printer", check=True)
+    listener, names = AccountAlarms(pair.account_nodes), [node.name for node in pair.nodes]
+
+    def alarms(in_maintenance=()):
+        anyio.run(listener.compare_nodes, names, in_maintenance)
+        return [one.key for one in listener.alarms]
+
+    assert alarms(names) == []
+    assert not pair.second.run("getent group sales").stdout
+    assert alarms() == ["account-conflict:linux-nas02"]
+    pair.second.run("usermod -u 1700 printer", check=True)
+    assert alarms() == []
+    assert pair.second.run("id anna").stdout == pair.first.run("id anna").stdout
+
+
+def test_the_owners_share_of_the_whole_mount_does_not_reach_the_passwords(pair):
+    share = "[whole]\npath = /srv/files/\nguest ok = yes\nread only = no\nforce user = root\nveto files = /own/\n"
+    pair.first.run("touch /mnt/own /mnt/plain; cat >>/etc/samba/smb.conf", stdin=share, check=True)
+    pair.serve(pair.first)
+    assert pair.can("guest", "none", "get plain -", "whole")
+    for hidden in ("own", ".orchestrate/samba/private/passdb.tdb", ".ORCHESTRATE/users/accounts"):
+        assert not pair.can("guest", "none", f"get {hidden} -", "whole")
+    assert not pair.can("guest", "none", "rename .orchestrate other", "whole")
+
+    pair.first.write("/var/lib/nfs/etab", "/srv/files\t10.99.0.0/24(rw,no_root_squash)\n")
+    pair.second.write("/var/lib/nfs/etab", "/srv/files\t*(rw,root_squash)\n/srv/files/all\t*(rw,no_root_squash)\n")
+    assert [one.key for one in pair.problems()] == ["accounts-exported:linux-nas01"]
