@@ -41,7 +41,7 @@ COMMANDS_BY_JOB = {
         "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),
     },
     "Setting up": {
-        "init": ("orchestrator.cli.init", "Write a cluster.toml for a pair that exists already."),
+        "init": ("orchestrator.cli.init", "Write a cluster.toml for two blank servers, or for a pair that exists."),
         "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
         "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
         "wipe": ("orchestrator.cli.wipe", "Give up what is on a used disk, so that `up` takes it as blank."),

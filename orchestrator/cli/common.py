@@ -37,10 +37,9 @@ SUDO_PASSWORD = SudoPassword()
 
 NO_CONFIG_MESSAGE = """\
 cluster.toml cannot be read: No such file or directory
-  To write one for a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
-  To only look at such a pair: `orchestrate status NODE NODE`
-  To use another file: orchestrate -c FILE ...
-  To write one for a new pair: `orchestrate explain configuration`"""
+  To write one for blank servers or a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
+  To only look at a pair: `orchestrate status NODE NODE`
+  To use another file: orchestrate -c FILE ..."""
 
 STALE_LOOK_SECONDS = 3.0
 """Seconds after which a look is repeated, because its peer could not be reached meanwhile."""

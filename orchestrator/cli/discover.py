@@ -20,6 +20,14 @@ from orchestrator.errors import ConfigError, RefusedError
 from states.model.goal import RefusalKind, Refused
 
 
+class BlankServersError(ConfigError):
+    """Two servers answer, and DRBD has nothing on either. `typed`: by the names that they call themselves."""
+
+    def __init__(self, message: str, typed: Mapping[str, SshDestination]) -> None:
+        super().__init__(message)
+        self.typed = typed
+
+
 async def discover_cluster(
     nodes: tuple[str, ...], *, wait: bool = True
 ) -> tuple[Config, SurveyResults, tuple[str, ...]]:
@@ -39,8 +47,17 @@ async def discover_cluster(
         raise RefusedError(no_node_answers_refusal(answers))
     names = node_names_from_surveys(typed, answers.surveys, answers.silent)
     _require_usable_nodes(typed, names, answers)
-    config, left = config_from_surveys({name: typed[text] for text, name in names.items()}, answers.surveys.values())
+    by_name = {name: typed[text] for text, name in names.items()}
+    config, left = config_from_surveys(by_name, answers.surveys.values())
     if not config.resource:
+        blank = [
+            one
+            for one in answers.surveys.values()
+            if not (one.defined or one.runs or (one.unreadable and one.has_drbdadm))
+        ]
+        if len(blank) == len(typed) == 2:
+            message = f"DRBD's configuration on {' and '.join(by_name)} has no resource for both nodes."
+            raise BlankServersError(f"{message}\n  To make a new pair: orchestrate init {' '.join(nodes)}", by_name)
         raise ConfigError("\n  seen: ".join((_no_resource_message(answers), *left)))
     return config, answers, left
 

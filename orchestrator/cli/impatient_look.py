@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import anyio
 from attrs import define, field
 
+from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
 from orchestrator.config import Config
@@ -15,6 +16,7 @@ from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, parse_node_reply
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import CommandNotSent, Transport, TransportFailure
+from states.abilities.preparation.plan import preparation_problems
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 
@@ -55,6 +57,9 @@ class ImpatientLook:
     async def _read_symptoms(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
         with anyio.move_on_after(SYMPTOMS_SHARE * self.limit):
             self.symptoms = await find_symptoms(remote, facts, wall_clock(), notes=False)
+            is_idle = any(not side.configured for node in facts.nodes for _, side in node.sides)
+            if is_idle and all(node.reachable for node in facts.nodes):
+                self.symptoms += preparation_problems(await read_preparation_plan(self.config, remote.transport))
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

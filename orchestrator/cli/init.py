@@ -6,6 +6,7 @@ import json
 import sys
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import anyio
 import click
@@ -15,7 +16,9 @@ from orchestrator.abilities.installation.fetch import fetch_config
 from orchestrator.abilities.installation.in_force import read_file_in_force
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
-from orchestrator.cli.discover import discover_cluster
+from orchestrator.cli.discover import BlankServersError, discover_cluster
+from orchestrator.cli.init_new_pair import NewPairOptions, write_new_pair
+from orchestrator.cli.passwords import password_option
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
 from orchestrator.drbd.adopt.generate_config import (
@@ -33,13 +36,26 @@ from states.rules.other_cluster_managers import find_resource_manager
 
 @click.command()
 @click.argument("nodes", nargs=-1, required=True, metavar="NODE...")
+@click.option(
+    "--disk", multiple=True, metavar="DISK", help="The disk that `up` may overwrite; twice if the names differ."
+)
+@click.option("--address", metavar="ADDRESS", help="A free address, which the clients will use.")
+@click.option("--bmc", multiple=True, metavar="ADDRESS[:PORT]", help="The BMC of each NODE, in their order.")
+@click.option("--bmc-user", metavar="USER", help="The user of the BMCs.")
+@password_option
+@click.option("--witness", metavar="USER@HOST", help="A witness in place of the BMCs, or `none`.")
+@click.option("--replication", metavar="NETWORK", help="The network for the copy. Default: the fastest other one.")
+@click.option("--share", metavar="NAME", help="The name of the share. Default: files.")
+@click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.pass_obj
-def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> int:
-    """Write a cluster.toml for a pair that exists already.
+def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, **answered: Any) -> int:
+    """Write a cluster.toml for two blank servers, or for a pair that exists.
 
     NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes
-    nothing there, and shows what it found. From a pair with `on_nodes`, it fetches the file that is in force."""
+    nothing there, and shows what it found. From a pair with `on_nodes`, it fetches the file that is in force.
+
+    For blank servers it asks a few questions, and describes a file server. The options answer these questions."""
     from orchestrator.render import print_cluster_state
 
     path = obj["config"] or Path("cluster.toml")
@@ -48,7 +64,18 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool) -> 
             f"{path} exists already, and stays as it is.\n"
             f"  To write another file: orchestrate -c FILE init {' '.join(nodes)}"
         )
-    config, answers, left = anyio.run(discover_cluster, nodes)
+    try:
+        config, answers, left = anyio.run(discover_cluster, nodes)
+    except BlankServersError as blank:
+        remarks = write_new_pair(path, blank.typed, NewPairOptions(**answered))
+        told = add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate up")
+        new = {"file": str(path), "left_out": [], "status": None, "remarks": remarks}
+        click.echo(json.dumps(new, indent=2) if as_json else "\n".join((*remarks, told)))
+        return 0
+    if any(answered.values()):
+        raise ConfigError(
+            f"these nodes have DRBD resources, and the options are for blank servers.\n  Type: orchestrate init {' '.join(nodes)}"
+        )
     for survey in sorted(answers.surveys.values(), key=lambda one: config.node_names.index(one.name)):
         serves = "".join(f"; {one}" for one in survey.serves)
         click.echo(f"{survey.name}: DRBD {survey.version or 'is not installed'}{serves}", err=as_json)

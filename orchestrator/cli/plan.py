@@ -12,6 +12,7 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, look_at_all_nodes, read_config
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
@@ -58,14 +59,18 @@ def plan(
             config, None if moved else anyio.run(connect_and_look_at_nodes, config), as_json=as_json, stream=sys.stdout
         )
     goal = config.build_goal(Direction.DOWN if down else Direction.UP, apply_config)
-    facts = anyio.run(_read_cluster_facts, config)
-    found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts))
+    facts, first = anyio.run(_read_facts_and_preparation, config, down)
+    is_prepared = not first.items and first.refused is None
+    found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts)) if is_prepared else first
+    found = evolve(found, warnings=tuple(dict.fromkeys((*first.warnings, *found.warnings))))
     if as_json:
         click.echo(json.dumps(plan_to_json(found, facts), indent=2))
     else:
         print_plan(found, sys.stdout)
         for item in found.items:
             click.echo(file_diff_for_step(item, facts), nl=False)
+        if first.items:
+            click.echo("Then `up` looks again, and sets up DRBD and all that runs on it.")
     if found.refused is not None:
         error = RefusedError(found.refused)
         error.in_result = as_json
@@ -84,9 +89,10 @@ def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> P
     return found
 
 
-async def _read_cluster_facts(config: Config) -> ClusterFacts:
+async def _read_facts_and_preparation(config: Config, down: bool) -> tuple[ClusterFacts, Plan]:
     async with connect_to_nodes(config) as remote:
-        return await look_at_all_nodes(remote, zeros=True)
+        facts = await look_at_all_nodes(remote, zeros=True)
+        return facts, Plan() if down else await read_preparation_plan(config, remote.transport)
 
 
 SECRET = re.compile(r'(\bshared-secret\s+)("(?:[^"\\\n]|\\.)*"|[^\s;]+)')

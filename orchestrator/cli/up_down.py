@@ -20,6 +20,8 @@ from orchestrator.abilities.installation.in_force import (
     record_author,
     refuse_undoing,
 )
+from orchestrator.abilities.preparation.run import prepare_servers
+from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse_now
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
 from orchestrator.abilities.users.node_calls import AccountNodes
@@ -260,6 +262,12 @@ async def _reach_goal(
     ledger, sent = RunLedger(newest=last_known_identifiers(journal.past)), 0
     with screen:
         async with connect_to_nodes(config) as remote:
+            unprepared: tuple[str, ...] = ()
+            if last and not goal.degraded and config.prepare != PrepareSection():
+                await _require_own_config(remote, goal, screen)
+                sent, unprepared = await prepare_servers(remote, journal, *new_holder_and_run_id(), screen)
+            for warning in unprepared:
+                screen.show_message(f"warning: {warning}")
             while True:
                 before = await _require_own_config(remote, goal, screen)
                 engine = Engine(remote, journal, goal, *new_holder_and_run_id(), screen, ledger, patience=patience)
@@ -271,7 +279,7 @@ async def _reach_goal(
                 await _record_author(engine, remote, before, screen)
                 sent += len(engine.ledger.sent)
                 found = await _finish_up(remote, engine.facts) if last else []
-                taken = tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in found)
+                taken = unprepared + tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in found)
                 if not engine.ended_before_resync:
                     facts = await _facts_after_rehearsal(remote, engine.facts, screen) if last else engine.facts
                     taken += tuple(f"{one.what}: {one.evidence}" for one in rehearsal_problems(facts) if last)
@@ -284,6 +292,9 @@ async def _reach_goal(
                     screen.show_message(line)
                 if patience is ResyncPatience.NONE:
                     return GoalReached(rest.warnings + taken), facts, sent
+                is_served = last and summarize_serving(goal, facts).answer is ServingState.YES
+                for line in share_address_lines(config) if is_served else ():
+                    screen.show_message(line)
                 screen.show_message(MAY_LEAVE if last else "This command goes on when the copy has ended.")
                 await wait_for_resync(remote, goal, facts, engine.resyncs, screen)
                 # days later, a person's decision for old data is not about the same data any more

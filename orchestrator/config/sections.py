@@ -11,6 +11,7 @@ from typing import Protocol
 
 from attrs import Factory, evolve, field, frozen
 
+from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.arbiters.witness.section import WitnessSection
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.export import ExportSection
@@ -326,6 +327,7 @@ class Config:
     supervise: SuperviseSection = Factory(SuperviseSection)
     witness: WitnessSection | None = None
     domain: DomainSection = Factory(DomainSection)
+    prepare: PrepareSection = field(factory=PrepareSection, kw_only=True)
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)

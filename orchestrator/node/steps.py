@@ -7,6 +7,7 @@ import shlex
 from orchestrator.abilities.drift import steps as drift
 from orchestrator.abilities.growth import steps as growth
 from orchestrator.abilities.installation import steps as installation
+from orchestrator.abilities.preparation import steps as preparation
 from orchestrator.abilities.recovery import steps as recovery
 from orchestrator.abilities.upgrade import steps as upgrade
 from orchestrator.arbiters import steps as arbiters
@@ -25,7 +26,7 @@ SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, drbd.SCR
 """The functions that act on a node of any cluster. Those of a profile follow them."""
 CALLS: dict[StepKind, StepCall] = {
     kind: call
-    for one in (drbd, arbiters, witness, recovery, drift, growth, upgrade, installation)
+    for one in (drbd, arbiters, witness, recovery, drift, growth, upgrade, installation, preparation)
     for kind, call in one.CALLS.items()
 }
 """How each kind of step is carried out."""

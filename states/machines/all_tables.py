@@ -5,6 +5,7 @@ from __future__ import annotations
 from states.abilities.drift import steps as drift
 from states.abilities.growth import steps as room
 from states.abilities.installation import steps as installation
+from states.abilities.preparation import steps as preparation
 from states.abilities.recovery import table as split_brain_recovery
 from states.abilities.upgrade import steps as upgrade
 from states.arbiters import take_over
@@ -24,6 +25,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "recovery": (*split_brain_recovery.TABLE, *split_brain_recovery.ON_REQUEST),
     "drift": drift.TABLE,
     "room": room.TABLE,
+    "preparation": preparation.TABLE,
     "upgrade": upgrade.TABLE,
     "record": node_record.TABLE,
     "installation": (*installation.TABLE, *enrolment.TABLE),

@@ -56,6 +56,8 @@ class ProblemKind:
     """An automatic take-over ends it, so nobody is called while one is under way."""
     implied_in_history: bool = False
     """The history leaves it out, because it records who is served and which nodes are lost."""
+    comes_first: bool = False
+    """Its advice is the next step, whatever the plan says."""
 
 
 @frozen

@@ -16,6 +16,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import situations
+from states.abilities.preparation.plan import plan_preparation
+from states.abilities.preparation.steps import ServerFacts
 from states.machines.all_tables import MACHINES
 from states.model import state_table
 from states.planning.plan import build_plan
@@ -32,6 +34,9 @@ TESTS_OF_COMMANDS = {
     "recovery:taken_back:Assessed": "test_withdraw.py::test_the_other_one_loses_and_nothing_unsaved_is_gone",
 }
 """Rows that only a command takes, each with a test of that command in the simulator."""
+
+
+OF_PREPARATION = [name for name in ARROWS if name.startswith("preparation:")]
 
 
 def overwrite(row, values):
@@ -78,7 +83,7 @@ def test_each_arrow_has_a_name_of_its_own():
     assert set(ARROWS.values()) == {row for table in MACHINES.values() for row in table if row.step}
 
 
-@pytest.mark.parametrize("arrow", [name for name in ARROWS if name not in TESTS_OF_COMMANDS])
+@pytest.mark.parametrize("arrow", [name for name in ARROWS if name not in (*TESTS_OF_COMMANDS, *OF_PREPARATION)])
 def test_a_plan_changes_if_the_arrow_is_wrong(arrow):
     row = ARROWS[arrow]
     cases = [case for case, rows in rows_by_case() if row in rows]
@@ -88,6 +93,14 @@ def test_a_plan_changes_if_the_arrow_is_wrong(arrow):
         changed = next((case for case in cases if not keeps_its_plan(case)), None)
     assert changed, "every plan is the same whichever way the arrow points"
     assert keeps_its_plan(changed)
+
+
+@pytest.mark.parametrize("arrow", OF_PREPARATION)
+def test_the_plan_for_blank_servers_changes_if_the_arrow_is_wrong(arrow):
+    servers = [ServerFacts("a", ("lvm2",), "owner", "/dev/pair/r0", disk="/dev/sdb", disk_kib=1 << 20)]
+    before = behaviour(plan_preparation(servers, "r0"))
+    with spoilt(ARROWS[arrow]):
+        assert behaviour(plan_preparation(servers, "r0")) != before
 
 
 @pytest.mark.parametrize("arrow", TESTS_OF_COMMANDS)

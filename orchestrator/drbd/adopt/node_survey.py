@@ -53,6 +53,7 @@ class NodeSurvey:
     here: Distribution = DEBIAN
     runs: tuple[str, ...] = ()
     volumes: tuple[tuple[str, str], ...] = ()
+    has_drbdadm: bool = True
 
 
 def parse_node_survey(typed: str, text: str) -> NodeSurvey | None:
@@ -93,6 +94,7 @@ def parse_node_survey(typed: str, text: str) -> NodeSurvey | None:
             )
         ),
         tuple(re.findall(r"^(\S+) (\S+)$", sections.get("volumes") or "", re.MULTILINE)),
+        "missing drbdadm" not in (sections.get("os") or ""),
     )
 
 

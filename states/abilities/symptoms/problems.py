@@ -77,7 +77,7 @@ def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem])
         blocking = (WRITES_WAIT, LARGE_PACKETS_LOST, PACKETS_LOST)
     elif planned.first is None and planned.command == UP:
         blocking = (STEP_FAILED,)
-    return next((one.advice for one in serious if one.kind in blocking), planned)
+    return next((one.advice for one in serious if one.kind in blocking or one.kind.comes_first), planned)
 
 
 def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:

@@ -1,0 +1,1 @@
+"""Blank servers: `init` describes them, and `up` gives them their packages and their volume."""

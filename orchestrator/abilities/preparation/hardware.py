@@ -1,0 +1,107 @@
+"""The disks, networks, BMC and watchdog of a blank server, from `look_hardware`. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface
+
+from attrs import frozen
+
+from orchestrator.text.output_sections import OutputSections
+
+Network = IPv4Network | IPv6Network
+STABLE_NAMES = (r"/dev/disk/by-id/(?!wwn-|nvme-eui|nvme-nvme|lvm-)", "/dev/disk/by-id/(?!lvm-)", "/dev/disk/by-path/")
+"""The best first: a name with model and serial number is also on the disk's label."""
+
+
+@frozen
+class FoundDisk:
+    """`links`: udev's other names for it. `used`: why it is not free."""
+
+    device: str
+    kib: int
+    sector_bytes: int
+    links: tuple[str, ...]
+    used: str
+
+    @property
+    def stable_name(self) -> str:
+        """The kernel's name only if it has no other one."""
+        return next((link for kind in STABLE_NAMES for link in sorted(self.links) if re.match(kind, link)), self.device)
+
+
+@frozen
+class FoundAddress:
+    """`mbit`: the speed of its card, 0 if that is not known."""
+
+    card: str
+    address: IPv4Interface | IPv6Interface
+    is_dynamic: bool
+    mbit: int
+
+
+@frozen
+class Hardware:
+    """`bmc_address` is known only if the server has ipmitool."""
+
+    node: str
+    login: str
+    sudo_asks: bool
+    disks: tuple[FoundDisk, ...]
+    volume_groups: tuple[str, ...]
+    addresses: tuple[FoundAddress, ...]
+    has_bmc: bool
+    bmc_address: str
+    watchdog: str
+
+    def address_in(self, network: Network) -> FoundAddress:
+        """Its first one there."""
+        return next(one for one in self.addresses if one.address.network == network)
+
+
+def parse_hardware(node: str, said: OutputSections) -> Hardware:
+    """Lines of another form are left out."""
+
+    def rows(section: str, pattern: str) -> list[tuple[str, ...]]:
+        return [one.groups() for one in re.finditer(pattern, said.get(section) or "", re.MULTILINE)]
+
+    speeds = {card: int(mbit) for card, mbit in rows("speeds", r"/([^/]+)/speed:(\d+)$")}
+    return Hardware(
+        node,
+        said.get("login") or "root",
+        bool(said.get("sudo")),
+        tuple(
+            FoundDisk(device, int(size) // 1024, int(sector), tuple(links.split()), used)
+            for device, size, sector, links, used in rows("disks", r"^(\S+)\t([1-9]\d*)\t(\d+)\t(.*)\t(.*)$")
+        ),
+        tuple((said.get("groups") or "").split()),
+        tuple(
+            FoundAddress(card, ip_interface(address), "dynamic" in rest.split(), speeds.get(card, 0))
+            for card, address, rest in rows("addresses", r"^\d+: (\S+) +inet6? ([\da-f.:]+/\d+)(.*)$")
+            if "temporary" not in rest.split()
+        ),
+        bool(said.get("bmc")),
+        next((one for (one,) in rows("bmc", r"^IP Address +: ([1-9][\d.]+)$")), ""),
+        (said.get("watchdog") or "").partition("\n")[0],
+    )
+
+
+def shared_networks(servers: Sequence[Hardware]) -> list[Network]:
+    """Those in which each server has an address of its own, unlike the bridge of Docker or libvirt."""
+    return [
+        network
+        for network in dict.fromkeys(one.address.network for one in servers[0].addresses)
+        if all(any(one.address.network == network for one in server.addresses) for server in servers)
+        and len({server.address_in(network).address for server in servers}) == len(servers)
+    ]
+
+
+def replication_network(servers: Sequence[Hardware], clients: Network) -> Network:
+    """The fastest one on other cards than that of the clients; without one, that of the clients."""
+    apart = [
+        network
+        for network in shared_networks(servers)
+        if all(one.address_in(network).card != one.address_in(clients).card for one in servers)
+    ]
+    return max(apart, key=lambda network: min(one.address_in(network).mbit for one in servers), default=clients)

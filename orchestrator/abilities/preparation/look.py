@@ -1,0 +1,109 @@
+"""Asks the nodes what they lack of [prepare]."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Mapping
+
+import anyio
+
+from orchestrator.abilities.preparation.section import PrepareSection
+from orchestrator.config import Config
+from orchestrator.drbd.step_call import yes_or_no
+from orchestrator.layers.profiles import expected_stack
+from orchestrator.layers.setup.parse import missing_programs
+from orchestrator.node import look
+from orchestrator.node.script_runner import LOOK_TIMEOUT_SECONDS
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, Transport
+from states.abilities.preparation.plan import plan_preparation
+from states.abilities.preparation.steps import ServerFacts
+from states.model.distributions import DEBIAN, PACKAGES, Distribution, parse_os_release, program_providing_unit
+from states.planning.plan import Plan
+
+SCRIPT = "\n".join((look.SCRIPT, read_scripts("layers/setup/look.sh", "abilities/preparation/look.sh")))
+
+
+async def ask_servers(transport: Transport, calls: Mapping[str, list[str]]) -> dict[str, OutputSections]:
+    """Call a function of `look.sh` on each node. Only whole answers count, as root, from a machine of that name."""
+    answers = {}
+
+    async def ask(node: str) -> None:
+        script = f"{SCRIPT}\nwhich_generation\n{shlex.join(calls[node])}"
+        outcome = await transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, LOOK_TIMEOUT_SECONDS))
+        said = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
+        head = dict(line.partition(" ")[::2] for line in (said.get("node") or "").splitlines())
+        if said.whole and head.get("hostname") == node and "user" not in head:
+            answers[node] = said
+
+    async with anyio.create_task_group() as group:
+        for node in calls:
+            group.start_soon(ask, node)
+    return {node: answers[node] for node in calls if node in answers}
+
+
+async def read_preparation_plan(config: Config, transport: Transport) -> Plan:
+    """An empty plan if a node gives no usable answer. The rest of `up` then names the cause."""
+    if config.prepare == PrepareSection():
+        return Plan()
+    answers = await ask_servers(transport, {node: _call(config, node) for node in config.node_names})
+    if len(answers) < len(config.node_names):
+        return Plan()
+    return plan_preparation([_parse(config, *one) for one in answers.items()], next(iter(config.resource)))
+
+
+def needed_programs(config: Config, node: str) -> list[str]:
+    """Those whose package is known."""
+    stack = expected_stack(config, node)
+    programs = ["drbdadm", *(stack.programs if stack is not None else ())]
+    for service in config.service.values():
+        programs += [
+            f"mkfs.{service.type}",
+            *(program_providing_unit(unit.removesuffix(".service")) for unit in service.units),
+        ]
+    programs += ["vgs"] * (node in config.prepare.disks) + ["ssh", "ping", "tar", "gzip"] * config.supervise.on_nodes
+    programs += ["smbclient"] * ("smbd" in programs) + ["ipmitool"] * ("fence_ipmilan" in programs)
+    return [one for one in dict.fromkeys(programs) if one in PACKAGES or one.startswith("fence_")]
+
+
+def _volume(config: Config, node: str) -> str:
+    return config.backing_disk_of(next(iter(config.resource)), node) if node in config.storage_nodes else ""
+
+
+def _call(config: Config, node: str) -> list[str]:
+    wished, volume = config.prepare, _volume(config, node)
+    return [
+        "look_preparation",
+        " ".join(needed_programs(config, node) if wished.packages else ()),
+        yes_or_no(wished.packages and config.supervise.on_nodes),
+        yes_or_no(wished.sudo_without_password),
+        wished.disks.get(node, ""),
+        volume.removeprefix("/dev/").partition("/")[0],
+        volume,
+    ]
+
+
+def _package(here: Distribution, program: str) -> str:
+    """Debian 13 has a package for each fence agent, and Debian 12 has one for all."""
+    package = here.package_for_program(program)
+    is_split = program.startswith("fence_") and here.column == DEBIAN.column
+    return f"{package}{program.removeprefix('fence').replace('_', '-')}|{package}" if is_split else package
+
+
+def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
+    here = parse_os_release(said.get("os") or "")
+    missing = [*missing_programs(said.get("packages") or ""), *re.findall(r"lacks (\S+)", said.get("python") or "")]
+    return ServerFacts(
+        node,
+        tuple(sorted({_package(here, one) for one in missing})) if here is not None else (),
+        said.get("sudo") or "",
+        _volume(config, node),
+        int(said.get("volume-kib") or 0),
+        config.prepare.disks.get(node, ""),
+        int(said.get("disk-kib") or 0),
+        said.get("disk-unfit") or "",
+    )

@@ -1,0 +1,49 @@
+# What a blank server has, and what it lacks. After node/look.sh and layers/setup/look.sh. Reads only.
+UNFINISHED=orchestrate-unfinished # the tag of a volume group whose volume is still to be made
+
+why_disk_is_used() { # DISK: prints nothing for an unused one
+	[ -b "$1" ] || { echo 'does not exist'; return; }
+	[ "$(blockdev --getro "$1" 2>&1)" = 0 ] || { echo 'cannot be written'; return; }
+	signatures=$(wipefs --noheadings -O TYPE "$1" 2>&1) || { echo 'cannot be read:' $signatures; return; }
+	[ -z "$signatures" ] || { echo 'has data:' "$(printf '%s\n' "$signatures" | sort -u | xargs)"; return; }
+	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || echo 'is in use'
+}
+
+is_unfinished() { [ "$(pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | xargs)" = "$2 $UNFINISHED" ]; } # DISK GROUP
+kib_of_device() { echo $(($(blockdev --getsz "$1" 2>/dev/null || echo 0) / 2)); }
+sudo_asks() { [ -n "${SUDO_USER:-}" ] && ! runuser -u "$SUDO_USER" -- sudo -k -n sh -c : >/dev/null 2>&1; }
+
+look_preparation() { # PROGRAMS ON-NODES SUDO DISK GROUP VOLUME
+	look_node
+	look_stack "$1" ''
+	say python
+	[ "$2" = no ] || find_python || printf '%s\n' "$python_lacks"
+	say sudo
+	if [ "$3" = yes ] && sudo_asks; then printf '%s\n' "$SUDO_USER"; fi
+	if [ -b "$6" ]; then
+		say volume-kib; kib_of_device "$6"
+	elif [ -n "$4" ]; then
+		say disk-kib; kib_of_device "$4"
+		say disk-unfit; is_unfinished "$4" "$5" || why_disk_is_used "$4"
+	fi
+	say end "$uptime"
+}
+
+look_hardware() {
+	look_node
+	say login; printf '%s\n' "${SUDO_USER:-$(id -un)}"
+	say sudo; if sudo_asks; then echo asks; fi
+	say disks
+	lsblk -bnrpo NAME,TYPE,SIZE,LOG-SEC | sort -u | while read -r device type bytes sector; do
+		case $type:${device##*/} in *:zram* | *:ram* | *:drbd* | *:nbd*) continue ;; disk:* | raid*:* | mpath:*) ;; *) continue ;; esac
+		printf '%s\t' "$device" "$bytes" "$sector" "$(udevadm info -r -q symlink "$device" 2>/dev/null)"
+		printf '%s\n' "$(why_disk_is_used "$device")"
+	done
+	say groups; ! have vgs || vgs --noheadings -o vg_name
+	say addresses; ip -o address show up scope global
+	say speeds; grep -s '' /sys/class/net/*/speed
+	say bmc
+	if [ -e /dev/ipmi0 ] || [ -e /sys/firmware/dmi/entries/38-0 ]; then echo present; ! have ipmitool || timeout 15 ipmitool lan print; fi
+	say watchdog; cat /sys/class/watchdog/*/identity 2>/dev/null
+	say end "$uptime"
+}

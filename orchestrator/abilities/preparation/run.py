@@ -1,0 +1,70 @@
+"""Carries out the steps of [prepare], on all nodes at once."""
+
+from __future__ import annotations
+
+import anyio
+
+from orchestrator.abilities.preparation.look import read_preparation_plan
+from orchestrator.errors import OrchestrateError, RefusedError, StepFailedError
+from orchestrator.layers.step_context import StepContext
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.journal import Journal
+from orchestrator.run.lease_holder import hold_lease
+from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.run.step_executor import StepExecutor
+from states.abilities.preparation.steps import ALLOW_SUDO, INSTALL_PACKAGES, MAKE_VOLUME
+from states.model.goal import RunLedger, Step
+from states.model.state_enums import Direction, MetadataState
+
+WAYS_ON = {
+    INSTALL_PACKAGES: "check that it reaches its package sources. The whole output is in /var/log/orchestrate-packages.log",
+    ALLOW_SUDO: "type `sudo -l`, and remove the later rule that asks for a password",
+    MAKE_VOLUME: "look at the disk with `lsblk -f` and `dmesg`",
+}
+
+
+async def prepare_servers(
+    remote: NodeScriptRunner, journal: Journal, holder: str, run_id: str, watch: ProgressListener
+) -> tuple[int, tuple[str, ...]]:
+    """Returns how many steps were sent, and warnings. A failure is only a warning if the pair has data, because that
+    pair must still start. Raises RefusedError, StepFailedError, LeaseHeldError and JournalError."""
+    config = remote.config
+    plan = await read_preparation_plan(config, remote.transport)
+    if plan.refused is not None:
+        raise RefusedError(plan.refused)
+    if not plan.items:
+        return 0, plan.warnings
+    executor = StepExecutor(remote, journal, config.build_goal(Direction.UP), holder, run_id)
+    said: dict[str, str] = {}
+    errors: list[OrchestrateError] = []
+    async with hold_lease(remote, holder, watch) as (tenure, facts):
+
+        async def send(step: Step) -> None:
+            sender, epoch = StepContext(config, facts, ""), tenure.epochs.get(step.node, 0)
+            try:
+                answer = (await executor.send_steps((step,), sender, RunLedger(), epoch, watch.on_step_sent)).answer
+                said[step.key] = " ".join(one.text for one in answer.results if one.code) or answer.facts.why
+            except OrchestrateError as error:  # the task group would wrap it
+                errors.append(error)
+
+        while steps := [item.step for item in plan.items if item.step is not None and not item.needs]:
+            if failed := next((step for step in steps if step.key in said), None):
+                message = _failure_message(failed, said[failed.key])
+                sides = [facts.node(name).side(failed.resource) for name in config.storage_nodes]
+                if any(side.configured or side.volume.metadata is MetadataState.VALID for side in sides):
+                    return len(said), (*plan.warnings, message)
+                raise StepFailedError(message)
+            async with anyio.create_task_group() as group:
+                for step in steps:
+                    group.start_soon(send, step)
+            if errors:
+                raise errors[0]
+            plan = await read_preparation_plan(config, remote.transport)
+    return len(said), plan.warnings
+
+
+def _failure_message(step: Step, said: str) -> str:
+    return (
+        f"could not {step.description}.\n  seen: {' '.join(said.split()) or step.because}\n"
+        f"  next: on {step.node}, {WAYS_ON[step.kind]}. Then type the same again"
+    )

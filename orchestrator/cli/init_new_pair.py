@@ -1,0 +1,225 @@
+"""The questions of `orchestrate init` for two blank servers. Each one has an option that answers it."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from pathlib import Path
+from typing import TypeVar
+
+import anyio
+import click
+from attrs import evolve, frozen
+
+from orchestrator.abilities.preparation.hardware import (
+    FoundDisk,
+    Hardware,
+    Network,
+    parse_hardware,
+    replication_network,
+    shared_networks,
+)
+from orchestrator.abilities.preparation.look import ask_servers
+from orchestrator.abilities.preparation.new_config import NewPair, Protection, default_name, remarks_on, render_new_pair
+from orchestrator.cli.common import make_transport
+from orchestrator.cli.passwords import read_password
+from orchestrator.config import load
+from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
+from orchestrator.durable_files import owner_only_umask
+from orchestrator.errors import ConfigError, UserDeclinedError
+from states.abilities.preparation.plan import new_volume_kib
+from states.model.size_format import format_size
+
+Answer = TypeVar("Answer")
+PROTECTION = """\
+A server takes over only if it is sure that the other one has stopped. Type one of these:
+  the addresses of both BMCs (iDRAC, iLO, IPMI), that of {first} first
+  USER@HOST of a witness, which is any third device with an SSH login
+  none, to confirm each take-over yourself
+BMCs or witness"""
+
+
+@frozen
+class NewPairOptions:
+    """What the command line has answered."""
+
+    disk: tuple[str, ...] = ()
+    address: str | None = None
+    replication: str | None = None
+    bmc: tuple[str, ...] = ()
+    bmc_user: str | None = None
+    password_stdin: bool = False
+    witness: str | None = None
+    name: str | None = None
+    share: str | None = None
+
+
+def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
+    """Look, ask, and write the file. Returns remarks. Raises ConfigError and UserDeclinedError."""
+    servers = anyio.run(_read_hardware, typed)
+    _say(f"{' and '.join(typed)} have no DRBD resource, so this describes a new file server.")
+    for server in servers:
+        _say(*_describe(server))
+    pair = ask_about_pair(servers, typed, given)
+    try:
+        with owner_only_umask(), path.open("x", encoding="utf-8") as file:
+            file.write(render_new_pair(pair))
+    except OSError as error:
+        raise ConfigError(f"{path} cannot be written: {error.strerror}") from error
+    try:
+        load(path)
+    except ConfigError as error:
+        path.unlink()
+        raise ConfigError(f"nothing was written, because an answer does not fit:\n{error}") from error
+    size = format_size(new_volume_kib([disk.kib for disk in pair.disks.values()]))
+    return [f"The share {pair.share} gets {size}, and its copy goes over {pair.replication}.", *remarks_on(pair)]
+
+
+def ask_about_pair(
+    servers: tuple[Hardware, ...], typed: Mapping[str, SshDestination], given: NewPairOptions
+) -> NewPair:
+    """Raises ConfigError and UserDeclinedError."""
+    if not (networks := shared_networks(servers)):
+        raise ConfigError("the servers have no network in common, so the clients' address cannot move between them")
+    if len({one.login for one in servers}) > 1:
+        raise ConfigError(f"both servers need the same user, not {' and '.join(one.login for one in servers)}")
+    disks = _choose_disks(servers, given.disk)
+    question = f"A free address for the clients, in {' or '.join(map(str, networks))}"
+    address = _ask(question, "--address", given.address, partial(_clients_address, servers))
+    replication = _network_of(servers, given.replication) if given.replication else None
+    return NewPair(
+        servers,
+        typed,
+        disks,
+        address,
+        replication or replication_network(servers, address.network),
+        _choose_protection(servers, given),
+        given.name or default_name(list(typed)),
+        given.share or "files",
+    )
+
+
+async def _read_hardware(typed: Mapping[str, SshDestination]) -> tuple[Hardware, ...]:
+    transport = make_transport(ssh_only_config(typed))
+    try:
+        answers = await ask_servers(transport, {node: ["look_hardware"] for node in typed})
+    finally:
+        with anyio.CancelScope(shield=True), anyio.move_on_after(5):
+            await transport.aclose()
+    if silent := [node for node in typed if node not in answers]:
+        raise ConfigError(f"the disks of {silent[0]} cannot be read.\n  Log in there, and try: sudo lsblk")
+    return tuple(parse_hardware(*one) for one in answers.items())
+
+
+def _say(*lines: str) -> None:
+    click.echo("\n".join(lines), err=True)
+
+
+def _describe(server: Hardware) -> list[str]:
+    bmc = server.bmc_address or ("found, but not its address" if server.has_bmc else "none found")
+    return [
+        f"{server.node}:",
+        *(f"  disk      {one.device} ({format_size(one.kib)}) {one.used or 'is free'}" for one in server.disks),
+        *(f"  network   {one.address} on {one.card}" for one in server.addresses),
+        f"  BMC       {bmc}",
+        f"  watchdog  {server.watchdog or 'none found'}",
+    ]
+
+
+def _ask(question: str, option: str, given: str | None, read: Callable[[str], Answer]) -> Answer:
+    """`read` raises ConfigError for a wrong answer. A person is then asked again."""
+    if given:
+        return read(given)
+    _require_terminal(question, option)
+    while True:
+        try:
+            return read(click.prompt(question, err=True).strip())
+        except ConfigError as error:
+            _say(str(error))
+
+
+def _require_terminal(question: str, option: str) -> None:
+    if not sys.stdin.isatty():
+        raise ConfigError(
+            f"stdin is no terminal, so nobody can answer: {question.splitlines()[-1]}\n  Type the same with {option}"
+        )
+
+
+def _choose_disks(servers: Sequence[Hardware], given: tuple[str, ...]) -> dict[str, FoundDisk]:
+    free = {server.node: [one for one in server.disks if not one.used] for server in servers}
+    for node in (node for node, disks in free.items() if not disks):
+        raise ConfigError(
+            f"{node} has no free disk.\n  To give up all that is on a disk, type there: sudo wipefs -a DISK\n"
+            "  To keep its data: orchestrate explain existing-data"
+        )
+    if given or any(len(disks) > 1 for disks in free.values()):
+        question = f"The disk that `up` may overwrite; if the names differ, that of {servers[0].node} first"
+        return _ask(question, "--disk DISK", " ".join(given), partial(_named_disks, servers))
+    chosen = _named_disks(servers, " ".join(disks[0].device for disks in free.values()))
+    question = f"May `up` overwrite {' and '.join(f'{one.device} on {node}' for node, one in chosen.items())}?"
+    _require_terminal(question, " ".join(dict.fromkeys(f"--disk {one.device}" for one in chosen.values())))
+    if not click.confirm(question, err=True):
+        raise UserDeclinedError("nothing was written")
+    return chosen
+
+
+def _named_disks(servers: Sequence[Hardware], text: str) -> dict[str, FoundDisk]:
+    names, chosen = text.replace(",", " ").split(), {}
+    if len(names) not in (1, 2):
+        raise ConfigError("name one disk for both servers, or one for each")
+    for server, name in zip(servers, (names[0], names[-1]), strict=True):
+        disk = next((one for one in server.disks if {name, f"/dev/{name}"} & {one.device, *one.links}), None)
+        if disk is None or disk.used:
+            raise ConfigError(f"{name} on {server.node} {disk.used if disk else 'is no whole disk'}")
+        chosen[server.node] = disk
+    if len({one.sector_bytes for one in chosen.values()}) > 1:
+        sizes = " and ".join(str(one.sector_bytes) for one in chosen.values())
+        raise ConfigError(f"the disks have sectors of {sizes} bytes, and need the same size")
+    return chosen
+
+
+def _network_of(servers: Sequence[Hardware], text: str) -> Network:
+    try:
+        address = ip_interface(text).ip
+    except ValueError as error:
+        raise ConfigError(f"{text} is no IP address") from error
+    networks = shared_networks(servers)
+    if (network := next((one for one in networks if address in one), None)) is None:
+        raise ConfigError(f"{text} is not in {' or '.join(map(str, networks))}")
+    return network
+
+
+def _clients_address(servers: Sequence[Hardware], text: str) -> IPv4Interface | IPv6Interface:
+    network, address = _network_of(servers, text), ip_interface(text).ip
+    owners = {one.address.ip: server.node for server in servers for one in server.addresses}
+    owners |= dict.fromkeys((network.network_address, network.broadcast_address), "the network itself")
+    if address in owners:
+        raise ConfigError(f"{address} belongs to {owners[address]}. The clients need an address that no machine has")
+    return ip_interface(f"{address}/{network.prefixlen}")
+
+
+def _choose_protection(servers: Sequence[Hardware], given: NewPairOptions) -> Protection:
+    if given.bmc and given.witness:
+        raise ConfigError("type either --bmc or --witness. You can add the other one to the file")
+    found = [one.bmc_address for one in servers]
+    known = given.witness or " ".join(given.bmc or (found if all(found) else ()))
+    options = "--bmc ADDRESS --bmc ADDRESS, or --witness USER@HOST, or --witness none"
+    chosen = _ask(PROTECTION.format(first=servers[0].node), options, known, partial(_named_protection, servers))
+    if not chosen.bmcs:
+        return chosen
+    user = _ask("The user of the BMCs", "--bmc-user", given.bmc_user or chosen.bmcs[servers[0].node].user, str)
+    password = read_password("The password of the BMCs", from_stdin=given.password_stdin, twice=False)
+    return Protection({node: evolve(one, user=one.user or user) for node, one in chosen.bmcs.items()}, password)
+
+
+def _named_protection(servers: Sequence[Hardware], text: str) -> Protection:
+    if text.lower() == "none":
+        return Protection()
+    named = [SshDestination.parse(word) for word in text.replace(",", " ").split() if not word.endswith("@")]
+    if len(named) == 1 and named[0].user:
+        return Protection(witness=named[0])
+    if len(named) != 2 or named[0] == named[1] or "/" in text:
+        raise ConfigError(f"two different addresses of BMCs, USER@HOST or none was expected, not {text}")
+    return Protection({server.node: one for server, one in zip(servers, named, strict=True)})
