@@ -63,6 +63,7 @@ SEEDS ?=
 STATE ?=
 LAB ?=
 SERVICE ?=
+GFS2 ?=
 EVENTS ?=
 SEED ?=
 KIND ?=
@@ -74,8 +75,8 @@ KERNEL ?=
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
 
-demo: $(INSTALLED) ## two real kernels, blank disks, and `orchestrate up` on them (kept in ./lab); SERVICE=1: one of them serves
-	$(PY) -m orchestrator demo $(if $(SERVICE),--service)
+demo: $(INSTALLED) ## two real kernels (kept in ./lab), and a client that writes through a power cut; SERVICE=1: a move; GFS2=1: both serve
+	$(PY) -m orchestrator demo $(if $(GFS2),,$(if $(SERVICE),--service,--power-cut))
 
 # Each part of the tests collects only its own: all of them take half a minute of processor time.
 ON_KERNELS := tests/lab tests/conformance/test_lab.py

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import shlex
 import signal
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import anyio
 import click
 
+from orchestrator.cli.common import connect_and_look_at_nodes
 from orchestrator.cli.move import move
 from orchestrator.cli.plan import plan
 from orchestrator.cli.status import status
 from orchestrator.cli.up_down import up
-from orchestrator.config import load
+from orchestrator.config import Config, load
+from orchestrator.drbd.forecasts import loss_of_serving_node
 from orchestrator.errors import ConfigError, OrchestrateError, StepFailedError
 
 if TYPE_CHECKING:
@@ -24,6 +28,7 @@ DISK_MIB, MEMORY_MIB = 256, 700
 memory."""
 SMALL_DISK_MIB = 96
 """MiB of a node's disk for a service, so that the first copy takes seconds."""
+PATIENCE_SECONDS = 180.0
 WITH_SERVICE = "service.toml"
 """Beside the lab's own cluster.toml."""
 PUT = (
@@ -63,13 +68,16 @@ class LabUnavailableError(OrchestrateError):
 @click.option(
     "--service", is_flag=True, help="Show a pair that looks after itself, and move its service while a client writes."
 )
+@click.option("--power-cut", is_flag=True, help="As --service, but cut the power of the node that serves. Needs a lab.")
 @click.option(
     "--simulated/--lab",
     default=None,
     help="Simulated nodes, or a lab with real kernels. Default: a lab if it can run here.",
 )
 @click.pass_context
-def demo(ctx: click.Context, folder: Path, keep: bool | None, service: bool, simulated: bool | None) -> int:
+def demo(
+    ctx: click.Context, folder: Path, keep: bool | None, service: bool, power_cut: bool, simulated: bool | None
+) -> int:
     """Show `up` on two test nodes on this machine.
 
     It starts two real kernels with blank disks and types `plan`, `up` and `status` on them. Then it writes a file
@@ -77,8 +85,13 @@ def demo(ctx: click.Context, folder: Path, keep: bool | None, service: bool, sim
 
     With --simulated, or if no lab can run here, it shows DRBD alone on simulated nodes. That needs no root and takes
     about half a minute."""
+    if power_cut and simulated:
+        raise click.UsageError("--power-cut needs a lab, because simulated nodes have no clients")
+    service = service or power_cut
     if not simulated:
-        why = _run_demo_in_lab(ctx, folder, keep is not False, insist=simulated is False, service=service)
+        why = _run_demo_in_lab(
+            ctx, folder, keep is not False, insist=simulated is False, service=service, power_cut=power_cut
+        )
         if why is None:
             return 0
         _print_demo_message(f"no lab can run here: {why}")
@@ -86,7 +99,9 @@ def demo(ctx: click.Context, folder: Path, keep: bool | None, service: bool, sim
     return 0
 
 
-def _run_demo_in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bool, service: bool) -> str | None:
+def _run_demo_in_lab(
+    ctx: click.Context, folder: Path, keep: bool, *, insist: bool, service: bool, power_cut: bool
+) -> str | None:
     """Run the demo on the lab's real kernels. Returns why there is no lab; with `insist`, that is raised as an
     error."""
     from fixtures.lab import Lab, LabError, LabSpec
@@ -108,7 +123,7 @@ def _run_demo_in_lab(ctx: click.Context, folder: Path, keep: bool, *, insist: bo
             return str(error)
         try:
             if service:
-                _move_service_while_writing(ctx, lab)
+                _disturb_service_while_writing(ctx, lab, power_cut=power_cut)
             else:
                 _run_plan_up_status(ctx, lab.config_path)
                 _check_smb_round_trip(lab)
@@ -194,8 +209,20 @@ def _run_move_command(ctx: click.Context, config: Path) -> None:
     ctx.invoke(move, service=name)
 
 
-def _move_service_while_writing(ctx: click.Context, lab: Lab) -> None:
-    """Start a service on one node, and move it while a client writes. Raises StepFailedError if a line is lost."""
+def _node_that_may_die(config: Config) -> str:
+    """Wait until `status` promises a take-over, and return the node that serves. Raises StepFailedError."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while True:
+        forecast = loss_of_serving_node(config, anyio.run(connect_and_look_at_nodes, config))
+        if forecast is not None and not forecast.needs_person:
+            return next(name for name in config.storage_nodes if name not in forecast.serving)
+        if time.monotonic() > deadline or not config.supervise.on_nodes:
+            raise StepFailedError(forecast.sentence if forecast else "no node serves")
+
+
+def _disturb_service_while_writing(ctx: click.Context, lab: Lab, *, power_cut: bool) -> None:
+    """Start a service on one node, and move it or cut its power while a client writes. Raises StepFailedError if a
+    line is lost."""
     from fixtures.lab import notes
 
     _print_demo_message(
@@ -204,20 +231,29 @@ def _move_service_while_writing(ctx: click.Context, lab: Lab) -> None:
     notes.install(lab)
     config = lab.config_path.with_name(WITH_SERVICE)
     config.write_text(notes.cluster_toml(lab))
-    _run_plan_up_status(ctx, config)
+    ctx.obj = {**ctx.obj, "config": config}
+    _print_demo_message("`orchestrate up`")
+    ctx.invoke(up)
     _print_demo_message(f"a client writes to {notes.ADDRESS}, line after line")
-    with notes.writing(lab) as writer:
-        _run_move_command(ctx, config)
+    try:
+        with notes.writing(lab, PATIENCE_SECONDS) as writer:
+            if power_cut:
+                lab.power_off(node := _node_that_may_die(load(config)))
+                _print_demo_message(f"{node} loses its power. Nothing is typed, and the client keeps trying")
+            else:
+                _run_move_command(ctx, config)
+    except TimeoutError as error:
+        raise StepFailedError(str(error)) from error
     written = next(
         done.stdout.split()
-        for name in lab.names()
+        for name in filter(lab.is_on, lab.names())
         if (done := lab.run(name, f"cat {notes.WHERE}/notes")).returncode == 0
     )
     lost = writer.answered.keys() - set(map(int, written))
     if lost:
         raise StepFailedError(f"{len(lost)} lines that were promised to the client are not in the file")
     _print_demo_message(
-        f"the client waited for {writer.longest:.1f} s at most. All {len(writer.answered)} lines that it was promised "
+        f"the client waited for {writer.longest:.1f} s at most, and wrote on. All {len(writer.answered)} lines that it was promised "
         "are in the file"
     )
 
@@ -247,7 +283,7 @@ def _check_smb_round_trip(lab: Lab) -> None:
 
 def _print_commands_to_try(lab: Lab, folder: Path, *, service: bool) -> None:
     config = f"orchestrate -c {shlex.quote(str(folder / (WITH_SERVICE if service else lab.config_path.name)))}"
-    first, second = lab.names()[:2]
+    first, second = sorted(lab.names()[:2], key=lambda name: not lab.is_on(name))
     steps: tuple[tuple[str, str], ...] = (
         (f"{config} up", "changes nothing, because everything runs"),
         (f"{config} journal", "what was done, and why"),
@@ -269,8 +305,9 @@ def _print_commands_to_try(lab: Lab, folder: Path, *, service: bool) -> None:
             (f"{config} status", "where it runs now"),
             (f"{_lab_command_prefix(folder)} power-on {second}", "it rejoins" if by_itself else "then `up`"),
             (f"{config} move notes", "to the other node"),
+            (f"{config} history", "what has happened"),
             steps[-1],
-        )
+        )[0 if lab.is_on(second) else 1 :]
     _print_demo_message("try next (after `make demo`, the commands are in .venv/bin)")
     for command, what in steps:
         click.echo(f"  {command:<48}  {what}", err=True)

@@ -155,17 +155,16 @@ class Rehearsal:
         for node in (self.plan.standby, self.plan.victim):
             await drill.keep_record(node, self.record)
         await drill.prepare_victim()
-        await self._tell_history(drill)
+        await self._tell_history(drill, Deed(round(wall_clock(), 3), DeedKind.COMMAND, about="drill"))
         self.screen.show_message(f"Crashing {self.plan.victim}.")
         pause = round(await drill.crash_and_time_take_over(), 1)
         self.record = evolve(self.record, result=DrillResult.TAKEN_OVER, pause_seconds=pause)
         self.screen.show_message(f"{self.plan.standby} serves after {pause:.1f} s.")
         await self._keep_record(drill, (self.plan.standby,))
 
-    async def _tell_history(self, drill: Drill) -> None:
-        """So that `history` names the command beside the outage."""
-        by = describe_this_run("drill", self.record.at).split()[1]
-        deed = Deed(round(wall_clock(), 3), DeedKind.COMMAND, by, about="drill")
+    async def _tell_history(self, drill: Drill, deed: Deed) -> None:
+        """So that `history` tells the drill from a real fault."""
+        deed = evolve(deed, by=describe_this_run("drill", self.record.at).split()[1])
         try:
             await append_history_on_node(drill.remote.transport, self.plan.standby, self.config.cluster.name, [deed])
         except NodeHistoryError as error:
@@ -173,6 +172,11 @@ class Rehearsal:
 
     async def _keep_record(self, drill: Drill, nodes: tuple[str, ...]) -> None:
         """After the crash, a record that cannot be written must not keep the pair from becoming whole."""
+        if self.record.result is not DrillResult.TAKEN_OVER and self.plan.standby in nodes:
+            until = round(wall_clock(), 3) if self.record.result is DrillResult.PASSED else 0.0
+            await self._tell_history(
+                drill, Deed(self.record.at, DeedKind.DRILL, about=self.record.summary, until=until)
+            )
         for node in nodes:
             try:
                 await drill.keep_record(node, self.record)

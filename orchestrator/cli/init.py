@@ -68,7 +68,9 @@ def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, **a
         config, answers, left = anyio.run(discover_cluster, nodes)
     except BlankServersError as blank:
         remarks = write_new_pair(path, blank.typed, NewPairOptions(**answered))
-        told = add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate up")
+        told = add_current_config_flag(
+            f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate up --no-wait"
+        )
         new = {"file": str(path), "left_out": [], "status": None, "remarks": remarks}
         click.echo(json.dumps(new, indent=2) if as_json else "\n".join((*remarks, told)))
         return 0

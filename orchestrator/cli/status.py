@@ -56,13 +56,20 @@ from states.rules.other_cluster_managers import find_resource_manager
 @click.argument("nodes", nargs=-1, metavar="[NODE]...")
 @click.option("--json", "as_json", is_flag=True, help="Print facts, states and diagnoses as JSON.")
 @click.option("--why", is_flag=True, help="Also print what each diagnosis is based on.")
+@click.option("--layers", is_flag=True, help="Print the tables of DRBD and of the layers, even if nothing is wrong.")
 @click.option("--plugin", is_flag=True, help="For Nagios, Icinga and the like: print one line, and exit with 0 to 3.")
 @click.option(
     "--timeout", type=click.IntRange(1, 86400), metavar="SECONDS", help="The limit for --plugin. Default: 30."
 )
 @click.pass_obj
 def status(
-    obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, why: bool, plugin: bool, timeout: int | None
+    obj: dict[str, Path | None],
+    nodes: tuple[str, ...],
+    as_json: bool,
+    why: bool,
+    layers: bool,
+    plugin: bool,
+    timeout: int | None,
 ) -> int:
     """Show whether files are served, the state of both nodes, what is wrong, and what to type.
 
@@ -85,7 +92,7 @@ def status(
     else:
         from orchestrator.render import print_cluster_state, print_findings, print_next_step
 
-        print_cluster_state(config, facts, sys.stdout, why=why)
+        print_cluster_state(config, facts, sys.stdout, why=why, brief=not (why or layers or config.cluster.uses_cman))
         for name in config.resource:
             if name in verified and is_verify_result_current(verified[name], config, facts):
                 click.echo(add_current_config_flag(format_last_verify(verified[name])))

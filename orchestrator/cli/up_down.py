@@ -43,6 +43,7 @@ from orchestrator.cli.common import (
 from orchestrator.cli.resync_wait import wait_for_resync
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
+from orchestrator.config.share_addresses import share_address_lines
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.layers.connections.catch_up import record_connections
@@ -53,7 +54,6 @@ from orchestrator.render import (
     print_wrapped,
 )
 from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.render.share_addresses import share_address_lines
 from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
@@ -400,4 +400,6 @@ def print_run_outcome(
         click.echo("Nothing to do: everything is as it should be.")
     goal = config.build_goal(Direction.UP)
     served = with_shares and sent and summarize_serving(goal, facts).answer is ServingState.YES
-    print_status_and_next_step(config, facts, sys.stdout, between=share_address_lines(config) if served else ())
+    print_status_and_next_step(
+        config, facts, sys.stdout, brief=bool(config.service), between=share_address_lines(config) if served else ()
+    )

@@ -69,8 +69,8 @@ def find_config_problems(config: Config) -> list[str]:
             for text in (*_disk_problems(config, name, section), *resource_value_problems(section))
         ]
     found += volume_problems(config) or _minor_port_disk_clashes(config)
-    for first in list(config.resource.values())[:1]:
-        found += config.prepare.problems({node: first.disks.get(node, first.disk) for node in config.storage_nodes})
+    first = next(iter(config.resource.values()), ResourceSection())
+    found += config.prepare.problems({node: first.disks.get(node, first.disk) for node in config.storage_nodes})
     found += [
         text
         for name, node in config.node.items()

@@ -474,7 +474,7 @@ def parse_node_reply(
 
 def _explain_incomplete_reply(outcome: CommandExited) -> str:
     if outcome.code in TIMED_OUT_CODES:
-        return "it answers, but a look did not end in time: something hangs there"
+        return "it answers, but its state could not be read in time: something hangs there"
     words = decode_and_sanitize(outcome.stderr).strip().splitlines()
     if words and "sudo: " in words[-1]:
         return f"it answers, and sudo there refuses ({words[-1]}). To find out why, log in there and type: sudo true"

@@ -16,6 +16,7 @@ from rich.text import Text
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
+from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import loss_of_serving_node
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
@@ -34,8 +35,10 @@ from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.formatting import describe_awaited_event
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
+from states.health.data_safety import CopiesState
 from states.health.problem_kinds import UNGUARDED
-from states.health.serving_summary import ServingState, why_unreachable
+from states.health.serving_summary import ServingState, list_names, why_unreachable
+from states.health.take_over_readiness import describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import classify_pair, worst_pair
@@ -104,10 +107,16 @@ PROXY_FAILURE = re.compile(r"""proxy command (?:'.*?'|".*?") ended with \d+: (.+
 
 
 def print_status_and_next_step(
-    config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False, between: Iterable[str] = ()
+    config: Config,
+    facts: ClusterFacts,
+    stream: TextIO,
+    *,
+    why: bool = False,
+    brief: bool = False,
+    between: Iterable[str] = (),
 ) -> None:
     """What was seen, the lines of `between`, and the next step."""
-    print_cluster_state(config, facts, stream, why=why)
+    print_cluster_state(config, facts, stream, why=why, brief=brief)
     stream.writelines(f"{line}\n" for line in between)
     print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
 
@@ -119,18 +128,31 @@ def print_next_step(advice: Advice | None, stream: TextIO) -> None:
         print_wrapped(out, line, "bold")
 
 
-def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False) -> None:
+def print_cluster_state(
+    config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False, brief: bool = False
+) -> None:
     """Whether files are served, then tables of what was seen, then what is wrong. `why`: also what each diagnosis rests
-    on."""
+    on. `brief`: while a file server serves, a table appears only if something in it is wrong."""
     out = make_console(stream)
     goal = config.build_goal(Direction.UP)
     stack = None if goal.stack is None else stack_with_services_placed(goal, facts)
-    answer = Assessment(goal, facts).serving
+    health = Assessment(goal, facts)
+    answer = health.serving
+    brief = brief and stack is not None and answer.answer is ServingState.YES
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
-    out.print(_resource_status_table(config, facts, roomy=out.width >= WIDE_TERMINAL_COLUMNS))
+    if brief and (places := places_of_clients(config)):
+        print_wrapped(out, f"Clients use {list_names(places)}.")
+    is_whole = health.data.copies is CopiesState.EQUAL and all(node.reachable for node in facts.nodes)
+    if brief and is_whole:
+        print_wrapped(out, health.data.summary)
+    else:
+        out.print(_resource_status_table(config, facts, roomy=out.width >= WIDE_TERMINAL_COLUMNS))
     if stack is not None:
-        out.print(_layer_status_table(stack, facts))
+        if not brief or _has_wrong_layer(stack, facts):
+            out.print(_layer_status_table(stack, facts))
         print_wrapped(out, *_fencing_summary_and_style(config, goal, facts))
+    if brief and is_whole and (device := describe_deciding_device(goal, facts)):
+        print_wrapped(out, device)
     watching = supervisor_status(config, facts)
     if watching.watched is not None:
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
@@ -138,6 +160,9 @@ def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, 
         when = dt.datetime.fromtimestamp(drill.at).astimezone()
         style = "" if drill.result is DrillResult.PASSED else "yellow"
         print_wrapped(out, f"Last drill, {when:%Y-%m-%d %H:%M}: {drill.summary}.", style)
+    untried = ["drill"] * bool(config.service and drill is None) + ["verify"] * (health.tests.verified_at is None)
+    if brief and is_whole and untried:
+        print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.")
     for name in config.resource:
         _print_resource_problems(config, facts, name, out, why=why)
     for problem in rehearsal_problems(facts):
@@ -153,6 +178,15 @@ def print_cluster_state(config: Config, facts: ClusterFacts, stream: TextIO, *, 
             print_wrapped(out, _pending_fence_message(goal, node, fencing), "bold red")
     for node in facts.nodes:
         _print_node_problems(node, set() if why else _layers_without_own_fault(goal, facts, node), out, why=why)
+
+
+def _has_wrong_layer(stack: LayerStack, facts: ClusterFacts) -> bool:
+    return any(
+        effective_layer_fact(stack, facts, placed, node).state is not Layer.UP
+        for placed in stack.layers
+        for node in placed.nodes
+        if facts.node(node).reachable
+    )
 
 
 def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) -> set[str]:

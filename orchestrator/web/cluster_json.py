@@ -10,7 +10,11 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from attrs import asdict, evolve
+
 from orchestrator.config import Config
+from orchestrator.config.share_addresses import places_of_clients
+from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
@@ -24,11 +28,12 @@ from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
 from states.health.serving_summary import ServingState
-from states.health.take_over_readiness import TakeOverReadiness
+from states.health.take_over_readiness import TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.model.problem import Problem, Severity, worst_first
 from states.watch.cluster_condition import whether_served
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.outage_outlook import outage_outlook
 from states.watch.state_colours import health_colour_of_state
 
 Document = dict[str, Any]
@@ -170,8 +175,14 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
     snapshot = shown.snapshot
     files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
+    outlook = None
+    if trouble_kind(snapshot) is IncidentKind.OUTAGE:
+        outlook = asdict(outage_outlook(snapshot, evolve(build_forecaster(shown.config, snapshot.facts), digest=None)))
     return {
         "name": snapshot.cluster,
+        "outlook": outlook,
+        "places": places_of_clients(shown.config),
+        "device": describe_deciding_device(snapshot.goal, snapshot.facts),
         "need": urgency_level(snapshot),
         "served": files.answer.value,
         "served_words": files.summary,

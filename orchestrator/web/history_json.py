@@ -10,6 +10,7 @@ from typing import Any
 from states.abilities.history.incident_words import (
     KIND_WORDS,
     describe_cause,
+    describe_drill,
     describe_verify,
     incident_events,
     summarize_history,
@@ -37,6 +38,7 @@ def history_to_json(history: History, most: int | None = None) -> Document:
             _incident_times(one) | (_incident_words(one) if place >= untold else {})
             for place, one in enumerate(history.incidents)
         ],
+        "drills": [{"at": one.at, "passed": bool(one.until), "summary": describe_drill(one)} for one in history.drills],
         "verifies": [
             {
                 "at": one.at,

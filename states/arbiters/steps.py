@@ -52,7 +52,13 @@ def with_victim_off(planned: PlannedStep, *, was_running: bool = False) -> Clust
 
 
 GIVE_TICKET = StepKind(
-    "give-ticket", 30, only_records=True, rules=("ticket-for-equal-copies",), takes=Ticket, effect=_after_ticket
+    "give-ticket",
+    30,
+    only_records=True,
+    rules=("ticket-for-equal-copies",),
+    takes=Ticket,
+    effect=_after_ticket,
+    plain_name="allow a take-over",
 )
 ASK_POWER = StepKind(
     "ask-power-switch", 30, NONE, ITSELF, only_records=True, rules=("witness-decides",), effect=with_victim_off

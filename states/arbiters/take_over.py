@@ -137,9 +137,7 @@ def _fence(run: RunState, wanted: WantedResource, state: Failover, node: str, vi
     side = run.facts.node(node).side(wanted.name)
     answer = _leave_state(run, wanted, state, node, victim)
     if side.identifiers is None and not run.facts.node(node).fresh and not isinstance(answer, Waiting):
-        return FreshFactsNeeded(
-            (node,), "its generation identifiers have to be read before it may take over", urgent=True
-        )
+        return FreshFactsNeeded((node,), "its copy has to be checked before it may take over", urgent=True)
     failed = isinstance(answer, Refused) and answer.kind is RefusalKind.FAILED
     return None if failed and has_quorum_and_peer_io_fails(side) else answer  # its power switch may have failed with it
 

@@ -38,7 +38,7 @@ def _refuse_fencing_without_ticket(asked: RuleContext) -> tuple[str, Advice] | N
         cost=f"If {victim} has written alone, {side.node} lacks those writes",
     )
     if asked.wanted.needs_ticket and side.connected and not has_ticket(asked.facts.node(side.node), name):
-        return f"{side.node} has no ticket for {name} yet, so it could not serve afterwards", by_hand
+        return f"{side.node} is not yet known to have all of {name}, so it could not serve afterwards", by_hand
     if asked.goal.on_nodes and not asked.wanted.needs_ticket and not asked.wanted.on_no_quorum:
         return f"DRBD does not freeze {name} without its peer, so {victim} may have written alone", by_hand
     return None
@@ -64,7 +64,7 @@ def _refuse_promote_on_unproven_disk(asked: RuleContext) -> tuple[str, Advice] |
     unbeaten = not asked.wanted.arbiter.why_ticket_is_void(asked.facts.node(left.node), asked.facts.node(lost.node))
     if written_last or (unbeaten and has_ticket(asked.facts.node(left.node), asked.wanted.name)):
         return None
-    return f"{left.node} has no ticket, so the lost disk of {lost.node} may have newer data", Advice(
+    return f"{left.node} is not known to have all writes, so the lost disk of {lost.node} may have newer data", Advice(
         "if that disk is lost for good",
         orchestrate_command("explain", "The newer data is lost for good"),
         first=ManualTask(ManualTaskKind.REPLACE_DISK, f"repair the disk of {lost.node}", lost.node),

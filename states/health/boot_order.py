@@ -66,7 +66,7 @@ def boot_order_findings(goal: Goal, boots: tuple[BootFacts, ...]) -> Iterator[Pr
                 BOOT_UNREAD,
                 boot.node,
                 "it could not be read what starts at boot",
-                "the look was cut off, or systemd did not answer in time. The node may be busy",
+                "the answer was cut off, or systemd did not answer in time. The node may be busy",
                 advise_repair(
                     boot.node, f"see that `systemctl list-dependencies default.target` answers on {boot.node}", CHECK
                 ),

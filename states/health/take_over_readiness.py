@@ -74,6 +74,13 @@ def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicie
     return TakeOverReadiness(TakeOver.AUTOMATIC, f"{words} takes over by itself.", ready)
 
 
+def describe_deciding_device(goal: Goal, facts: ClusterFacts) -> str:
+    """The sentence that the arbiter's third device works; "" without one, or if it does not."""
+    arbiter = goal.arbiter
+    works = not arbiter.why_unavailable(facts) and all(map(arbiter.would_grant, facts.nodes))
+    return f"Both nodes reach {arbiter.words.device}." if arbiter.words.device and works else ""
+
+
 def _why_not_ready(goal: Goal, facts: ClusterFacts, wanted: WantedResource, name: str) -> str:
     if not facts.node(name).reachable:
         return f"it {facts.describe_off()}" if name in facts.nodes_known_off else "it cannot be reached"

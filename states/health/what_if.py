@@ -114,6 +114,11 @@ class Forecaster:
         measured = drill.pause_seconds if drill is not None and drill.result is DrillResult.PASSED else None
         return evolve(found, seconds=max(found.seconds, measured or 0.0))
 
+    def end_of_outage(self) -> Forecast:
+        """What the supervisor makes of the facts as they are."""
+        lost = next((name for name in self.goal.resources[0].nodes if not self.facts.node(name).reachable), "")
+        return self._outcome("nothing else fails", self.facts, 0.0, lost)
+
     def _arbiter_fails_with(self, name: str) -> Forecast:
         arbiter, left = self.goal.arbiter, self.facts.node(self._peer_of(name))
         fault = f"{name} and {arbiter.words.device} die at once"

@@ -259,11 +259,12 @@ class Step:
     @property
     def description(self) -> str:
         """What it does, for people."""
-        if self.kind.installs:
-            return f"{self.kind.value.replace('-', ' ')} on {self.node}"
+        if self.kind.installs or self.kind.plain_name:
+            about = "" if self.kind.installs else f" ({self.resource})"
+            return f"{self.kind.words}{about} on {self.node}"
         if not self.layer:
             to = f" to {self.peer}" if self.peer and self.kind.connects else ""
-            return f"{self.kind.value.replace('-', ' ')} {self.resource} on {self.node}{to}"
+            return f"{self.kind.words} {self.resource} on {self.node}{to}"
         what = layer_spec_by_name(self.layer).stop if self.kind.stops else layer_spec_by_name(self.layer).start
         about = self.resource or layer_id(self.layer).subject
         return f"{what}{f' ({about})' if about else ''} on {self.node}"

@@ -75,6 +75,12 @@ class StepKind:
     only_records: bool = False  # it repairs nothing, and does not count against a supervisor's limit of repairs
     installs: bool = False  # it is about `orchestrate` itself on a node, and about no resource
     works_on: WorksOn | None = None  # its time limit begins again as long as that device works
+    plain_name: str = ""  # for people, if `value` has a word of our own
+
+    @property
+    def words(self) -> str:
+        """What it does, for people."""
+        return self.plain_name or self.value.replace("-", " ")
 
     @property
     def rule_names(self) -> set[str]:

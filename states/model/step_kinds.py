@@ -175,7 +175,9 @@ class Action:
         effect=effects.layers_after_release,
         pair_effect=effects.after_backing_disk_release,
     )
-    NOTE_USE = StepKind("note-use", 30, ONE, pair_effect=effects.after_recording_disk_use)
+    NOTE_USE = StepKind(
+        "note-use", 30, ONE, pair_effect=effects.after_recording_disk_use, plain_name="record that the disk was used"
+    )
     DISTRUST = StepKind(
         "distrust",
         300,
@@ -184,8 +186,14 @@ class Action:
         works_on=DISK,
         rules=("metadata-fits-drbd", "peer-has-all"),
         pair_effect=effects.after_invalidate,
+        plain_name="mark the copy as unusable",
     )
     OUTDATE = StepKind("outdate", 30, only_records=True, pair_effect=effects.after_outdate)
-    NOTE_ALONE = StepKind("note-alone", 30, pair_effect=effects.after_recording_lone_primary)
+    NOTE_ALONE = StepKind(
+        "note-alone",
+        30,
+        pair_effect=effects.after_recording_lone_primary,
+        plain_name="record that its copy is the newest",
+    )
     # only to start it
     VERIFY = StepKind("verify", 30, rules=("unknown-is-not-down", "verify-at-rest"), exempt_from=("other-manager",))

@@ -131,6 +131,6 @@ def _refuse_if_layer_missing(run: RunState, wanted: WantedResource | None, step:
             fact = run.facts.node(node).layer_for_resource(name, wanted.name)
             if fact.state is not Layer.UP:
                 seen = f"{fact.name} on {node} is {fact.state.value}: {fact.detail}"
-                what = f"{step.kind.value.replace('-', ' ')} {wanted.name}"
+                what = f"{step.kind.words} {wanted.name}"
                 return Refused("layer-needs-lower", what, seen, advise_repair_on_node(node), RefusalKind.FAILED)
     return None

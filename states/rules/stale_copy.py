@@ -40,7 +40,7 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
         why = (
             asked.wanted.arbiter.why_ticket_is_void(node)
             if has_ticket(node, asked.wanted.name)
-            else "it has not been given a ticket since it last started or caught up"
+            else "its copy has not been confirmed as equal since it last started or caught up"
         )
     else:
         current = attached_since_last_connection(side, asked.wanted)

@@ -2,7 +2,7 @@
 
 from attrs import evolve
 
-from orchestrator.render.share_addresses import share_address_lines
+from orchestrator.config.share_addresses import share_address_lines
 from tests.support.stack_cluster import loaded
 
 

@@ -75,7 +75,11 @@ def test_the_standby_dies_and_then_the_one_that_went_on(pair):
         pair.until(lambda: pair.sh(first, MARK) not in ("", before), "it has the mark", 90)
         pair.lab.power_off(first, with_bmc=True)
         pair.lab.power_on(other(first))
-        pair.until(lambda: "no round" in pair.sh(other(first), "journalctl -b -u orchestrate-node"), "it says why", 300)
+        pair.until(
+            lambda: "is not registered at the witness" in pair.sh(other(first), "journalctl -b -u orchestrate-node"),
+            "it says why",
+            300,
+        )
         assert pair.lab.run(other(first), "drbdadm up r0; drbdadm primary r0").returncode != 0
         assert pair.serves() == []
         pair.lab.power_off(other(first))

@@ -75,7 +75,7 @@ def test_only_a_node_with_a_ticket_takes_over():
     assert repaired(lost(with_tickets(SERVING), ONE))[0][:2] == [f"fence-peer:r0:{OTHER}", f"promote-alone:r0:{OTHER}"]
     steps, alarms = repaired(lost(SERVING, ONE))
     assert steps == []
-    assert "has not been given a ticket" in alarms
+    assert "has not been confirmed as equal" in alarms
 
 
 def test_a_resync_ends_a_ticket():
@@ -309,7 +309,7 @@ def test_a_pair_at_rest_survives_each_fault():
 @pytest.mark.parametrize(
     ("facts", "goal", "why"),
     [
-        (led_by(installed(SERVING), OTHER), GOAL, "has not been given a ticket"),
+        (led_by(installed(SERVING), OTHER), GOAL, "has not been confirmed as equal"),
         (SERVING, PLAIN, "no supervisor"),
         (led_by(SERVING, "admin", "another"), PLAIN, "no supervisor with this cluster.toml"),
         (led_by(SERVING, "admin"), evolve(PLAIN, stack=evolve(PLAIN.stack, arbiter=BY_HAND)), "has no power"),

@@ -46,11 +46,13 @@ function answers(head, alarms, now) {
   return [
     h("p", { class: "name" }, head.name, head.trouble && [h("b", { class: `label is-${head.trouble}` }, head.trouble_label), " "],
       head.trouble_since && h("span", { class: "since" }, `since ${moment(head.trouble_since, now)} (${span(now - head.trouble_since)})`)),
+    head.outlook && h("p", { class: "outlook" }, prose(head.outlook.words)),
     h("h1", { class: `answer ${look}` }, sign(mark),
       h("span", {}, split ? "Split brain. " : "", prose(first), " ", look === "yes" && !head.trouble ? since(head.served_since, head.began, now) : "")),
     more && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
+    !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))
       : calm && h("p", { class: "answer rest" }, h("span", {}, head.need === "busy" ? "Nothing to do: it moves by itself." : "Nothing to do.")),

@@ -142,6 +142,7 @@ NOTE_GUARDS = StepKind(
     exempt_from=GENERAL_RULES,
     takes=MissingGuards,
     effect=_after_noting_guards,
+    plain_name="record the peer's fencing",
 )
 RECORD_SERVICE = StepKind(
     "record-service",

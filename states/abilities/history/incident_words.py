@@ -71,6 +71,8 @@ def summarize_history(history: History) -> str:
     found = [
         "No outage." if not count else f"1 outage of {lasted}." if count == 1 else f"{count} outages, {lasted} in all."
     ]
+    if (incidents := sum(one.kind is IncidentKind.OUTAGE for one in history.incidents)) < count:
+        found.append(f"They belong to {incidents} incident{'s' * (incidents > 1)}.")
     if part is not None:
         found.append(f"Availability: {format_availability(part)}.")
     for seconds, words in ((planned, "Stopped on purpose"), (unknown, "Not known"), (unwatched, "Not watched")):
@@ -84,6 +86,8 @@ def summarize_history(history: History) -> str:
 
 def describe_cause(incident: Incident) -> str:
     """What failed, or who began it."""
+    if incident.kind is IncidentKind.PLANNED and (drill := incident.periods[0].drill) is not None:
+        return describe_drill(drill)
     seen = [(one.start, one.condition) for one in incident.periods if one.condition is not None]
     if not seen:
         return f"Alarm: {incident.alarm}." if incident.alarm else next(_deed_events(incident.deeds)).words
@@ -197,6 +201,11 @@ def _summarize_steps(host: str, steps: list[Deed]) -> str:
 def summarize_incident(incident: Incident) -> list[str]:
     """The sentences that follow the cause."""
     return [words for say in (describe_clients, describe_actors, describe_data) if (words := say(incident))]
+
+
+def describe_drill(deed: Deed) -> str:
+    """What came of a drill."""
+    return f"Drill, {deed.about}."
 
 
 def describe_verify(deed: Deed) -> str:

@@ -9,6 +9,7 @@ from itertools import groupby
 
 from attrs import evolve, frozen
 
+from states.abilities.history.drills import with_drills
 from states.abilities.history.pauses import with_pauses
 from states.abilities.history.periods import BRIDGE_SECONDS, Period, Service, periods_from_records
 from states.abilities.history.records import Deed, DeedKind, HistoryRecord
@@ -108,6 +109,7 @@ class History:
     periods: tuple[Period, ...]
     incidents: tuple[Incident, ...]
     verifies: tuple[Deed, ...]
+    drills: tuple[Deed, ...] = ()
 
     def seconds(self, service: Service) -> float:
         """For how long clients got this."""
@@ -128,8 +130,9 @@ class History:
 
 def history_from_records(records: Collection[HistoryRecord], since: float, until: float | None, now: float) -> History:
     """The history that these records tell, in whatever order they come. `until`: None for `now`."""
-    periods = with_pauses(periods_from_records(records, now), records)
     deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
+    drills = [one for one in deeds if one.what is DeedKind.DRILL]
+    periods = with_drills(with_pauses(periods_from_records(records, now), records), drills)
     troubles = list(_troubles(periods))
     found = _with_deeds(troubles, list(_lone_alarms(periods, troubles)), deeds)
     latest = periods[-1].end if periods else now
@@ -142,6 +145,7 @@ def history_from_records(records: Collection[HistoryRecord], since: float, until
         tuple(one for one in cut if one.seconds > 0),
         tuple(one for one in found if one.end >= since and one.start <= until and not _is_flicker(one)),
         tuple(one for one in deeds if one.what is DeedKind.VERIFY and since <= one.at <= until),
+        tuple(one for one in drills if since <= one.at <= until),
     )
 
 
@@ -163,7 +167,8 @@ def _troubles(periods: list[Period]) -> Iterator[Incident]:
         if one.service in (*NOT_SERVED, Service.UNKNOWN) or _lacks_spare(one):
             between = periods[groups[-1][-1] + 1 : place] if groups else []
             calm = sum(each.seconds for each in between if each.condition is not None)
-            if groups and calm < CALM_SECONDS and sum(each.seconds for each in between) <= BRIDGE_SECONDS:
+            follows = calm < CALM_SECONDS and sum(each.seconds for each in between) <= BRIDGE_SECONDS
+            if groups and (follows or (one.drill is not None and one.drill == periods[groups[-1][-1]].drill)):
                 groups[-1].append(place)
             else:
                 groups.append([place])
@@ -200,7 +205,7 @@ def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[De
     starts, found = [one.start for one in troubles], [*troubles, *alarms]
     owned: dict[int, list[Deed]] = {}
     alone: list[list[Deed]] = []
-    for deed in (one for one in deeds if one.what is not DeedKind.VERIFY):
+    for deed in (one for one in deeds if one.what not in (DeedKind.VERIFY, DeedKind.DRILL)):
         place = _trouble_of_deed(troubles, bisect_right(starts, deed.at) - 1, deed)
         if place is None and deed.what in (DeedKind.COMMAND, DeedKind.MAINTENANCE):
             continue

@@ -36,7 +36,6 @@ LOOK_AFTER_COMMAND_SECONDS = 10.0
 """An outage that lasts longer than this after its command has ended is no longer planned."""
 RESTART_SECONDS = 300.0
 """An outage that was last seen longer ago may have been ended by another supervisor."""
-"""How the key of a step begins that takes a service's address away."""
 
 
 class Service(Enum):
@@ -52,13 +51,14 @@ class Service(Enum):
 @frozen
 class Period:
     """A stretch of time with one condition; None while no supervisor watched. `cut`: the watch before such a stretch
-    ran on a node, and broke off."""
+    ran on a node, and broke off. `drill`: it begins during this drill, which has passed."""
 
     start: float
     end: float
     condition: Condition | None
     service: Service = Service.UNWATCHED
     cut: bool = False
+    drill: Deed | None = None
 
     @property
     def seconds(self) -> float:

@@ -107,6 +107,7 @@ class DeedKind(Enum):
     CONSENT = "consent"  # `about`: the resource; `node`: the victim
     MAINTENANCE = "maintenance"  # `about`: the reason, "" at its end
     VERIFY = "verify"  # `about`: the resource; `blocks` differ
+    DRILL = "drill"  # `about`: its result in words; `until`: its end, if it has passed
 
 
 @frozen
@@ -119,6 +120,7 @@ class Deed:
     node: str = ""
     about: str = ""
     blocks: int = 0
+    until: float = 0.0
 
     @property
     def step(self) -> RecordedStep:

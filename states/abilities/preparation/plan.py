@@ -66,6 +66,6 @@ def _items_of(server: ServerFacts, resource: str, kib: int) -> list[PlanItem]:
     items: list[PlanItem] = []
     for row in filter(None, (choose_row(TABLE, state) for state in states_to_leave(server))):
         step = Step.from_row(row, server.node, resource, words=words, args=Preparing(server, kib))
-        what, needs = step.kind.value.replace("-", " "), tuple(one.key for one in items[-1:])
+        what, needs = step.kind.words, tuple(one.key for one in items[-1:])
         items.append(PlanItem(step.key, what, server.node, resource, step.because, needs, step))
     return items

@@ -24,7 +24,7 @@ def _after_guard_start(planned: PlannedStep) -> ClusterFacts:
     )
 
 
-START_GUARD = installing_kind("start-guard", 120, effect=_after_guard_start)
+START_GUARD = installing_kind("start-guard", 120, effect=_after_guard_start, plain_name="start the watchdog service")
 ENROL = installing_kind(
     "enrol-at-witness",
     120,

@@ -15,7 +15,7 @@ WAIT = Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, "wait until 
 WHY_NO_ROUND = {
     RoundOutcome.LOST: "{other} has won at the witness, so it may have written alone",
     RoundOutcome.FORGOTTEN: "the witness has forgotten who has won, so {other} may have written alone",
-    RoundOutcome.OPEN: "{node} has no round at the witness, so {other} may have written alone",
+    RoundOutcome.OPEN: "{node} is not registered at the witness, so {other} may have written alone",
 }
 
 
@@ -49,9 +49,9 @@ def _refuse_second_round(asked: RuleContext) -> Found:
     theirs = asked.facts.node(other).witness.round
     if asked.step.kind is JOIN_ROUND:
         shared = theirs == asked.step.arguments(Round).name and theirs not in ("", GIVEN_ROUND)
-        return None if shared else (f"{other} does not have that round", Advice(command=UP))
+        return None if shared else (f"{other} does not have that registration", Advice(command=UP))
     if theirs:
-        return f"{other} still has a round, so both nodes could win", Advice(command=UP)
+        return f"{other} is still registered at the witness, so both nodes could go on alone", Advice(command=UP)
     serves = asked.own_side.role is Role.PRIMARY and all(
         side.disk is DiskState.UP_TO_DATE for side in _sides_of_node(asked, asked.step.node)
     )

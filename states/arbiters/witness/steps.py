@@ -25,7 +25,7 @@ def _after_winning(planned: PlannedStep) -> ClusterFacts:
     return with_victim_off(evolve(planned, facts=won), was_running=planned.step.forced)
 
 
-def _round_kind(word: str, timeout_seconds: float, *rules: str, name_after: str = "") -> StepKind:
+def _round_kind(word: str, timeout_seconds: float, *rules: str, plain_name: str, name_after: str = "") -> StepKind:
     """`name_after`: the node's round after the step, unless the step names one."""
 
     def effect(planned: PlannedStep) -> ClusterFacts:
@@ -45,14 +45,17 @@ def _round_kind(word: str, timeout_seconds: float, *rules: str, name_after: str 
         takes=Round,
         rules=("round-needs-connection", *rules),
         effect=effect,
+        plain_name=plain_name,
         journal_expect=lambda step: str(step.arguments(Round).wait_seconds),
     )
 
 
-LEAVE_ROUND = _round_kind("leave-round", 30)
-OPEN_ROUND = _round_kind("open-round", 60, "one-round", name_after="expected")
-JOIN_ROUND = _round_kind("join-round", 30, "one-round")
-GIVE_ROUND = _round_kind("give-round", 30, "one-round", name_after=GIVEN_ROUND)
+LEAVE_ROUND = _round_kind("leave-round", 30, plain_name="sign off at the witness")
+OPEN_ROUND = _round_kind(
+    "open-round", 60, "one-round", name_after="expected", plain_name="register the pair at the witness"
+)
+JOIN_ROUND = _round_kind("join-round", 30, "one-round", plain_name="rely on the witness")
+GIVE_ROUND = _round_kind("give-round", 30, "one-round", name_after=GIVEN_ROUND, plain_name="go on without the witness")
 # the winner waits
 ASK_WITNESS = StepKind(
     "ask-witness",

@@ -26,7 +26,7 @@ class Rounds(Enum):
 
 R, US, PRIMARY, STANDBY = Rounds, TransitionTrigger.US, OnNodes.PRIMARIES, OnNodes.OTHER
 CAN_DECIDE = bool  # the view says whether the witness answers both nodes, and their copies are equal
-_LEAVE = "the nodes must never have two different rounds"
+_LEAVE = "an old registration could let both nodes go on alone"
 _OPEN = "the witness is to decide if the nodes lose each other"
 _JOIN = "it may ask the witness if it loses {other}, and then waits {wait} s"
 

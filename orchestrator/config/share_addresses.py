@@ -26,3 +26,14 @@ def share_address_lines(config: Config) -> list[str]:
         f"  Linux    sudo mount -t cifs -o user=USER,hard {shlex.quote(f'//{address}/{share}')} /mnt",
         *(["To add a user: orchestrate user add NAME"] if config.server_name and not config.domain.realm else []),
     ]
+
+
+def places_of_clients(config: Config) -> list[str]:
+    """Each share and export with its address, and the addresses of the other services."""
+    samba, nfs = next(iter(config.samba_addresses), ""), config.nfs_address
+    others = [one.address.partition("/")[0] for one in config.service.values()]
+    return [
+        *(f"//{samba}/{share}" for share in config.share if samba),
+        *(f"{f'[{nfs}]' if ':' in nfs else nfs}:{config.folder_of(one)}" for one in config.export.values() if nfs),
+        *(address for address in others if address not in ("", samba, nfs)),
+    ]
