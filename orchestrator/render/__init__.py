@@ -163,6 +163,10 @@ def print_cluster_state(
     untried = ["drill"] * bool(config.service and drill is None) + ["verify"] * (health.tests.verified_at is None)
     if brief and is_whole and untried:
         print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.")
+    _print_problems(config, goal, facts, out, why=why)
+
+
+def _print_problems(config: Config, goal: Goal, facts: ClusterFacts, out: Console, *, why: bool) -> None:
     for name in config.resource:
         _print_resource_problems(config, facts, name, out, why=why)
     for problem in rehearsal_problems(facts):
@@ -173,7 +177,7 @@ def print_cluster_state(
         # `up` does not do that, so it is not the next step
         until = f"; {remark.advice}" if remark.kind in STANDING_KINDS else ""
         print_wrapped(out, f"{remark.evidence}{until}", "bold red" if remark.kind is UNGUARDED else "yellow")
-    for node in facts.nodes if stack is not None else ():
+    for node in facts.nodes if goal.stack is not None else ():
         for fencing in node.fencing:
             print_wrapped(out, _pending_fence_message(goal, node, fencing), "bold red")
     for node in facts.nodes:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import select
 import shlex
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from tests.lab.cluster import Cluster, Said
@@ -23,10 +25,33 @@ def toml_of(page: str) -> list[str]:
     return re.findall(r"^```toml\n(.*?)^```$", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
-def type_here(cluster: Cluster, line: str, timeout: float = 500) -> Said:
-    """Type a line into a shell, in the test's folder, which is also its home."""
+def _script_and_environment(cluster: Cluster, line: str) -> tuple[str, dict[str, str]]:
     script = f'orchestrate() {{ {shlex.join(cluster.program)} "$@"; }}\n{line}'
     env = {**os.environ, "HOME": str(cluster.folder), "XDG_STATE_HOME": str(cluster.folder), "COLUMNS": "200"}
+    return script, env
+
+
+def type_at_terminal(cluster: Cluster, line: str, answers: dict[str, str], silence: float = 600) -> Said:
+    """As `type_here`, on a terminal. `answers`: what is typed if the output ends with that question."""
+    script, env = _script_and_environment(cluster, line)
+    (ours, theirs), shown = os.openpty(), b""
+    argv, streams = ["setsid", "--ctty", "sh", "-c", script], dict.fromkeys(("stdin", "stdout", "stderr"), theirs)
+    with (
+        subprocess.Popen(argv, cwd=cluster.folder, env=env | {"TERM": "dumb"}, **streams) as typed,
+        os.fdopen(ours, "r+b", 0) as terminal,
+    ):
+        os.close(theirs)
+        with suppress(OSError):  # the terminal ends with the command
+            while True:
+                assert select.select([terminal], [], [], silence)[0], shown.decode()
+                shown += terminal.read(65536)
+                terminal.writelines(f"{answers[one]}\n".encode() for one in answers if shown.endswith(one.encode()))
+        return Said(typed.wait(), shown.decode(), "")
+
+
+def type_here(cluster: Cluster, line: str, timeout: float = 500) -> Said:
+    """Type a line into a shell, in the test's folder, which is also its home."""
+    script, env = _script_and_environment(cluster, line)
     done = subprocess.run(
         ["sh", "-c", script],
         cwd=cluster.folder,

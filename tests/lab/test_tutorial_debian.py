@@ -1,42 +1,42 @@
-"""The tutorial for Debian, typed in the lab's office. Only addresses, the disk and the BMCs are those of the lab, and
-passwords are given without a prompt."""
+"""The tutorial for Debian, typed at a terminal for two blank servers whose sudo asks for a password. Only addresses, the
+disk and the BMCs are those of the lab."""
 
 from __future__ import annotations
 
 import re
 import subprocess
 import time
-import tomllib
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, parse_size
-from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted
+from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted, write_ssh_config
 from tests.lab.office import Writer, keep_logs, reboot, until
-from tests.lab.task_pages import DOCS, toml_of, type_here, type_well
+from tests.lab.task_pages import DOCS, type_at_terminal, type_here, type_well
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 
 PAGE = "tutorial-debian.md"
 IN_THE_LAB = {
+    "192.0.2.21": "10.99.0.1:6231",
+    "192.0.2.22": "10.99.0.1:6232",
     "192.0.2.": "10.99.0.",
     "198.51.100.": "10.98.0.",
     "/dev/sdb": DISK,
-    '"secret"': '"lab"',
+    ": secret": ": lab",
     "orchestrate user add": "echo her-word | orchestrate user add --password-stdin",
     "user=anna": "user=anna,password=her-word",
-    "apt-get install -y": "dpkg -s",  # the nodes have no internet, so their image has to have these packages
 }
+SUDO_WORD = "his-word"
 SOMETHING_TO_DO = 10
 LINK_MBIT = 300
 """With more, the copy takes all of a node's one processor."""
 HELD_MBIT = 50
 EAGER_CLIENT = (
     "until ping -c 1 -W 3 10.99.0.50 && mount --mkdir -t cifs -o user=anna,password=her-word "
-    "//10.99.0.50/Office /eager; do sleep 1; done; "
+    "//10.99.0.50/files /eager; do sleep 1; done; "
     "dd if=/etc/os-release of=/eager/first conv=fsync && touch /run/written; umount /eager"
 )
 
@@ -47,27 +47,16 @@ def in_the_lab(text):
     return text
 
 
-def cluster_toml(lab):
-    own = tomllib.loads(lab.config_path.read_text())
-    (text,) = map(in_the_lab, toml_of(PAGE))
-    for number, node in enumerate((N1, N2), 21):
-        bmc = own["node"][node]["fence"]["options"]
-        text = text.replace(f'ip = "10.99.0.{number}"', f'ip = "{bmc["ip"]}", ipport = "{bmc["ipport"]}"')
-    folder = lab.config_path.parent
-    ssh = f'key = "{folder}/key"\nknown_hosts = "{folder}/known_hosts"\nproxy_command = "{folder}/proxy %h %p"'
-    return text.replace("[ssh]\n", f"[ssh]\n{ssh}\n")
-
-
 def type_as_user(lab, machine, line):
     done = subprocess.run([*lab.ssh_argv(machine), line], input="", capture_output=True, text=True, timeout=400)
     return Said(done.returncode, done.stdout, done.stderr)
 
 
-def type_line(pair, place, line):
-    if not place:
-        return [type_here(pair, line, 900)]
-    with ThreadPoolExecutor() as pool:
-        return list(pool.map(lambda one: type_as_user(pair.lab, one, line), (N1, N2) if place == "both" else (place,)))
+def type_line(pair, place, line, answers):
+    if place:
+        return type_as_user(pair.lab, place, line)
+    sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "10.99.0.11", "10.99.0.12")}
+    return type_at_terminal(pair, line, answers | sudo)
 
 
 def type_step(pair, text, *, patiently):
@@ -78,15 +67,17 @@ def type_step(pair, text, *, patiently):
     for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text), re.MULTILINE | re.DOTALL):
         for place, line, shown in re.findall(r"^(\w*)\$ (.*)\n((?:(?!\w*\$).*\n)*)", block, re.MULTILINE):
             start, good = time.time(), (0, SOMETHING_TO_DO)
+            *dialogue, last = shown.splitlines() or [""]
+            answers = {one.rpartition(": ")[0] + ": ": one.rpartition(": ")[2] for one in dialogue}
             while True:
-                said = type_line(pair, place, line)
-                if all(shown.strip() in one.out + one.err if shown else one.code in good for one in said):
+                said = type_line(pair, place, line, answers)
+                if last in said.out + said.err if last else said.code in good:
                     break
                 assert patiently, (line, said)
                 assert time.time() < start + 400, (line, said)
                 time.sleep(10)
             typed_at[line] = start
-            print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said[0].err + said[0].out}")
+            print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said.out}")
     return typed_at
 
 
@@ -96,9 +87,13 @@ def steps():
 
 @contextmanager
 def blank_office(folder, disk):
-    with booted(folder / "lab", LabSpec(flavour="office", disk=parse_size(disk), used=True, client=True)) as lab:
+    with booted(folder / "lab", LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True)) as lab:
         made = Cluster(lab, folder, at=folder / "cluster.toml")
-        made.at.write_text(cluster_toml(lab))
+        write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
+        lab.run(
+            CLIENT, "apt-get update && apt-get install -y --no-install-recommends cifs-utils", timeout=600, check=True
+        )
+        made.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner")
         lab.limit(LINK_MBIT)
         try:
             yield made
@@ -149,11 +144,6 @@ def until_status_says(pair, words):
 
 
 def test_from_two_blank_servers_to_a_take_over(pair):
-    for node in (N1, N2):
-        assert pair.sh(node, "systemctl is-active winbind; systemctl is-enabled winbind; :").split() == [
-            "inactive",
-            "disabled",
-        ]
     type_step(pair, steps()[4], patiently=False)
     until_status_says(pair, f"{N1} serves after")
     pair.lab.power_off(N2)
@@ -163,6 +153,7 @@ def test_from_two_blank_servers_to_a_take_over(pair):
 
 
 def test_neither_a_verify_nor_a_backup_holds_up_a_move_or_a_take_over(pair, monkeypatch):
+    monkeypatch.setenv("HOME", str(pair.folder))
     monkeypatch.setenv("XDG_STATE_HOME", str(pair.folder))
     until_status_says(pair, f"{N2} serves after")
     record = "cat /var/lib/orchestrate/verified/r0"

@@ -191,6 +191,12 @@ def test_the_index_lists_every_page() -> None:
     assert {page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md")} - listed == {"index.md"}
 
 
+def test_the_pages_that_a_user_needs_fit_in_an_evening() -> None:
+    listed = "".join(section("index.md", part) for part in ("Start", "Tasks", "Emergencies"))
+    pages = set(re.findall(r"\]\(([\w/-]+\.md)", listed))
+    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= 15_000
+
+
 def test_every_command_and_option_is_described() -> None:
     assert set(re.findall(r"^## ([a-z-]+)$", (DOCS / "commands.md").read_text(), re.MULTILINE)) == set(COMMANDS)
     for name in COMMANDS:
