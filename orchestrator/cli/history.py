@@ -9,6 +9,7 @@ from pathlib import Path
 
 import anyio
 import click
+from click.core import ParameterSource
 from rich.console import Console
 
 from orchestrator.abilities.history.file import as_stored, read_history
@@ -70,6 +71,8 @@ def history(
     records = _local_records(config, since, skipped)
     if not offline:
         records += anyio.run(_records_on_nodes, config, skipped)
+    if html is not None and click.get_current_context().get_parameter_source("since") is ParameterSource.DEFAULT:
+        since = max(since, min((one.at for one in records if one.at < (until or wall_clock())), default=since))
     found, name = history_from_records(records, since, until, wall_clock()), config.cluster.name
     for source, why in sorted(skipped.items()):
         click.echo(f"warning: the history of {source} is skipped: {why}", err=True)

@@ -49,7 +49,7 @@ from states.rules.other_cluster_managers import find_resource_manager
 @click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.pass_obj
-def init(obj: dict[str, Path | None], nodes: tuple[str, ...], as_json: bool, **answered: Any) -> int:
+def init(obj: dict[str, Path | None], /, nodes: tuple[str, ...], as_json: bool, **answered: Any) -> int:
     """Write a cluster.toml for two blank servers, or for a pair that exists.
 
     NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes

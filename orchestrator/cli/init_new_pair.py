@@ -207,6 +207,10 @@ def _choose_protection(servers: Sequence[Hardware], given: NewPairOptions) -> Pr
     known = given.witness or " ".join(given.bmc or (found if all(found) else ()))
     options = "--bmc ADDRESS --bmc ADDRESS, or --witness USER@HOST, or --witness none"
     chosen = _ask(PROTECTION.format(first=servers[0].node), options, known, partial(_named_protection, servers))
+    own = {name for server in servers for name in (server.node, *(str(one.address.ip) for one in server.addresses))}
+    for one in filter(None, (chosen.witness, *chosen.bmcs.values())):
+        if one.host in own:
+            raise ConfigError(f"{one.host} is one of the two servers. A BMC or a witness has an address of its own")
     if not chosen.bmcs:
         return chosen
     user = _ask("The user of the BMCs", "--bmc-user", given.bmc_user or chosen.bmcs[servers[0].node].user, str)

@@ -50,6 +50,9 @@ class Overview:
                 found.configs.append(one)
             else:
                 found.rows[file] = row_from_error(file, "", one)
+        read = {file.resolve() for file in (*found.rows, *(one.path for one in found.configs))}
+        for below in sorted(one for one in path.glob("*/cluster.toml") if one.resolve() not in read):
+            click.echo(f"warning: {below} is not read, because it is in a subfolder", err=True)
         allow_many_connections()
         return found
 

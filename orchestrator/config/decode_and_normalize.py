@@ -29,8 +29,9 @@ def read_config_text(path: Path) -> tuple[str, str]:
     except OSError as error:
         inside = path / "cluster.toml"
         other = inside if os.path.isfile(inside) else "FILE"  # noqa: PTH113 - Path.is_file raises PermissionError
+        needs_file = ". This command takes the file of one cluster" if isinstance(error, IsADirectoryError) else ""
         raise ConfigError(
-            f"{path} cannot be read: {error.strerror}\n"
+            f"{path} cannot be read: {error.strerror}{needs_file}\n"
             f"  To use another file: orchestrate -c {other} ...\n"
             "  To write one: `orchestrate explain configuration`"
         ) from error

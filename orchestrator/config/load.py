@@ -21,6 +21,7 @@ from orchestrator.config.tolerated_mistakes import (
     missing_fencing_warnings,
     unexpanded_variable_warnings,
     unsafe_fence_agent_problems,
+    unusable_address_problems,
 )
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
@@ -81,7 +82,11 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         problems = [*find_config_problems(config), *_emptied_share_problems(data)]
         mistakes += _mistakes_with_line_numbers(problems, places, {one.line for one in mistakes})
         refused = tuple(
-            _mistakes_with_line_numbers(unsafe_fence_agent_problems(config), places, {one.line for one in mistakes})
+            _mistakes_with_line_numbers(
+                [*unsafe_fence_agent_problems(config), *unusable_address_problems(config)],
+                places,
+                {one.line for one in mistakes},
+            )
         )
     notes = (
         *structurer.notes,

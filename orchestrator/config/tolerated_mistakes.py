@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
+from ipaddress import IPv4Interface
 
 from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.sections import Config
@@ -68,3 +70,16 @@ def _secret_paths(config: Config) -> Iterator[tuple[str, str]]:
         "supervise.page.key": page.key,
         "supervise.names.key_file": config.supervise.names.key_file,
     }.items()
+
+
+def unusable_address_problems(config: Config) -> Iterator[str]:
+    """A service at an address that no host can have, and a witness that is the pair itself."""
+    owners = {one.replication_address: name for name, one in config.node.items() if one.replication_address}
+    for name, service in config.service.items():
+        owners[service.address.partition("/")[0]] = f"the service {name}"
+        with suppress(ValueError):  # that is a mistake of its own
+            address = IPv4Interface(service.address)
+            if address.network.prefixlen < 31 and address.ip in (address.network[0], address.network[-1]):
+                yield f"service.{name}.address: the address of a host was expected, and {address.ip} stands for its whole network"
+    if config.witness is not None and config.witness.address in owners:
+        yield f"witness.address: a third device was expected, and this is the address of {owners[config.witness.address]}"

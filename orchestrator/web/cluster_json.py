@@ -28,7 +28,7 @@ from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
 from states.health.serving_summary import ServingState
-from states.health.take_over_readiness import TakeOverReadiness, describe_deciding_device
+from states.health.take_over_readiness import TakeOver, TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.model.problem import Problem, Severity, worst_first
 from states.watch.cluster_condition import whether_served
@@ -161,10 +161,11 @@ def cluster_page_sections(
             }
         }
     snapshot, readiness = shown.snapshot, shown.readiness()
+    by_hand = readiness is not None and readiness.answer is TakeOver.BY_HAND
     return {
         "head": _cluster_header_json(shown, readiness),
         "alarms": [_alarm_to_json(shown, alarm) for alarm in worst_first(snapshot.alarms)],
-        "nodes": nodes_to_json(shown, readiness.ready if readiness is not None else ()),
+        "nodes": [one | {"by_hand": by_hand} for one in nodes_to_json(shown, readiness.ready if readiness else ())],
         "resources": resources_to_json(shown),
         "moves": list(_recent_state_changes(snapshot)),
     }

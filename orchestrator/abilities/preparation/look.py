@@ -11,6 +11,7 @@ import anyio
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.config import Config
 from orchestrator.drbd.step_call import yes_or_no
+from orchestrator.layers.fencing.files import fence_agents_of_node
 from orchestrator.layers.profiles import expected_stack
 from orchestrator.layers.setup.parse import missing_programs
 from orchestrator.node import look
@@ -59,7 +60,7 @@ async def read_preparation_plan(config: Config, transport: Transport) -> Plan:
 def needed_programs(config: Config, node: str) -> list[str]:
     """Those whose package is known."""
     stack = expected_stack(config, node)
-    programs = ["drbdadm", *(stack.programs if stack is not None else ())]
+    programs = ["drbdadm", *fence_agents_of_node(config, node), *(stack.programs if stack is not None else ())]
     for service in config.service.values():
         programs += [
             f"mkfs.{service.type}",

@@ -135,7 +135,7 @@ class Watchdog:
         self._kind, self._seconds_in_force = "none", 0
         self._limit, self._words = "", "; ".join(troubles) or "softdog cannot be loaded"
         if self._choice == "none":
-            self._words = 'watchdog = "none"'
+            self._limit, self._words = "+unwanted", 'watchdog = "none"'
         elif self._is_proxmox():
             self._limit, self._words = "+proxmox", "; ".join(("watchdog-mux needs /dev/watchdog", *troubles))
 

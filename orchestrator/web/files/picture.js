@@ -42,7 +42,7 @@ function machine(node, tools) {
 
 /** What clients get here, and how many there are. */
 function service(node, tools) {
-  if (node.ready) return h("p", { class: "service ready" }, sign("automatic"), "Ready to take over");
+  if (node.ready) return h("p", { class: "service ready" }, sign("automatic"), node.by_hand ? "Can take over when you say so" : "Ready to take over");
   if (!node.serves.length) return null;
   const clients = node.sessions === null ? "" : node.sessions === 0 ? ", to nobody now" : ` to ${node.sessions} SMB ${node.sessions === 1 ? "session" : "sessions"}`;
   return h("div", { class: `service ${node.serving ? "on" : "not"}` },

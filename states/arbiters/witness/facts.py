@@ -40,6 +40,7 @@ class WatchdogLimit(Enum):
     """Why the guard cannot use a watchdog as it should."""
 
     PROXMOX = "proxmox"  # its HA needs the only device
+    UNWANTED = "unwanted"  # by cluster.toml
     NOWAYOUT = "nowayout"  # the device also runs on a standby
 
 

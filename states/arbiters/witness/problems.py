@@ -10,7 +10,7 @@ from states.diagnosis.formatting import join_with_and
 from states.health.problem_kinds import NO_GUARD
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_edit
 from states.rules.invariants import BOOT_SECONDS
 
 NO_WITNESS = ProblemKind("no-witness", Severity.WARNING)
@@ -129,12 +129,15 @@ def _watchdog_findings(node: str, guard: Guard) -> Iterator[Problem]:
             else "its hardware watchdog"
         )
         load = ManualTask(ManualTaskKind.REPAIR_NODE, f"load the driver of {which}", node)
+        advice = Advice(command=("systemctl", "restart", "orchestrate-guard"), machine=node, first=load)
+        if guard.limit is WatchdogLimit.UNWANTED:
+            advice = advise_edit('remove the line watchdog = "none" from [witness]', UP)
         yield Problem(
             WEAK_WATCHDOG,
             node,
             what,
             guard.note,
-            Advice(command=("systemctl", "restart", "orchestrate-guard"), machine=node, first=load),
+            advice,
         )
     if guard.limit is WatchdogLimit.NOWAYOUT:
         what = "its watchdog cannot be stopped, so a long stall also resets it as the standby"

@@ -1,0 +1,135 @@
+"""`init` for blank servers: from what they print and what is answered, to a file that loads."""
+
+import io
+import re
+from pathlib import Path
+
+import pytest
+from attrs import evolve
+
+from orchestrator.abilities.preparation.hardware import parse_hardware
+from orchestrator.abilities.preparation.look import needed_programs
+from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
+from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_pair
+from orchestrator.config import load
+from orchestrator.config.load import parse_config_leniently
+from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.errors import ConfigError
+from orchestrator.text.output_sections import OutputSections
+
+PRINTED = """
+==login
+owner
+==sudo
+asks
+==disks
+/dev/sda\t480103981056\t512\t/dev/disk/by-id/ata-SYSTEM\thas data: PMBR gpt
+/dev/sdb\t16000900661248\t512\t/dev/disk/by-id/wwn-0x5 /dev/disk/by-path/pci-1 /dev/disk/by-id/ata-MODEL_SERIAL{n}\t
+/dev/sdc\t16000900661248\t4096\t\t
+/dev/sdd\t0\t512\t\tcannot be written
+==addresses
+2: eno1    inet 192.0.2.1{n}/24 brd 192.0.2.255 scope global eno1
+2: eno1    inet6 2001:db8::1{n}/64 scope global dynamic
+3: eno2    inet 203.0.113.1{n}/24 scope global eno2
+4: ens1    inet 198.51.100.1{n}/24 scope global ens1
+5: docker0    inet 172.17.0.1/16 scope global docker0
+==speeds
+/sys/class/net/eno2/speed:1000
+/sys/class/net/ens1/speed:10000
+/sys/class/net/docker0/speed:100000
+==bmc
+present
+IP Address Source       : Static Address
+IP Address              : 192.0.2.2{n}
+"""
+SERVERS = tuple(parse_hardware(f"linux-nas0{n}", OutputSections.parse(PRINTED.format(n=n))) for n in (1, 2))
+TYPED = {f"linux-nas0{n}": SshDestination(f"192.0.2.1{n}", "owner") for n in (1, 2)}
+GIVEN = NewPairOptions(disk=("sdb",), address="192.0.2.50", bmc_user="admin", password_stdin=True)
+
+
+@pytest.fixture
+def ask(monkeypatch):
+    def asked(stdin="secret", servers=SERVERS, typed=TYPED, **options):
+        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(stdin.encode())))
+        return ask_about_pair(servers, typed, evolve(GIVEN, **options))
+
+    return asked
+
+
+def loaded(folder, text):
+    (folder / "cluster.toml").write_text(text)
+    return load(folder / "cluster.toml")
+
+
+def test_the_file_of_the_readme_is_the_one_that_init_writes(ask):
+    (shown,) = re.findall(r"```toml\n(.*?)```", (Path(__file__).parents[2] / "README.md").read_text(), re.DOTALL)
+    assert render_new_pair(ask()).endswith(shown)
+
+
+def test_up_looks_for_all_programs_of_that_file(ask, tmp_path):
+    programs = needed_programs(loaded(tmp_path, render_new_pair(ask())), "linux-nas01")
+    assert set(programs) >= {"drbdadm", "vgs", "smbd", "smbclient", "fence_ipmilan", "ipmitool", "ssh"}
+
+
+def test_names_and_passwords_stay_as_they_were_typed(ask, tmp_path):
+    config = loaded(tmp_path, render_new_pair(ask('a"b\\c #ü', share="Büro & Co.")))
+    assert (list(config.share), config.node["linux-nas02"].fence.options["password"]) == (["Büro & Co."], 'a"b\\c #ü')
+
+
+@pytest.mark.parametrize(("witness", "automatic"), [("nas@192.0.2.1:2222", True), ("none", False)])
+def test_a_witness_or_nothing_takes_the_place_of_the_bmcs(ask, tmp_path, witness, automatic):
+    config = loaded(tmp_path, render_new_pair(ask(witness=witness)))
+    assert (config.arbiter.is_automatic, config.nodes_with_fence_agent) == (automatic, frozenset())
+
+
+def test_an_alias_one_card_and_a_taken_group(ask, tmp_path):
+    servers = tuple(evolve(one, addresses=one.addresses[:2], volume_groups=("pair",)) for one in SERVERS)
+    pair = ask(servers=servers, typed={name: SshDestination(f"to-{name}") for name in TYPED})
+    config = loaded(tmp_path, render_new_pair(pair))
+    node = config.node["linux-nas02"]
+    assert (node.address_on_nodes, node.replication_address) == ("192.0.2.12", "192.0.2.12")
+    assert config.resource["r0"].disk == "/dev/pair1/r0"
+    assert "shares the clients' network" in next(remarks_on(pair))
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [
+        ({"disk": ("/dev/sda",)}, "has data: PMBR gpt"),
+        ({"disk": ("/dev/sda1",)}, "no whole disk"),
+        ({"disk": ("sdb", "sdc")}, "512 and 4096"),
+        ({"disk": ()}, "--disk"),
+        ({"address": None}, "--address"),
+        ({"address": "192.0.2.12"}, "belongs to linux-nas02"),
+        ({"address": "192.0.2.255"}, "the network itself"),
+        ({"address": "172.17.0.9"}, "is not in 192.0.2.0/24"),
+        ({"address": "nas"}, "no IP address"),
+        ({"bmc": ("192.0.2.21", "192.0.2.21")}, "two different"),
+        ({"witness": "nas@192.0.2.11"}, "one of the two servers"),
+        ({"witness": "nas@"}, "USER@HOST"),
+    ],
+)
+def test_a_wrong_or_missing_answer_is_named(ask, options, cause):
+    with pytest.raises(ConfigError, match=cause):
+        ask(**options)
+
+
+@pytest.mark.parametrize(
+    "change", [("/dev/pair/r0", "/dev/sdb"), ("disks.linux-nas02", "disks.other"), ('"/dev/disk', '"disk')]
+)
+def test_a_wrong_prepare_section_is_refused(ask, tmp_path, change):
+    with pytest.raises(ConfigError, match=r"prepare\.disks"):
+        loaded(tmp_path, render_new_pair(ask()).replace(*change))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "key"),
+    [
+        ('"192.0.2.1"', '"192.0.2.50"', "witness.address"),
+        ('"192.0.2.1"', '"198.51.100.12"', "witness.address"),
+        ("192.0.2.50/", "192.0.2.0/", "service.files.address"),
+    ],
+)
+def test_an_unusable_address_is_a_mistake_that_stops_no_command(ask, tmp_path, old, new, key):
+    config = loaded(tmp_path, render_new_pair(ask(witness="nas@192.0.2.1")).replace(old, new))
+    assert [one.key for one in parse_config_leniently(config.path).mistakes] == [key]
