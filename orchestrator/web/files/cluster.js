@@ -40,6 +40,7 @@ export function unwatched(what, why) {
 function answers(head, alarms, now) {
   const calm = alarms.every((one) => one.severity === "notice") && ["well", "busy", "rest"].includes(head.need);
   const [look, mark] = worst(head);
+  const heals = head.outlook?.must_act === false;
   const split = alarms.some((one) => one.key.startsWith("split-brain:"));
   const words = `${head.trouble === "outage" && head.served === "unknown" ? "No node that can be reached serves. " : ""}${head.served_words}`;
   const [, first, more] = words.match(/^(.*?[.])(?: (.*))?$/) ?? [null, words];
@@ -49,8 +50,8 @@ function answers(head, alarms, now) {
     head.outlook && h("p", { class: "outlook" }, prose(head.outlook.words)),
     h("h1", { class: `answer ${look}` }, sign(mark),
       h("span", {}, split ? "Split brain. " : "", prose(first), " ", look === "yes" && !head.trouble ? since(head.served_since, head.began, now) : "")),
-    more && h("p", { class: "answer more" }, h("span", {}, prose(more))),
-    h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
+    more && !heals && h("p", { class: "answer more" }, h("span", {}, prose(more))),
+    !(heals && head.copies === "unknown") && h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
     !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
