@@ -23,7 +23,7 @@ WORDS_OF_NEWCOMERS = {
     "tutorial-debian": ("tutorial", "getting started"),
     "choosing": ("failover", "fail-over", "takeover", "ha"),
     "two-servers": ("ticket",),
-    "changing": ("what-runs", "docs/what-runs.md"),
+    "changing": ("what-runs",),
     "replacing-a-disk": ("replace disk", "replace a disk", "disk failed", "new disk"),
     "witness": ("witness", "qdevice"),
     "users": ("users", "samba users", "passwords"),

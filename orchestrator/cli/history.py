@@ -132,6 +132,8 @@ def _print_history(out: Console, cluster: str, found: History, *, verbose: bool)
     since, until = local_time(found.since), local_time(found.until)
     out.print(f"{cluster}, {since:%Y-%m-%d %H:%M} to {until:%Y-%m-%d %H:%M %Z}", style="bold")
     _print_indented(out, summarize_history(found), 2)
+    if sum(one.kind is IncidentKind.OUTAGE for one in found.incidents) < len(found.outages):
+        _print_indented(out, "An incident can have several outages.", 2)
 
 
 def _print_incident(out: Console, incident: Incident, *, verbose: bool) -> None:

@@ -25,6 +25,7 @@ Document = dict[str, Any]
 def history_to_json(history: History, most: int | None = None) -> Document:
     """`most`: only so many of the newest incidents get their words. `end` is null for what still goes on."""
     untold = 0 if most is None else len(history.incidents) - most
+    drills = [{"at": one.at, "passed": bool(one.until), "summary": describe_drill(one)} for one in history.drills]
     return {
         "since": history.since,
         "until": history.until,
@@ -38,7 +39,7 @@ def history_to_json(history: History, most: int | None = None) -> Document:
             _incident_times(one) | (_incident_words(one) if place >= untold else {})
             for place, one in enumerate(history.incidents)
         ],
-        "drills": [{"at": one.at, "passed": bool(one.until), "summary": describe_drill(one)} for one in history.drills],
+        **({"drills": drills} if drills else {}),
         "verifies": [
             {
                 "at": one.at,

@@ -65,7 +65,7 @@ def render_report(cluster: str, history: History, skipped: Sequence[str] = ()) -
     lacking = f"The records of {', '.join(skipped)} could not be read, so incidents may be missing."
     incidents = [_incident(one, number) for number, one in enumerate(told["incidents"], 1)]
     verifies, drills = (
-        [(f"{local_time(one['at']):%Y-%m-%d %H:%M}", one["summary"]) for one in told[key]]
+        [(f"{local_time(one['at']):%Y-%m-%d %H:%M}", one["summary"]) for one in told.get(key, ())]
         for key in ("verifies", "drills")
     )
     main = _tag(

@@ -259,8 +259,12 @@ def test_without_a_mirror_the_public_servers_are_used(tmp_path: Path, lines: str
 
 def test_every_flavour_can_boot_and_run_drbd() -> None:
     for flavour in image.flavours().values():
-        standard = ("udev", "iproute2", "systemd", "systemd-sysv") if flavour.name == "office" else ()
-        assert {"udev", "openssh-server", "iproute2", "drbd-utils", "lvm2"} <= {*flavour.packages, *standard}
+        standard = ("udev", "iproute2", "systemd", "systemd-sysv") if flavour.name.startswith("office") else ()
+        assert {"udev", "openssh-server", "iproute2", "drbd-utils", "lvm2"} <= {
+            *flavour.packages,
+            *flavour.offered,
+            *standard,
+        }
         assert {"systemd-sysv", "sysvinit-core"} & {*flavour.packages, *standard}  # /sbin/init is one of the two
         assert flavour.size.endswith(("M", "G"))
     with pytest.raises(LabError, match="there are drbd, full"):

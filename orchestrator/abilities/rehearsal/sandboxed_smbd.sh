@@ -1,7 +1,10 @@
 # SMB_CONF MOUNT FOLDER...: starts smbd in new namespaces, and ends when it listens. It writes only to memory.
 conf=$1 top=$2
 shift 2
-cover() { mount -n -t tmpfs -o mode=755,size=128m trial "$1"; }
+cover() {
+	[ -d "$1" ] || { printf '%s is missing\n' "$1"; return 1; }
+	mount -n -t tmpfs -o mode=755,size=128m trial "$1"
+}
 
 # A copy keeps the folder's faults. The working folder still is the old one below the new mount. Large caches are left out.
 cover_with_copy() (

@@ -71,8 +71,6 @@ def summarize_history(history: History) -> str:
     found = [
         "No outage." if not count else f"1 outage of {lasted}." if count == 1 else f"{count} outages, {lasted} in all."
     ]
-    if (incidents := sum(one.kind is IncidentKind.OUTAGE for one in history.incidents)) < count:
-        found.append(f"They belong to {incidents} incident{'s' * (incidents > 1)}.")
     if part is not None:
         found.append(f"Availability: {format_availability(part)}.")
     for seconds, words in ((planned, "Stopped on purpose"), (unknown, "Not known"), (unwatched, "Not watched")):

@@ -58,6 +58,12 @@ def test_an_agent_that_fails_is_a_failure_and_says_its_last_words(fence: Fence) 
     assert fence.calls() == 2, "dlm asks again, and so does the script"
 
 
+def test_the_hint_about_usage_does_not_hide_the_cause(fence: Fence) -> None:
+    fence.agent("echo 'ERROR: Ipmitool not found'; echo; echo \"ERROR: Please use '-h' for usage\"; exit 1\n")
+    assert fence.dlm().wait(20) == 1
+    assert "off failed: ERROR: Ipmitool not found" in fence.told()
+
+
 def test_who_waits_since_when_and_why_is_kept_until_it_is_off(fence: Fence) -> None:
     """What `orchestrate status` shows."""
     agent = fence.agent(RECORDS + '[ -e "$0.mended" ] || { echo Unable to connect; exit 1; }\n')

@@ -90,6 +90,7 @@ ask_agent() { # ACTION: returns the agent's exit code. Only its last line is kep
 	code=$?
 	power_state=''
 	while read -r line || [ -n "$line" ]; do
+		case $line in *"Please use '-h' for usage") continue ;; esac # the line before has the cause
 		last_line=${line:-$last_line}
 		case "$1 $code $line" in "status 2 Status: OFF"*) power_state=OFF ;; esac
 	done <"$output"
