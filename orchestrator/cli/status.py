@@ -33,6 +33,7 @@ from orchestrator.node.records import drill_to_json
 from states.abilities.drift.problems import drift_problems
 from states.abilities.drill.last import last_drill
 from states.abilities.installation.leadership import supervisor_status_of_nodes
+from states.abilities.preparation.plan import UNPREPARED
 from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.abilities.verify.record import last_verifies
 from states.abilities.verify.rules import VerifyResult
@@ -92,7 +93,14 @@ def status(
     else:
         from orchestrator.render import print_cluster_state, print_findings, print_next_step
 
-        print_cluster_state(config, facts, sys.stdout, why=why, brief=not (why or layers or config.cluster.uses_cman))
+        unprepared = {one.about for one in symptoms if one.kind is UNPREPARED}
+        has_drbd = any(side.configured for node in facts.nodes for _, side in node.sides)
+        if unprepared == set(config.node_names) and not (has_drbd or why or layers):
+            click.echo("No files are served.")
+        else:
+            print_cluster_state(
+                config, facts, sys.stdout, why=why, brief=not (why or layers or config.cluster.uses_cman)
+            )
         for name in config.resource:
             if name in verified and is_verify_result_current(verified[name], config, facts):
                 click.echo(add_current_config_flag(format_last_verify(verified[name])))

@@ -419,7 +419,7 @@ def print_plan(plan: Plan, stream: TextIO) -> None:
     if plan.items:
         table = Table(box=None, pad_edge=False)
         for heading in ("#", "after", "node", "what", "because"):
-            table.add_column(heading, justify="right" if heading == "#" else "left")
+            table.add_column(heading, justify="right" if heading == "#" else "left", overflow="fold")
         for item in plan.items:
             after = ",".join(str(number[key]) for key in item.needs)
             danger = bool(item.step and item.step.destructive)

@@ -55,7 +55,9 @@ def type_as_user(lab, machine, line):
 def type_line(pair, place, line, answers):
     if place:
         return type_as_user(pair.lab, place, line)
-    sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "owner@10.99.0.11", "owner@10.99.0.12")}
+    sudo = {
+        f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "owner@10.99.0.11", "owner@10.99.0.12")
+    }
     return type_at_terminal(pair, line, answers | sudo)
 
 
@@ -150,6 +152,16 @@ def test_from_two_blank_servers_to_a_take_over(pair):
     type_step(pair, steps()[5], patiently=True)
     pair.lab.power_on(N2)
     type_step(pair, steps()[6], patiently=True)
+
+
+def test_up_gives_a_new_disk_its_volume_and_installs_a_package_that_has_gone(pair):
+    type_well(pair, f"orchestrate down --node {N2}")
+    pair.lab.run(N2, f"dmsetup remove pair-r0 && blkdiscard -f -z {DISK} && dpkg -r smbclient", check=True)
+    said = type_well(pair, "orchestrate up")
+    assert ("install packages" in said.err, "make volume" in said.err, "warning" in said.err) == (True, True, False), (
+        said
+    )
+    assert "UpToDate/UpToDate" in pair.sh(N2, "cat /proc/drbd")
 
 
 def test_neither_a_verify_nor_a_backup_holds_up_a_move_or_a_take_over(pair, monkeypatch):

@@ -4,7 +4,7 @@ UNFINISHED=orchestrate-unfinished # the tag of a volume group whose volume is st
 why_disk_is_used() { # DISK: prints nothing for an unused one
 	[ -b "$1" ] || { echo 'does not exist'; return; }
 	[ "$(blockdev --getro "$1" 2>&1)" = 0 ] || { echo 'cannot be written'; return; }
-	signatures=$(wipefs --noheadings -O TYPE "$1" 2>&1) || { echo 'cannot be read:' $signatures; return; }
+	signatures=$(wipefs --noheadings -O TYPE "$1" 2>&1) || { printf 'cannot be read: %s\n' "${signatures##*: }"; return; }
 	[ -z "$signatures" ] || { echo 'has data:' "$(printf '%s\n' "$signatures" | sort -u | xargs)"; return; }
 	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || echo 'is in use'
 }

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import count
+
 import anyio
 
 from orchestrator.abilities.preparation.look import read_preparation_plan
@@ -16,6 +18,7 @@ from states.abilities.preparation.steps import ALLOW_SUDO, INSTALL_PACKAGES, MAK
 from states.model.goal import RunLedger, Step
 from states.model.state_enums import Direction, MetadataState
 
+REMINDER_SECONDS = 20
 WAYS_ON = {
     INSTALL_PACKAGES: "check that it reaches its package sources. The whole output is in /var/log/orchestrate-packages.log",
     ALLOW_SUDO: "type `sudo -l`, and remove the later rule that asks for a password",
@@ -54,13 +57,22 @@ async def prepare_servers(
                 if any(side.configured or side.volume.metadata is MetadataState.VALID for side in sides):
                     return len(said), (*plan.warnings, message)
                 raise StepFailedError(message)
-            async with anyio.create_task_group() as group:
-                for step in steps:
-                    group.start_soon(send, step)
+            async with anyio.create_task_group() as reminding:
+                reminding.start_soon(_remind_forever, watch, steps[0])
+                async with anyio.create_task_group() as group:
+                    for step in steps:
+                        group.start_soon(send, step)
+                reminding.cancel_scope.cancel()
             if errors:
                 raise errors[0]
             plan = await read_preparation_plan(config, remote.transport)
     return len(said), plan.warnings
+
+
+async def _remind_forever(watch: ProgressListener, step: Step) -> None:
+    for seconds in count(REMINDER_SECONDS, REMINDER_SECONDS):
+        await anyio.sleep(REMINDER_SECONDS)
+        watch.show_message(f"  {step.kind.words} ... ({seconds} s)")
 
 
 def _failure_message(step: Step, said: str) -> str:

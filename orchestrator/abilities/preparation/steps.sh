@@ -9,13 +9,12 @@ install_packages() { # PACKAGE...: "A|B" is A if apt knows it, and else B
 run_package_manager() {
 	if have apt-get; then
 		apt-get update -qq # one source that fails, such as the installer's DVD, need not have any of these packages
-		packages=''
 		for package; do
 			case $package in *'|'*) apt-cache show "${package%|*}" >/dev/null 2>&1 && package=${package%|*} ;; esac
-			packages="$packages ${package#*|}"
+			shift; set -- "$@" "${package#*|}"
 		done
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends --no-remove \
-			-o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold $packages
+			-o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"
 	elif have dnf; then dnf install -y -q "$@"
 	else zypper --non-interactive --quiet install "$@"; fi
 }
@@ -30,8 +29,8 @@ make_volume() { # DISK GROUP NAME KIB: the volume gets its name only when it is 
 	if ! is_unfinished "$1" "$2"; then
 		used=$(why_disk_is_used "$1")
 		[ -z "$used" ] || { printf '%s %s\n' "$1" "$used"; return 76; }
-		vgcreate -q --addtag $UNFINISHED "$2" "$1" || return
+		vgcreate -q --addtag "$UNFINISHED" "$2" "$1" || return
 	fi
 	lvchange -q -ay "$2/$3-new" 2>/dev/null || lvcreate -q -y -L "$4k" -n "$3-new" "$2" || return
-	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && lvrename -q "$2" "$3-new" "$3" && vgchange -q --deltag $UNFINISHED "$2"
+	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && lvrename -q "$2" "$3-new" "$3" && vgchange -q --deltag "$UNFINISHED" "$2"
 }
