@@ -32,7 +32,7 @@ REPAIRS = RepairPolicies()
         (FENCED_SERVICE, None, TakeOver.BY_HAND, "no supervisor watches"),
         (FENCED_SERVICE, RepairPolicies(resources={"r0": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
         (FENCED_SERVICE, RepairPolicies(layers={"units": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
-        (FENCED_SERVICE + "[supervise]\non_nodes = true\n", REPAIRS, TakeOver.BY_HAND, "ticket"),
+        (FENCED_SERVICE + "[supervise]\non_nodes = true\n", REPAIRS, TakeOver.BY_HAND, "not been confirmed as equal"),
         (SERVICE, REPAIRS, TakeOver.BY_HAND, "you have to confirm"),
     ],
     ids=["agents", "unwatched", "resource observed", "layer observed", "no ticket", "no agents"],

@@ -51,7 +51,7 @@ def _refuse_second_round(asked: RuleContext) -> Found:
         shared = theirs == asked.step.arguments(Round).name and theirs not in ("", GIVEN_ROUND)
         return None if shared else (f"{other} does not have that registration", Advice(command=UP))
     if theirs:
-        return f"{other} is still registered at the witness, so both nodes could go on alone", Advice(command=UP)
+        return f"{other} still relies on the witness, so both could win", Advice(command=UP)
     serves = asked.own_side.role is Role.PRIMARY and all(
         side.disk is DiskState.UP_TO_DATE for side in _sides_of_node(asked, asked.step.node)
     )
