@@ -112,7 +112,11 @@ class Forecaster:
         # only a measurement knows how long this pair's agents, journal and units take
         drill = last_drill(self.facts) if name in self.serving_nodes else None
         measured = drill.pause_seconds if drill is not None and drill.result is DrillResult.PASSED else None
-        return evolve(found, seconds=max(found.seconds, measured or 0.0))
+        if measured is None:
+            return found
+        # they may have been raised since
+        timeouts = self.notice_seconds + self.goal.arbiter.winners_wait_seconds(self.facts.node(survivor))
+        return evolve(found, seconds=max(timeouts, measured))
 
     def end_of_outage(self) -> Forecast:
         """What the supervisor makes of the facts as they are."""

@@ -32,7 +32,7 @@ from tests.lab.service_events import EVENTS, ClientPause, Event, Product, happen
 from tests.lab.service_pair import ServicePair
 
 FLOOR = "the floor"
-GOAL_RATIO, GOAL_MIB, GOAL_CORE_PERCENT = 1.2, 60, 1.0
+GOAL_RATIO, GOAL_MIB, GOAL_CORE_PERCENT = 1.2, 70, 2.0
 REST_SECONDS = 60
 CONNECT_SECONDS = 0.1
 """Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""

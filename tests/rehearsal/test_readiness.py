@@ -97,9 +97,10 @@ def test_a_standby_without_a_ticket_is_not_ok():
     assert told(changed(WHOLE, OTHER, tickets=()))[2] is HealthLevel.WARNING
 
 
-def test_the_forecast_is_no_shorter_than_the_last_drill():
-    drill = DrillRecord(1, DrillResult.PASSED, ONE, OTHER, 47.0)
-    assert forecast(changed(WHOLE, OTHER, records=RecordsOnNode(drill=drill))).seconds == 47 > forecast(WHOLE).seconds
+@pytest.mark.parametrize(("measured", "told"), [(47.0, 47), (4.0, 4), (1.0, 3)])
+def test_the_forecast_is_the_last_drill_and_at_least_the_timeouts(measured, told):
+    drill = DrillRecord(1, DrillResult.PASSED, ONE, OTHER, measured)
+    assert forecast(changed(WHOLE, OTHER, records=RecordsOnNode(drill=drill))).seconds == told
 
 
 def test_a_record_is_read_as_written_and_a_torn_one_promises_nothing():
