@@ -81,7 +81,7 @@ def _call(config: Config, node: str) -> list[str]:
         "look_preparation",
         " ".join(needed_programs(config, node) if wished.packages else ()),
         yes_or_no(wished.packages and config.supervise.on_nodes),
-        yes_or_no(wished.sudo_without_password),
+        config.ssh.user if wished.sudo_without_password else "",
         wished.disks.get(node, ""),
         volume.removeprefix("/dev/").partition("/")[0],
         volume,
@@ -104,7 +104,7 @@ def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
         said.get("sudo") or "",
         _volume(config, node),
         int(said.get("volume-kib") or 0),
-        config.prepare.disks.get(node, ""),
+        config.prepare.disks.get(node, "") if said.get("disk-kib") else "",
         int(said.get("disk-kib") or 0),
         said.get("disk-unfit") or "",
     )

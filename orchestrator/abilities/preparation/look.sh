@@ -9,20 +9,21 @@ why_disk_is_used() { # DISK: prints nothing for an unused one
 	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || echo 'is in use'
 }
 
-is_unfinished() { [ "$(pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | xargs)" = "$2 $UNFINISHED" ]; } # DISK GROUP
+group_on_disk() { pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | xargs; } # DISK: its name and its tags
+is_unfinished() { [ "$(group_on_disk "$1")" = "$2 $UNFINISHED" ]; } # DISK GROUP
 kib_of_device() { echo $(($(blockdev --getsz "$1" 2>/dev/null || echo 0) / 2)); }
 sudo_asks() { [ -n "${SUDO_USER:-}" ] && ! runuser -u "$SUDO_USER" -- sudo -k -n sh -c : >/dev/null 2>&1; }
 
-look_preparation() { # PROGRAMS ON-NODES SUDO DISK GROUP VOLUME
+look_preparation() { # PROGRAMS ON-NODES SUDO-USER DISK GROUP VOLUME
 	look_node
 	look_stack "$1" ''
 	say python
 	[ "$2" = no ] || find_python || printf '%s\n' "$python_lacks"
 	say sudo
-	if [ "$3" = yes ] && sudo_asks; then printf '%s\n' "$SUDO_USER"; fi
+	if [ "$3" = "${SUDO_USER:-}" ] && sudo_asks; then printf '%s\n' "$SUDO_USER"; fi
 	if [ -b "$6" ]; then
 		say volume-kib; kib_of_device "$6"
-	elif [ -n "$4" ]; then
+	elif [ -n "$4" ] && [ "$(group_on_disk "$4")" != "$5" ]; then # a finished group may only be inactive
 		say disk-kib; kib_of_device "$4"
 		say disk-unfit; is_unfinished "$4" "$5" || why_disk_is_used "$4"
 	fi
