@@ -77,15 +77,16 @@ class PacemakerSbd(PacemakerService):
 
     def take_over(self) -> None:
         """See PacemakerService."""
+        self.start_with_sbd(f'{cib.drbd(1)}<group id="notes">{GROUP}</group>', cib.on_drbd("notes"))
+
+    def start_with_sbd(self, resources: str, constraints: str) -> None:
         packages = dict.fromkeys((N1, N2), ("sbd", "corosync-qdevice"))
         debian_packages.install(self.lab, {**packages, THIRD: ("corosync-qnetd",)})
         self.lab.run(THIRD, "systemctl daemon-reload && systemctl start corosync-qnetd", check=True)
         for node in (N1, N2):
             self.lab.set_watchdog(node, WATCHDOG_SECONDS)
             self.lab.run(node, f"sh -s {self.fencing}", stdin=PREPARE, timeout=300, check=True)
-        self.both(
-            cib.started_with({}, f'{cib.drbd(1)}<group id="notes">{GROUP}</group>', cib.on_drbd("notes"), OPTIONS)
-        )
+        self.both(cib.started_with({}, resources, constraints, OPTIONS))
         self.until(lambda: any(map(self.serves_alone, (N1, N2))), "Pacemaker serves", 400)
 
     def ready(self) -> bool:

@@ -72,9 +72,9 @@ class Rounds:
         return [[one.waited for one in self.done if (one.product, one.event) == (name, event)] for name in PRODUCTS]
 
     def ratio(self, event: str) -> float | None:
-        """Pacemaker's median by ours; None if one of them was not measured."""
+        """Our median divided by Pacemaker's; None if one of them was not measured."""
         ours, others = self._pauses(event)
-        return statistics.median(others) / statistics.median(ours) if ours and others else None
+        return statistics.median(ours) / statistics.median(others) if ours and others else None
 
     def table(self) -> str:
         """Each event by product."""
@@ -82,7 +82,7 @@ class Rounds:
         for event in self.events:
             ratio = self.ratio(event)
             cells = "".join(f"{median_and_range(pauses):>30}" for pauses in self._pauses(event))
-            lines.append(f"{event:38}{cells}{f'   1 : {ratio:.1f}' if ratio else ''}")
+            lines.append(f"{event:38}{cells}{f'   ratio {ratio:.2f}' if ratio else ''}")
         loads = ([one.load for one in self.done if one.product == name] for name in PRODUCTS)
         lines.append(f"{'load of this machine':38}" + "".join(f"{median_and_range(each, ''):>30}" for each in loads))
         return "\n".join(lines)
@@ -133,7 +133,7 @@ def command(events: tuple[str, ...], measure: Callable[[Lab, Path, Rounds], None
             finally:
                 lab.down()
         click.echo(rounds.table())
-        slower = [event for event in events if (rounds.ratio(event) or math.inf) <= 1]
+        slower = [event for event in events if (rounds.ratio(event) or 0) >= 1]
         if slower:
             raise SystemExit(f"not faster than Pacemaker: {', '.join(slower)}")
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from statistics import median
 
 import click
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from fixtures.clients import judge
 from fixtures.clients.crowd import PASSWORD, SHARE, USER, Crowd, checksums_command
@@ -34,8 +34,10 @@ from tests.bench.shares_pairs import (
     UNSAFE_SHARE,
     DescribedGfs2,
     DescribedPair,
+    DescribedWithWitness,
     HandMadeGfs2,
     HandMadePair,
+    HandMadeWithSbd,
 )
 from tests.lab.cluster import N1, N2
 from tests.lab.resumed import keep, load
@@ -46,9 +48,11 @@ CONNECTIONS, LARGE_MIB, SMALL_FILES = 200, 64, 100
 PATIENCE_SECONDS, SPEED_RUNS = 600, 3
 PAIRS = {
     "service": {ORCHESTRATE: DescribedPair, PACEMAKER: HandMadePair},
+    "witness": {ORCHESTRATE: DescribedWithWitness, PACEMAKER: HandMadeWithSbd},
     "gfs2": {ORCHESTRATE: DescribedGfs2, PACEMAKER: HandMadeGfs2},
 }
-GOAL_PAUSE_RATIOS = {"service": 0.5, "gfs2": 1.0}
+THIRD_DEVICES = {DescribedWithWitness: {"witness": True}, HandMadeWithSbd: {"nodes": 3}}
+GOAL_PAUSE_RATIOS = {"service": 0.5, "witness": 0.5, "gfs2": 1.0}
 GOAL_BACK_SECONDS, GOAL_CROWDED_RATIO, GOAL_SPEED_RATIO = 2.0, 2.0, 0.95
 PAUSE, BACK, CROWDED = "{}: {} waits, s", "{}: {} is back after the address, s", "move, {} connected: no address, s"
 LARGE, SMALL = "share {}: one large file, MiB/s", "share {}: small files per second"
@@ -146,19 +150,21 @@ class Bench:
         yield "files that are wrong", len(list(judge.broken_promises(crowd.attempts, found)))
 
 
-def measure(layout: str, product: str, folder: Path, runs: int) -> Figures:
-    """On a new pair."""
+def measure(layout: str, product: str, folder: Path, runs: int, kernel: str) -> Figures:
+    """On a new pair. With a witness only the pauses are measured, because it has no part in the rest."""
     lab = Lab(folder / "lab")
     try:
-        lab.up(SPEC)
-        pair = PAIRS[layout][product](lab, folder)
+        kind = PAIRS[layout][product]
+        lab.up(evolve(SPEC, kernel=kernel, **THIRD_DEVICES.get(kind, {})))
+        pair = kind(lab, folder)
         pair.make()
         with containers(folder, ["desk"], network=lab.network) as (desk,):
             bench = Bench(pair, desk)
             bench.get_whole()
             desk.run(PREPARE_DESK, check=True)
-            crowded = bench.crowded_moves(runs) if product == ORCHESTRATE else ()
-            yield from chain(bench.speeds(), crowded, bench.pauses(runs))
+            if layout != "witness":
+                yield from chain(bench.speeds(), bench.crowded_moves(runs) if product == ORCHESTRATE else ())
+            yield from bench.pauses(runs)
     finally:
         lab.down()
 
@@ -197,7 +203,8 @@ def report(layout: str, figures: list[Figure]) -> str:
 @click.option("--runs", type=click.IntRange(1), default=1, show_default=True, envvar="RUNS")
 @click.option("--only", type=click.Choice(PRODUCTS), help="Measure one of the two.")
 @click.option("--state", type=click.Path(path_type=Path), help="Add the figures to those in this file.")
-def main(layouts: tuple[str, ...], runs: int, only: str | None, state: Path | None) -> None:
+@click.option("--kernel", default="", envvar="KERNEL", help="For the nodes, as for `lab up --kernel`.")
+def main(layouts: tuple[str, ...], runs: int, kernel: str, only: str | None, state: Path | None) -> None:
     """Fails if a goal is missed. Needs root."""
     if os.geteuid() != 0:
         raise click.UsageError("the clients need root to enter the lab's network")
@@ -206,7 +213,7 @@ def main(layouts: tuple[str, ...], runs: int, only: str | None, state: Path | No
         with tempfile.TemporaryDirectory(prefix="bench-") as name:
             kept = state or Path(name) / "figures.jsonl"
             for product in (only,) if only else PRODUCTS:
-                for what, value in measure(layout, product, Path(name) / product, runs):
+                for what, value in measure(layout, product, Path(name) / product, runs, kernel):
                     keep(kept, Figure(layout, product, what, value, os.getloadavg()[0]))
                     click.echo(f"{layout}, {product}: {what}: {value:.1f}", err=True)
             figures = [one for one in load(kept, Figure) if one.layout == layout]

@@ -15,6 +15,7 @@ from fixtures.lab.layout import OFFICE, OFFICE_USER
 from fixtures.lab.notes import ADDRESS
 from orchestrator.config import load
 from tests.bench import file_server
+from tests.bench.pacemaker_sbd import PacemakerSbd
 from tests.lab import cib
 from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.pacemaker_service import WITH_ITS_OWN_TOKEN, PacemakerService
@@ -108,9 +109,9 @@ addresses = ["{ADDRESS}/24"]
 """
 
 
-def _describe(pair: Cluster, shares: str, *, gfs2: bool, on_nodes: bool) -> None:
+def _describe(pair: Cluster, shares: str, *, gfs2: bool, on_nodes: bool, witness: bool = False) -> None:
     """The office's cluster.toml, for nodes that let root in."""
-    text = cluster_toml(pair.lab.layout, LabSpec(flavour=OFFICE))
+    text = cluster_toml(pair.lab.layout, LabSpec(flavour=OFFICE, witness=witness))
     service = text[text.index("[service.files]") : text.index('units = ["smbd"]')]
     pair.lab.config_path.write_text(text.replace(service, GFS2) if gfs2 else text)
     pair.changes = {
@@ -151,6 +152,15 @@ class DescribedPair(ServicePair):
     def _type(self, words, stdin: str) -> None:
         done = subprocess.run([*self.program, "-c", self.at, *words], input=stdin, text=True, capture_output=True)
         assert done.returncode == 0, done.stderr
+
+
+@define
+class DescribedWithWitness(DescribedPair):
+    """No fence agents."""
+
+    def make(self) -> None:
+        _describe(self, DESCRIBED, gfs2=False, on_nodes=True, witness=True)
+        self._start()
 
 
 @define
@@ -202,6 +212,16 @@ class HandMadePair(PacemakerService):
             for name, node in load(self.at).node.items()
         }
         self.both(cib.started_with(switches, resources, constraints))
+
+
+@define
+class HandMadeWithSbd(HandMadePair, PacemakerSbd):
+    """No fence agents, but sbd and a qdevice."""
+
+    def _start(self, resources: str, constraints: str) -> None:
+        self.both(r"sed -i -E '/^\s*(fencing|(un)?fence-peer) /d' /etc/drbd.d/r0.res")
+        self.start_with_sbd(resources, constraints)
+        self.both("systemctl enable corosync-qdevice && sync")
 
 
 @define

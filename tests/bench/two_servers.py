@@ -3,8 +3,8 @@
     python -m tests.bench.two_servers [--runs 10]
 
 Each program has a pair of its own, and they take turns at each event, so a busy machine slows all of them. No event may
-lose a confirmed line. DRBD notices a loss after a time that varies by a second, whichever program runs. So a ratio
-gives both programs the median of that time, and adds what each took afterwards.
+lose a confirmed line. DRBD notices a loss after a time that varies by a second, whichever program runs. So the overhead
+over the floor gives both programs the median of that time, and adds what each took afterwards.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from tests.lab.service_events import EVENTS, ClientPause, Event, Product, happen
 from tests.lab.service_pair import ServicePair
 
 FLOOR = "the floor"
-GOAL_RATIO, GOAL_MIB, GOAL_CORE_PERCENT = 1.2, 70, 2.0
+GOAL_OVERHEAD, GOAL_MIB, GOAL_CORE_PERCENT = 0.2, 70, 2.0
 REST_SECONDS = 60
 CONNECT_SECONDS = 0.1
 """Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""
@@ -111,11 +111,9 @@ def supervisors_at_rest(pair: ServicePair) -> tuple[float, float, float]:
 
 
 def take_turns(products: list[Product], events: list[Event], runs: int) -> Pauses:
-    """Each program meets each event, and then the next run begins. Pacemaker plays only the first run: it is slow
-    to get whole, and far from the others."""
+    """Each program meets each event, and then the next run begins."""
     pauses: Pauses = {(event.name, product.name): [] for event in events for product in products}
-    rounds = [products, *[[one for one in products if one.name != PACEMAKER]] * (runs - 1)]
-    turns = [(event, product) for playing in rounds for event in events for product in playing]
+    turns = [(event, product) for event in events * runs for product in products]
     began = time.monotonic()
     for played, (event, product) in enumerate(turns, 1):
         pauses[event.name, product.name].append(pause := happen(product, event, CONNECT_SECONDS, LINES_BEFORE))
@@ -140,19 +138,21 @@ def products_on_new_pairs(spec: LabSpec, *, pacemaker: bool = False) -> Iterator
 
 
 def print_pauses(pauses: Pauses) -> dict[str, float]:
-    """Returns each event's ratio to the floor."""
+    """Returns each event's overhead over the floor, as a share of it."""
     events, names = (dict.fromkeys(part) for part in zip(*pauses, strict=True))
-    ratios = {}
-    click.echo(f"{'clients wait':16}{''.join(f'{name:>24}' for name in names)}   DRBD   then ours   the floor   ratio")
+    overheads = {}
+    click.echo(
+        f"{'clients wait':16}{''.join(f'{name:>24}' for name in names)}   DRBD   then ours   the floor   overhead"
+    )
     for event in events:
         compared = pauses[event, ORCHESTRATE], pauses[event, FLOOR]
         notice = median(one.until_noticed for runs in compared for one in runs)
         ours, floor = (median(one.seconds - one.until_noticed for one in runs) for runs in compared)
-        ratios[event] = (notice + ours) / (notice + floor)
+        overheads[event] = (ours - floor) / (notice + floor)
         runs = ([one.seconds for one in pauses.get((event, name), ())] for name in names)
         cells = "".join(f"{median_and_range(seconds) if seconds else '':>24}" for seconds in runs)
-        click.echo(f"{event:16}{cells}{notice:7.2f}{ours:12.2f}{floor:12.2f}{ratios[event]:8.2f}")
-    return ratios
+        click.echo(f"{event:16}{cells}{notice:7.2f}{ours:12.2f}{floor:12.2f}{overheads[event]:11.0%}")
+    return overheads
 
 
 @click.command()
@@ -170,7 +170,7 @@ def main(kernel: str, runs: int, without_pacemaker: bool, only_planned: bool) ->
     elif not only_planned:
         with products_on_new_pairs(drbd_9_spec()) as products:
             pauses |= take_turns(products, [NO_QUORUM], runs)
-    missed = [event for event, ratio in print_pauses(pauses).items() if ratio > GOAL_RATIO]
+    missed = [event for event, overhead in print_pauses(pauses).items() if overhead > GOAL_OVERHEAD]
     click.echo(f"a supervisor at rest: {mib:.1f} MiB (PSS; {resident:.1f} resident), {percent:.2f} % of a core")
     rebooted, moved = (median(one.seconds for one in pauses[event, ORCHESTRATE]) for event in (REBOOT, MOVE))
     missed += ["a reboot costs more than a move"] * (rebooted - moved > CONNECT_SECONDS)
