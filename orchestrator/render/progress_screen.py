@@ -13,7 +13,7 @@ from rich.progress import Progress as Bars
 from orchestrator.render import colour_of_state, make_console, print_wrapped
 from states.machines.state_tracker import StateChanged
 from states.model.goal import Step
-from states.model.state_enums import Resource
+from states.model.state_enums import Layer, Resource
 from states.planning.plan import describe_step
 from states.watch.resync_progress import ResyncProgress
 
@@ -51,15 +51,20 @@ class ProgressScreen:
                 console=self._out,
                 transient=True,
             )
-            self._bars.start()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self._bars is not None:
-            self._bars.stop()
-        self._tasks.clear()
+        for name in list(self._tasks):
+            self._remove_bar(name)
+
+    def _remove_bar(self, name: str) -> None:
+        """The display runs only while it has a bar, because it erases the last line, where sudo asks its question."""
+        if self._bars is not None and name in self._tasks:
+            self._bars.remove_task(self._tasks.pop(name))
+            if not self._tasks:
+                self._bars.stop()
 
     def _print_unless_quiet(self, text: str, style: str = "") -> None:
         if not self._quiet:
@@ -90,10 +95,12 @@ class ProgressScreen:
             surprise=moved.is_unexpected,
         )
         words = f"{machine}: {before.value + ' -> ' if before else ''}{after.value}"
-        if before is not None or isinstance(after, Resource):  # the table shows the first state of nodes and layers
+        # The table shows the first state of nodes and layers. A person has just read the step that moves a layer.
+        repeats_step = self._out.is_terminal and isinstance(after, Layer) and not moved.is_unexpected
+        if (before is not None and not repeats_step) or isinstance(after, Resource):
             self._print_unless_quiet(words + (" (unexpected)" if moved.is_unexpected else ""), colour_of_state(after))
-        if after is not Resource.SYNCING and machine in self._tasks and self._bars is not None:
-            self._bars.remove_task(self._tasks.pop(machine))
+        if after is not Resource.SYNCING:
+            self._remove_bar(machine)
 
     def on_progress(self, resource: str, progress: ResyncProgress) -> None:
         """See ProgressListener."""
@@ -102,9 +109,10 @@ class ProgressScreen:
         if self._bars is not None:
             if resource not in self._tasks:
                 self._tasks[resource] = self._bars.add_task(what, total=100, words="")
+                self._bars.start()
             self._bars.update(self._tasks[resource], completed=progress.percent, words=words)
             if what == resource and not progress.left:
-                self._bars.remove_task(self._tasks.pop(resource))
+                self._remove_bar(resource)
         elif resource not in self._told or _is_line_due(self._told[resource], progress):
             self._told[resource] = progress
             self._print_unless_quiet(f"{what}: {words}")

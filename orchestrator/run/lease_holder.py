@@ -168,7 +168,8 @@ class LeaseHolder:
                     "needs-root",
                     f"every step on {answer.facts.name}",
                     f"{answer.forbidden} is not root there",
-                    SUDO.format(answer.forbidden, answer.facts.name),
+                    "type the same at a terminal, and give sudo its password. Or, "
+                    + SUDO.format(answer.forbidden, answer.facts.name),
                 )
             )
         if answer.unwritten:

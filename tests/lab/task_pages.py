@@ -10,9 +10,13 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
+import click
+
 from tests.lab.cluster import Cluster, Said
 
 DOCS = Path(__file__).parents[2] / "docs"
+READING_SECONDS = 1.5
+"""A question has to stay on the last line for so long."""
 
 
 def commands_of(page: str) -> list[str]:
@@ -37,7 +41,7 @@ def type_at_terminal(cluster: Cluster, line: str, answers: dict[str, str], silen
     (ours, theirs), shown = os.openpty(), b""
     argv, streams = ["setsid", "--ctty", "sh", "-c", script], dict.fromkeys(("stdin", "stdout", "stderr"), theirs)
     with (
-        subprocess.Popen(argv, cwd=cluster.folder, env=env | {"TERM": "dumb"}, **streams) as typed,
+        subprocess.Popen(argv, cwd=cluster.folder, env=env | {"TERM": "xterm"}, **streams) as typed,
         os.fdopen(ours, "r+b", 0) as terminal,
     ):
         os.close(theirs)
@@ -45,8 +49,10 @@ def type_at_terminal(cluster: Cluster, line: str, answers: dict[str, str], silen
             while True:
                 assert select.select([terminal], [], [], silence)[0], shown.decode()
                 shown += terminal.read(65536)
-                terminal.writelines(f"{answers[one]}\n".encode() for one in answers if shown.endswith(one.encode()))
-        return Said(typed.wait(), shown.decode(), "")
+                for question in (one for one in answers if shown.endswith(one.encode())):
+                    assert not select.select([terminal], [], [], READING_SECONDS)[0], f"written over: {question}"
+                    terminal.write(f"{answers[question]}\n".encode())
+        return Said(typed.wait(), click.unstyle(shown.decode()), "")
 
 
 def type_here(cluster: Cluster, line: str, timeout: float = 500) -> Said:

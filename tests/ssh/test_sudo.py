@@ -181,9 +181,10 @@ async def test_without_a_terminal_it_says_what_to_do(
 
 
 ON_A_TERMINAL = """
-import sys, anyio
+import os, sys, anyio
 from pathlib import Path
 from orchestrator.remote_command import Command
+from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.ssh import Identity, SshTransport, Target
 
 async def main():
@@ -193,7 +194,9 @@ async def main():
         for name in "ab":
             print("said", name, await nodes.run(Command(name, ("sh", "-c", 'echo "$BECAME" >&2'))), flush=True)
 
-anyio.run(main)
+os.environ["TERM"] = "xterm"
+with ProgressScreen(quiet=False, log=None):  # as in `up`: it must not erase the question
+    anyio.run(main)
 """
 
 
