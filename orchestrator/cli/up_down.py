@@ -56,6 +56,7 @@ from orchestrator.render import (
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
+from orchestrator.run.poll_interval import POLL_SECONDS
 from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
 from states.abilities.installation.facts import Installed
 from states.abilities.installation.plan import installs
@@ -74,6 +75,7 @@ from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.rules.stale_copy import RISK_FLAG
 from states.rules.stale_copy import RULE as UNSURE
 
+HANDLER_SECONDS = 30.0
 MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate status` shows it."
 
 
@@ -177,9 +179,25 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         if only and not degraded and config.service:
             _move_services_off_node(config, only, anyio.run(connect_and_look_at_nodes, config), journal, screen)
-        outcome = run_to_goal(config, goal, journal, screen)
-    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
+        reached, facts, sent = run_to_goal(config, goal, journal, screen)
+        if only and goal.arbiter.has_handler and _is_frozen(facts):
+            screen.show_message(f"Writes wait until it is certain that {only} cannot serve.")
+            facts = anyio.run(_look_after_freeze, config)
+    print_run_outcome(config, reached, facts, sent, as_json=as_json, quiet=quiet)
     return 0
+
+
+def _is_frozen(facts: ClusterFacts) -> bool:
+    return any(side.suspended for node in facts.nodes for _, side in node.sides)
+
+
+async def _look_after_freeze(config: Config) -> ClusterFacts:
+    """A node with a dead disk cannot leave as Outdated, so DRBD on its peer waits for the handler."""
+    async with connect_to_nodes(config) as remote:
+        deadline = anyio.current_time() + HANDLER_SECONDS
+        while _is_frozen(facts := await look_at_all_nodes(remote)) and anyio.current_time() < deadline:  # noqa: ASYNC110
+            await anyio.sleep(POLL_SECONDS)
+        return facts
 
 
 @click.command()

@@ -155,7 +155,12 @@ def test_from_two_blank_servers_to_a_take_over(pair):
 
 
 def test_up_gives_a_new_disk_its_volume_and_installs_a_package_that_has_gone(pair):
-    type_well(pair, f"orchestrate down --node {N2}")
+    errors = 'echo "0 $(blockdev --getsz /dev/pair/r0) error" | dmsetup load pair-r0 && dmsetup resume pair-r0'
+    pair.lab.run(N2, errors, check=True)
+    pair.lab.run(CLIENT, "dd if=/etc/os-release of=/mnt/more conv=fsync", check=True)
+    until_status_says(pair, f"{N2} has lost its disk")
+    assert f"files runs on {N1}" in type_well(pair, f"orchestrate down --node {N2}").out
+    assert pair.lab.is_on(N2)
     pair.lab.run(N2, f"dmsetup remove pair-r0 && blkdiscard -f -z {DISK} && dpkg -r smbclient", check=True)
     said = type_well(pair, "orchestrate up")
     assert ("install packages" in said.err, "make volume" in said.err, "warning" in said.err) == (True, True, False), (

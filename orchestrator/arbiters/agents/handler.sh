@@ -62,7 +62,15 @@ device_is_off() {
 }
 
 mode_give_way() { # RESOURCE: DRBD refuses it on a Primary
-	await_disconnect "$1" && rm -f "$TICKET_FILE.$1" && drbdadm outdate "$1" && echo outdated
+	await_disconnect "$1" && rm -f "$TICKET_FILE.$1" && { drbdadm outdate "$1" || has_no_disk "$1"; } && echo outdated
+}
+
+# A dead disk cannot be marked. Without a ticket and an attached disk, this node is as it would be after a fence and a boot.
+has_no_disk() { # RESOURCE: it is down, or a Secondary whose volumes are all Diskless
+	local listed
+	listed=$(timeout 10 drbdsetup events2 --now all) || return
+	case $listed in *'exists -'*) ;; *) return 1 ;; esac
+	! echo "$listed" | grep -F -e "exists resource name:$1 " -e "exists device name:$1 " | grep -qv -e ' role:Secondary' -e ' disk:Diskless'
 }
 
 mode_silent() { # NAME

@@ -79,6 +79,28 @@ def test_giving_way_ends_the_ticket_first(service, outdates):
     assert not (service.run / "ticket.r0").exists()
 
 
+def listing(name, role, *disks):
+    devices = (f"exists device name:{name} volume:{n} minor:{n} disk:{disk}\n" for n, disk in enumerate(disks))
+    return f"exists resource name:{name} role:{role} suspended:no\n{''.join(devices)}exists -\n"
+
+
+@pytest.mark.parametrize(
+    ("listed", "gives_way"),
+    [
+        (listing("r0", "Secondary", "Diskless"), True),
+        (listing("r01", "Primary", "UpToDate"), True),
+        (listing("r0", "Primary", "Diskless"), False),
+        (listing("r0", "Secondary", "Diskless", "UpToDate"), False),
+        ("", False),
+    ],
+)
+def test_a_standby_with_a_dead_disk_gives_way_without_a_mark(service, listed, gives_way):
+    (service.run / "ticket.r0").touch()
+    service.program("drbdsetup", f"#!/bin/sh\nprintf '{listed}'\n")
+    assert ("outdated" in service.start("--give-way", "r0").stdout.read()) == gives_way
+    assert not (service.run / "ticket.r0").exists()
+
+
 @pytest.mark.parametrize(("power", "code"), [("off", 0), ("on", 1), ("unreachable", 1)])
 def test_after_a_boot_nothing_is_switched(service, power, code):
     service.power(power)
