@@ -37,6 +37,11 @@ async def run_with_busy_notice(what: str, work: Callable[[], Awaitable[Result]],
     return found[0]
 
 
+def run_with_notice_on_terminal(what: str, work: Callable[[], Awaitable[Result]]) -> Result:
+    """The same outside an event loop. A pipe or a file gets no notice."""
+    return anyio.run(lambda: run_with_busy_notice(what, work, quiet=not sys.stderr.isatty()))
+
+
 async def _repeat_busy_notice(what: str) -> None:
     await anyio.sleep(FIRST_NOTICE_SECONDS)
     for lines in itertools.count():

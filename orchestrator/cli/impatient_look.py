@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import anyio
 from attrs import define, field
 
-from orchestrator.abilities.preparation.look import read_preparation_plan
+from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
 from orchestrator.config import Config
@@ -59,7 +59,8 @@ class ImpatientLook:
             self.symptoms = await find_symptoms(remote, facts, wall_clock(), notes=False)
             is_idle = any(not side.configured for node in facts.nodes for _, side in node.sides)
             if is_idle and all(node.reachable for node in facts.nodes):
-                self.symptoms += preparation_problems(await read_preparation_plan(self.config, remote.transport))
+                read = read_package_plan if any(node.user for node in facts.nodes) else read_preparation_plan
+                self.symptoms += preparation_problems(await read(self.config, remote.transport))
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from attrs import evolve
 from orchestrator.abilities.installation.fetch import fetch_config
 from orchestrator.abilities.installation.in_force import read_file_in_force
 from orchestrator.advice_output import add_current_config_flag
+from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
 from orchestrator.cli.init_new_pair import NewPairOptions, write_new_pair
@@ -65,7 +67,7 @@ def init(obj: dict[str, Path | None], /, nodes: tuple[str, ...], as_json: bool, 
             f"  To write another file: orchestrate -c FILE init {' '.join(nodes)}"
         )
     try:
-        config, answers, left = anyio.run(discover_cluster, nodes)
+        config, answers, left = run_with_notice_on_terminal("looking at the servers", partial(discover_cluster, nodes))
     except BlankServersError as blank:
         remarks = write_new_pair(path, blank.typed, NewPairOptions(**answered))
         told = add_current_config_flag(

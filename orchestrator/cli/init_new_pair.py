@@ -23,6 +23,7 @@ from orchestrator.abilities.preparation.hardware import (
 )
 from orchestrator.abilities.preparation.look import ask_servers
 from orchestrator.abilities.preparation.new_config import NewPair, Protection, default_name, remarks_on, render_new_pair
+from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
 from orchestrator.cli.passwords import read_password
 from orchestrator.config import load
@@ -58,7 +59,7 @@ class NewPairOptions:
 
 def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
     """Look, ask, and write the file. Returns remarks. Raises ConfigError and UserDeclinedError."""
-    servers = anyio.run(_read_hardware, typed)
+    servers = run_with_notice_on_terminal("reading their disks and networks", partial(_read_hardware, typed))
     _say(f"{' and '.join(typed)} have no DRBD resource, so this describes a new file server.")
     for server in servers:
         _say(*_describe(server))

@@ -143,9 +143,9 @@ def print_cluster_state(
     if brief and (places := places_of_clients(config)):
         print_wrapped(out, f"Clients use {list_names(places)}.")
     is_whole = health.data.copies is CopiesState.EQUAL and all(node.reachable for node in facts.nodes)
-    if brief and is_whole:
-        print_wrapped(out, health.data.summary)
-    else:
+    if brief:
+        print_wrapped(out, health.data.summary, "" if is_whole else "bold yellow")
+    if not (brief and is_whole):
         out.print(_resource_status_table(config, facts, roomy=out.width >= WIDE_TERMINAL_COLUMNS))
     if stack is not None:
         if not brief or _has_wrong_layer(stack, facts):

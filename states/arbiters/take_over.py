@@ -160,7 +160,7 @@ def _promote_majority(run: RunState, wanted: WantedResource, side: ResourceOnNod
     if side.role is Role.PRIMARY:  # nothing more can be done, and a supervisor has not failed
         return GoalReached((f"{wanted.name} is served by {side.node} alone",)) if run.goal.unasked else None
     if side.identifiers is None and not run.facts.node(side.node).fresh:
-        return FreshFactsNeeded((side.node,), "the generation identifiers have to be read", urgent=True)
+        return FreshFactsNeeded((side.node,), "it has to be known which copy is newer", urgent=True)
     return _leave_state(run, wanted, F.OUTVOTED, side.node)
 
 

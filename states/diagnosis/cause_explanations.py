@@ -292,7 +292,9 @@ def _explain_lost_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
             orchestrate_command("move", case.service_on_diskless_primary),
         )
     return said, _task_then_up_advice(
-        ManualTaskKind.REPLACE_DISK, f"repair or replace the disk of {_join_node_names(bad)}", bad[0].node
+        ManualTaskKind.REPLACE_DISK,
+        f"repair or replace the disk of {_join_node_names(bad)}, as `orchestrate explain replacing-a-disk` says",
+        bad[0].node,
     )
 
 

@@ -14,6 +14,7 @@ from states.abilities.installation.problems import why_settings_differ
 from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies, decide_repair
+from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
 from states.health.serving_summary import ServingState, summarize_serving
@@ -199,6 +200,9 @@ class Forecaster:
     def _why_person_is_needed(self, facts: ClusterFacts, lost: str) -> str:
         if lost and self._has_unfinished_copy(self._peer_of(lost)):
             return f"there is no second copy yet, so {lost} has to come back"
+        sides = (side for one in self.goal.resources for side in self.facts.resource_sides(one.name, one.nodes))
+        if diskless := next(filter(has_lost_disk, sides), None):
+            return f"{diskless.node} has lost its disk"
         fences = self.goal.arbiter.fences
         if not fences and not all(one.on_no_quorum for one in self.goal.resources):
             return f"you have to confirm that {lost or 'a node'} has no power"

@@ -12,7 +12,7 @@ from states.model.state_table import OnNodes, Row
 from states.model.step_kinds import Action
 
 S, US, ONE, UP, DOWN = Resource, TransitionTrigger.US, OnNodes.ONE, Direction.UP, Direction.DOWN
-_READ = "its generation identifiers and changed blocks can be read before it serves data"
+_READ = "the age of its copy can be read before it serves data"
 
 # fmt: off
 TABLE: tuple[Row, ...] = (

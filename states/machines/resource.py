@@ -328,7 +328,7 @@ BASE, ATTACH_LAYERS, PORT = ("config", "module"), ("config", "module", "boot"), 
 LOCKS = tuple(name for profile in profiles.STACKS.values() for name in profile.before_promote)
 
 _TAKE = "the disk is blank, and becomes one side of the resource"
-_READ = "its generation identifiers and changed blocks can be read before anything connects"
+_READ = "the age of its copy can be read before anything connects"
 _MEET = "both sides were compared, and connecting discards nothing"
 _BOTH_NEW = "both sides are new"
 _SAME = "both sides hold the same data"

@@ -258,7 +258,7 @@ def _reread_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) ->
         for name in wanted.nodes
         if facts.node(name).side(wanted.name).identifiers is None and not facts.node(name).fresh
     )
-    return FreshFactsNeeded(stale, "the generation identifiers have to be read") if stale else None
+    return FreshFactsNeeded(stale, "it has to be known which copy is newer") if stale else None
 
 
 # -- waiting and being stuck -------------------------------------------------------------------------------------------

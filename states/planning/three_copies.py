@@ -255,7 +255,7 @@ def _refuse_if_unsafe_without_third(run: RunState, wanted: WantedResource, dark:
                 RefusalKind.UNREACHABLE,
             )
         if step.kind is Action.PROMOTE and not step.identifiers and not run.facts.node(step.node).fresh:
-            return FreshFactsNeeded((step.node,), "the generation identifiers have to be read")
+            return FreshFactsNeeded((step.node,), "it has to be known which copy is newer")
         refused = refuse_if_rule_violated(run, wanted, step)
         if refused is not None:
             return refused

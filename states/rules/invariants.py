@@ -359,7 +359,7 @@ def _refuse_unjustified_fencing(asked: RuleContext) -> Found:
     if node.reachable or node.answers:
         return f"{victim} answers", by_hand
     if not side.attached and asked.goal.on_nodes and not has_served_alone(side):
-        return f"{side.node} has started anew, and cannot know whether {victim} wrote later", by_hand
+        return f"DRBD on {side.node} was stopped, so it cannot know whether {victim} wrote later", by_hand
     if not side.attached and not (has_served_alone(side) and asked.facts.node(side.node).uptime >= BOOT_SECONDS):
         return f"{asked.wanted.name} on {side.node} is down, so {victim} may just be starting, too", by_hand
     if side.connection not in DISCONNECTED_STATES:

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Mapping
 
 import anyio
+from attrs import evolve
 
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.config import Config
@@ -29,8 +30,10 @@ from states.planning.plan import Plan
 SCRIPT = "\n".join((look.SCRIPT, read_scripts("layers/setup/look.sh", "abilities/preparation/look.sh")))
 
 
-async def ask_servers(transport: Transport, calls: Mapping[str, list[str]]) -> dict[str, OutputSections]:
-    """Call a function of `look.sh` on each node. Only whole answers count, as root, from a machine of that name."""
+async def ask_servers(
+    transport: Transport, calls: Mapping[str, list[str]], *, needs_root: bool = True
+) -> dict[str, OutputSections]:
+    """Call a function of `look.sh` on each node. Only whole answers count, from a machine of that name."""
     answers = {}
 
     async def ask(node: str) -> None:
@@ -38,7 +41,7 @@ async def ask_servers(transport: Transport, calls: Mapping[str, list[str]]) -> d
         outcome = await transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, LOOK_TIMEOUT_SECONDS))
         said = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
         head = dict(line.partition(" ")[::2] for line in (said.get("node") or "").splitlines())
-        if said.whole and head.get("hostname") == node and "user" not in head:
+        if said.whole and head.get("hostname") == node and not (needs_root and "user" in head):
             answers[node] = said
 
     async with anyio.create_task_group() as group:
@@ -54,6 +57,15 @@ async def read_preparation_plan(config: Config, transport: Transport) -> Plan:
     answers = await ask_servers(transport, {node: _call(config, node) for node in config.node_names})
     if len(answers) < len(config.node_names):
         return Plan()
+    return plan_preparation([_parse(config, *one) for one in answers.items()], next(iter(config.resource)))
+
+
+async def read_package_plan(config: Config, transport: Transport) -> Plan:
+    """The part of that plan which a user can see without being root."""
+    if not config.prepare.packages:
+        return Plan()
+    config = evolve(config, prepare=PrepareSection(packages=True))
+    answers = await ask_servers(transport, {node: _call(config, node) for node in config.node_names}, needs_root=False)
     return plan_preparation([_parse(config, *one) for one in answers.items()], next(iter(config.resource)))
 
 

@@ -81,7 +81,7 @@ def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Ste
         if any(one.identifiers is None for one in side.each) and not run.facts.node(side.node).fresh
     )
     if stale:
-        return FreshFactsNeeded(stale, "the generation identifiers have to be read")
+        return FreshFactsNeeded(stale, "it has to be known which copy is newer")
     row = next_row_towards_goal(split_brain_recovery.TABLE, now, R.RESTORED, run.goal.direction, case)
     if row is None:
         return _refusal_for_stage(case, now)

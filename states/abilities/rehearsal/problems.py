@@ -40,7 +40,7 @@ def doubt_about_take_over(node: NodeFacts) -> str:
     if failures := failed_trials(node):
         return f"{node.name} {failures[0].what}: {failures[0].said}"
     found = rehearsal_of(node)
-    return f"{node.name} has not rehearsed a take-over yet" if found is not None and not found.complete else ""
+    return f"{node.name} is still checking that it can take over" if found is not None and not found.complete else ""
 
 
 def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
