@@ -27,6 +27,8 @@ from orchestrator.abilities.recovery.power_cycle import VictimPowerCycler, recov
 from orchestrator.abilities.recovery.print_file_report import print_file_table
 from orchestrator.abilities.recovery.report import (
     FinishedRecovery,
+    archive_folder_name,
+    how_to_get_files_back,
     records_since_consent,
     unreported_recovery,
     write_report,
@@ -232,6 +234,8 @@ def _recover(
     if not isinstance(outcome[0], GoalReached):
         raise outcome[0]
     print_run_outcome(config, outcome[0], *outcome[1:], as_json=as_json, quiet=quiet)
+    for consent in () if as_json or quiet else consents:
+        click.echo(how_to_get_files_back(consent.victim, saving.folder / archive_folder_name(consent)), nl=False)
     return 0
 
 

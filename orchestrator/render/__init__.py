@@ -17,7 +17,7 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.share_addresses import places_of_clients
-from orchestrator.drbd.forecasts import loss_of_serving_node
+from orchestrator.drbd.forecasts import build_forecaster, loss_of_serving_node
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
@@ -164,6 +164,12 @@ def print_cluster_state(
     if brief and is_whole and untried:
         print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.")
     _print_problems(config, goal, facts, out, why=why)
+    if (
+        goal.on_nodes
+        and all(node.reachable for node in facts.nodes)
+        and build_forecaster(config, facts).is_repair_due()
+    ):
+        print_wrapped(out, "The supervisor does the next repair by itself. Act if this is still so in two minutes.")
 
 
 def _print_problems(config: Config, goal: Goal, facts: ClusterFacts, out: Console, *, why: bool) -> None:

@@ -119,6 +119,13 @@ class Forecaster:
         timeouts = self.notice_seconds + self.goal.arbiter.winners_wait_seconds(self.facts.node(survivor))
         return evolve(found, seconds=max(timeouts, measured))
 
+    def is_repair_due(self) -> bool:
+        """A supervisor runs, and would begin a repair with the facts as they are."""
+        verdict = decide_repair(self.policies, self.goal, self.facts, RunLedger(), RepairHistory(), 0.0, "", ())
+        if verdict.repair is None or not self._is_supervised_without(""):
+            return False
+        return build_plan(verdict.repair.goal, self.facts).refused is None
+
     def end_of_outage(self) -> Forecast:
         """What the supervisor makes of the facts as they are."""
         lost = next((name for name in self.goal.resources[0].nodes if not self.facts.node(name).reachable), "")

@@ -52,6 +52,8 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     stuck = _advice_if_wait_cannot_end(goal, facts, troubles) if found.items and found.items[0].step is None else None
     if stuck is not None:
         return reword_advice_for_status(stuck)
+    if found.refused is not None and all(item.step is not None and item.step.kind.only_records for item in found.items):
+        found = evolve(found, items=())  # `up` would take a note, and then refuse
     if any(item.step is not None for item in found.items):
         return Advice(describe_plan_purpose(found), UP)
     if found.items:

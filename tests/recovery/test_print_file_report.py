@@ -37,3 +37,10 @@ def test_what_is_the_same_is_not_repeated():
         out,
     )
     assert "mode" not in out.getvalue().replace("owner, times, mode", "")
+
+
+def test_the_records_of_the_pair_are_summed_up_beside_the_users_files():
+    out, names = io.StringIO(), ("offer", ".orchestrate/a.tdb")
+    changes = tuple(FileChange("", name, FileChangeKind.BOTH, "", "", evolve(HERE, size=7), HERE) for name in names)
+    print_file_table(FileReport("nas02", "nas01", changes), out)
+    assert [word in out.getvalue() for word in ("offer", "own records", "a.tdb")] == [True, True, False]

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
+import subprocess
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -17,6 +20,7 @@ from orchestrator.abilities.recovery import saved_files
 from orchestrator.abilities.recovery.archive import Archive, SaveFailedError
 from orchestrator.abilities.recovery.extents import Extents
 from orchestrator.abilities.recovery.manifest import DamagedArchiveError
+from orchestrator.abilities.recovery.report import how_to_get_files_back
 from orchestrator.abilities.recovery.restore_image import restore_victim_image
 from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_one_file
 from orchestrator.abilities.recovery.volume_archives import VolumeArchives
@@ -58,6 +62,14 @@ def test_changed_files_are_saved_by_name_beside_the_changed_blocks(here: Here, t
     assert "files of nas02 saved by name" in said
     assert extract_one_file(SavedFiles.from_folder(archive.folder), "precious", tmp_path / "out").read_text() == "mine"
     assert saved(here, tmp_path / "archives")[0] == archive, "as it is after a run that was killed"
+
+
+def test_the_last_lines_of_a_recovery_have_a_whole_command(here: Here, tmp_path: Path) -> None:
+    archive, _ = saved(here, tmp_path / "Tom's archives")
+    _, *words = shlex.split(how_to_get_files_back("nas02", archive.folder).splitlines()[2])
+    subprocess.run([sys.executable, "-m", "orchestrator", *words], cwd=tmp_path, check=True)
+    assert next((tmp_path / words[-1]).rglob("precious")).read_text() == "mine"
+    assert how_to_get_files_back("nas02", tmp_path / "not saved") == ""
 
 
 @pytest.mark.parametrize("flags", ["last,shared,eof", "last,unwritten,eof", "last,eof"])

@@ -325,3 +325,19 @@ def test_with_gfs2_the_other_node_goes_on():
     case = CASES["stack-there"]
     found = forecasts(case.facts, case.goal)
     assert (found[f"{ONE} dies"].serving, found["the replication network fails"].serving) == ((OTHER,), (ONE,))
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_forecast_names_a_lost_disk(name):
+    facts = changed(led_by(installed(SERVING), OTHER), name, side={"disk": DiskState.DISKLESS})
+    assert forecasts(facts)[f"{ONE} dies"].note == f"{name} has lost its disk"
+
+
+def test_a_repair_is_due_only_if_something_lacks_and_a_supervisor_runs():
+    led = led_by(installed(SERVING), OTHER)
+    pairs = (led, with_tickets(led), SERVING)
+    assert [Forecaster(GOAL, one, RepairPolicies(), "same", 3.0).is_repair_due() for one in pairs] == [
+        True,
+        False,
+        False,
+    ]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+from collections.abc import Sequence
 from typing import TextIO
 
 from rich.console import Console
@@ -11,6 +12,7 @@ from rich.text import Text
 
 from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
 from orchestrator.abilities.recovery.file_tree import FileEntry
+from orchestrator.config.share import STATE_FOLDER
 from orchestrator.render import make_console
 from states.model.size_format import format_size
 
@@ -36,6 +38,7 @@ CHANGE_LEGEND = {
 def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None:
     """Print the report; of each class at most `most` names, folders last."""
     out = make_console(stream)
+    listed = _changes_of_users(report.changes)
     table = Table(
         title=f"files that differ: {report.victim} (victim), {report.survivor} (survivor)", title_justify="left"
     )
@@ -44,7 +47,7 @@ def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None
     for change in CHANGE_ORDER:
         for node in (report.victim, report.survivor, ""):
             found = sorted(
-                (one for one in report.changes if one.change is change and one.node == node),
+                (one for one in listed if one.change is change and one.node == node),
                 key=lambda one: one.file_type == "d",
             )
             style = "bold red" if any(one in report.changes_to_save() for one in found[:1]) else ""
@@ -57,13 +60,22 @@ def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None
                 )
             if len(found) > most:
                 table.add_row(Text(change.value, style), node or "both", f"... and {len(found) - most} more", "", "")
-    out.print(
-        table if report.changes else "Which files differ is not known." if report.unmapped else "No file differs."
-    )
+    out.print(table if listed else "Which files differ is not known." if report.unmapped else "No file differs.")
+    if len(listed) < len(report.changes):
+        out.print(f"The pair's own records in {STATE_FOLDER}/ (accounts, locks) differ, too.")
     for change, words in CHANGE_LEGEND.items():
         if report.changes_of_kind(change):
             out.print(words, style="dim")
     _print_remarks(report, out)
+
+
+def _is_record_of_pair(one: FileChange) -> bool:
+    return one.path.partition("/")[0] == STATE_FOLDER
+
+
+def _changes_of_users(changes: Sequence[FileChange]) -> Sequence[FileChange]:
+    """Without the pair's records, unless nothing else differs."""
+    return [one for one in changes if not _is_record_of_pair(one)] or changes
 
 
 def _print_remarks(report: FileReport, out: Console) -> None:

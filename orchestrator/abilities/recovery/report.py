@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import datetime as dt
 import json
+import shlex
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -47,6 +48,19 @@ class FinishedRecovery:
 def archive_folder_name(consent: Consent) -> str:
     """The name of the archive and of the report, which is the same for every run of a recovery."""
     return f"{consent.resource}-{consent.victim}-{consent.identifiers_token}"
+
+
+def how_to_get_files_back(victim: str, archive: Path) -> str:
+    """The last lines of a recovery; "" if the archive has no files."""
+    if not any(archive.glob(FILE_LIST_NAME)) and not any(archive.glob(f"*/{FILE_LIST_NAME}")):
+        return ""
+    command = shlex.join(
+        ["orchestrate", "splitbrain", "extract", str(archive), "--all", "--to", f"{archive.name}-files"]
+    )
+    return (
+        f"\nWhat {victim} changed in files is now only in the archive. To unpack it here:\n    {command}\n"
+        "Then copy the files that are still needed to the share, as any client does.\n"
+    )
 
 
 def _report_path(consent: Consent, folder: Path) -> Path:
