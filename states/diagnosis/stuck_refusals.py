@@ -8,7 +8,16 @@ from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair, crash_overcount_note
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunLedger, Step, Waiting, WantedResource
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, task_then_retry_advice
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_repair,
+    task_then_retry_advice,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import MetadataState, Resource
@@ -131,6 +140,15 @@ def evidence_and_advice_for_state(goal: Goal, facts: ClusterFacts, pair: Pair, s
 def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
     """The same in the words of the diagnosis, if it says more than the state."""
     said, advice = _diagnosis_if_informative(pair, facts)
+    unread = [
+        side.node for side in pair.sides if side.configured is False and side.volume.metadata is MetadataState.UNKNOWN
+    ]
+    if advice is None and state is S.UNKNOWN and unread:
+        task = (
+            f"the disk of {unread[0]} cannot be read, so look at `dmesg` there. "
+            "If it is dead, replace it as `orchestrate explain replacing-a-disk` says"
+        )
+        return _describe_state_and_sides(state, pair), advise_repair(unread[0], task, UP)
     if advice is None:
         return _describe_state_and_sides(state, pair), WAY_OUT.get(state, NO_ROW)[1]
     return f"{state.value}: {said}", advice

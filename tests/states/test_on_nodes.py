@@ -15,8 +15,10 @@ from states.arbiters.by_hand import BY_HAND
 from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.goal import RunLedger, Step
-from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
+from states.model.running_config import RecordsOnNode
+from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
+from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
 from states.watch.look_ahead import outdates_look, standby_after_loss
@@ -341,3 +343,18 @@ def test_a_repair_is_due_only_if_something_lacks_and_a_supervisor_runs():
         False,
         False,
     ]
+
+
+def test_a_stopped_node_with_an_unreadable_disk_gets_a_task():
+    stopped = {"configured": False, "disk": DiskState.DISKLESS, "connection": ConnectionState.MISSING}
+    facts = changed(SERVING, OTHER, side=stopped | {"metadata": MetadataState.UNKNOWN, "identifiers": None})
+    facts = changed(facts, ONE, side={"connection": ConnectionState.CONNECTING, "peer_disk": DiskState.OUTDATED})
+    advice = next_step(PLAIN, facts)
+    assert (advice.command, "replacing-a-disk" in advice.first.words) == (("orchestrate", "up"), True)
+
+
+def test_a_note_that_up_would_take_does_not_hide_a_split_brain():
+    case = CASES["split-brain-before-attach"]
+    facts = changed(case.facts, ONE, records=RecordsOnNode(unguarded=(("r0", OTHER, "fencing dont-care"),)))
+    assert [item.step.kind.only_records for item in build_plan(case.goal, facts).items] == [True]
+    assert "recover-splitbrain" in next_step(case.goal, facts).command
