@@ -15,7 +15,7 @@ from states.arbiters.by_hand import BY_HAND
 from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.goal import RunLedger, Step
-from states.model.running_config import RecordsOnNode
+from states.model.running_config import KernelSettings, RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
 from states.planning.next_step_advice import next_step
@@ -355,6 +355,11 @@ def test_a_stopped_node_with_an_unreadable_disk_gets_a_task():
 
 def test_a_note_that_up_would_take_does_not_hide_a_split_brain():
     case = CASES["split-brain-before-attach"]
-    facts = changed(case.facts, ONE, records=RecordsOnNode(unguarded=(("r0", OTHER, "fencing dont-care"),)))
+    facts = changed(
+        build_plan(case.goal, case.facts).after,
+        ONE,
+        records=RecordsOnNode(unguarded=(("r0", OTHER, "fencing dont-care"),)),
+    )
+    facts = changed(facts, OTHER, side={"in_force": KernelSettings()})
     assert [item.step.kind.only_records for item in build_plan(case.goal, facts).items] == [True]
     assert "recover-splitbrain" in next_step(case.goal, facts).command
