@@ -150,12 +150,12 @@ class Bench:
         yield "files that are wrong", len(list(judge.broken_promises(crowd.attempts, found)))
 
 
-def measure(layout: str, product: str, folder: Path, runs: int, kernel: str) -> Figures:
+def measure(layout: str, product: str, folder: Path, runs: int) -> Figures:
     """On a new pair. With a witness only the pauses are measured, because it has no part in the rest."""
     lab = Lab(folder / "lab")
     try:
         kind = PAIRS[layout][product]
-        lab.up(evolve(SPEC, kernel=kernel, **THIRD_DEVICES.get(kind, {})))
+        lab.up(evolve(SPEC, **THIRD_DEVICES.get(kind, {})))
         pair = kind(lab, folder)
         pair.make()
         with containers(folder, ["desk"], network=lab.network) as (desk,):
@@ -203,8 +203,7 @@ def report(layout: str, figures: list[Figure]) -> str:
 @click.option("--runs", type=click.IntRange(1), default=1, show_default=True, envvar="RUNS")
 @click.option("--only", type=click.Choice(PRODUCTS), help="Measure one of the two.")
 @click.option("--state", type=click.Path(path_type=Path), help="Add the figures to those in this file.")
-@click.option("--kernel", default="", envvar="KERNEL", help="For the nodes, as for `lab up --kernel`.")
-def main(layouts: tuple[str, ...], runs: int, kernel: str, only: str | None, state: Path | None) -> None:
+def main(layouts: tuple[str, ...], runs: int, only: str | None, state: Path | None) -> None:
     """Fails if a goal is missed. Needs root."""
     if os.geteuid() != 0:
         raise click.UsageError("the clients need root to enter the lab's network")
@@ -213,7 +212,7 @@ def main(layouts: tuple[str, ...], runs: int, kernel: str, only: str | None, sta
         with tempfile.TemporaryDirectory(prefix="bench-") as name:
             kept = state or Path(name) / "figures.jsonl"
             for product in (only,) if only else PRODUCTS:
-                for what, value in measure(layout, product, Path(name) / product, runs, kernel):
+                for what, value in measure(layout, product, Path(name) / product, runs):
                     keep(kept, Figure(layout, product, what, value, os.getloadavg()[0]))
                     click.echo(f"{layout}, {product}: {what}: {value:.1f}", err=True)
             figures = [one for one in load(kept, Figure) if one.layout == layout]
