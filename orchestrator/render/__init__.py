@@ -164,11 +164,8 @@ def print_cluster_state(
     if brief and is_whole and untried:
         print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.")
     _print_problems(config, goal, facts, out, why=why)
-    if (
-        goal.on_nodes
-        and all(node.reachable for node in facts.nodes)
-        and build_forecaster(config, facts).is_repair_due()
-    ):
+    looks_after_itself = config.service and goal.on_nodes and all(node.reachable for node in facts.nodes)
+    if looks_after_itself and build_forecaster(config, facts).is_repair_due():
         print_wrapped(out, "The supervisor does the next repair by itself. Act if this is still so in two minutes.")
 
 

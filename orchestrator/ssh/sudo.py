@@ -116,12 +116,12 @@ async def _try_sudo_with_password(
     target: Target, connection: asyncssh.SSHClientConnection, known: SudoPassword, seconds: float
 ) -> SudoWrapper | CommandNotSent | str:
     """Ask for the password, once for all nodes; again if this node refuses it. Returns why there is none."""
-    said = "it needs a password"
+    said, host = "it needs a password", target.name.removeprefix(f"{target.user}@")
     async with known.lock:
         for _ in range(TRIES):
             password = known.value
             if password is None:
-                password = await prompt_for_password(f"[sudo] password of {target.user} on {target.name}: ")
+                password = await prompt_for_password(f"[sudo] password of {target.user} on {host}: ")
             if not password:
                 return said if password is not None else f"{said}, and there is no terminal to ask for it"
             code, said = await _run_short_command(

@@ -55,9 +55,7 @@ def type_as_user(lab, machine, line):
 def type_line(pair, place, line, answers):
     if place:
         return type_as_user(pair.lab, place, line)
-    sudo = {
-        f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "owner@10.99.0.11", "owner@10.99.0.12")
-    }
+    sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "10.99.0.11", "10.99.0.12")}
     return type_at_terminal(pair, line, answers | sudo)
 
 
