@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 
 import click
+
+LISTED_FILES = 10
 
 
 @click.command()
@@ -49,8 +53,18 @@ def extract(
     else:
         names = extract_all_files(saved[0], to, *saved[1:])
         click.echo(json.dumps({"to": str(to), "names": names}) if as_json else f"{names} names below {to}")
+        if not as_json and (first := list(islice(_files_of_users(to), LISTED_FILES))):
+            click.echo("\n  ".join(["Among them:", *map(repr, first)]), err=True)
         if any(large.needs_base for one in saved for large in one.large.values()):
             click.echo(
                 f"Files named *{PARTS_SUFFIX} are incomplete. To complete one: --file PATH --base FILE", err=True
             )
     return 0
+
+
+def _files_of_users(top: Path) -> Iterator[str]:
+    from orchestrator.config.share import STATE_FOLDER
+
+    for folder, below, files in os.walk(top):
+        below[:] = sorted(set(below) - {STATE_FOLDER})
+        yield from (f"{folder}/{name}" for name in sorted(files))

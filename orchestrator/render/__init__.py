@@ -32,6 +32,7 @@ from states.arbiters.by_hand import BY_HAND, NO_ARBITER
 from states.arbiters.quorum.messages import describe_tie_breaker_links, quorum_warnings
 from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.diagnosis import Cause, Diagnosis
+from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
@@ -162,7 +163,8 @@ def print_cluster_state(
         print_wrapped(out, f"Last drill, {when:%Y-%m-%d %H:%M}: {drill.summary}.", style)
     untried = ["drill"] * bool(config.service and drill is None) + ["verify"] * (health.tests.verified_at is None)
     if brief and is_whole and untried:
-        print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.")
+        hint = " To try a take-over some time: orchestrate drill" if "drill" in untried and goal.on_nodes else ""
+        print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.{hint}")
     _print_problems(config, goal, facts, out, why=why)
     looks_after_itself = config.service and goal.on_nodes and all(node.reachable for node in facts.nodes)
     if looks_after_itself and build_forecaster(config, facts).is_repair_due():
@@ -260,6 +262,10 @@ def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out
         print_wrapped(out, words, "bold red")
     found = diagnose_worst_node_pair(facts, config.wanted_resource_state(name))
     _print_diagnosis(name, found, out, why=why)
+    for side in filter(has_lost_disk, facts.resource_sides(name, config.storage_nodes)):
+        if found.kind is Cause.NO_DISK and len(side.volumes) == 1:
+            disk = config.prepare.disks.get(side.node) or config.backing_disk_of(name, side.node)
+            print_wrapped(out, f"    the disk on {side.node} is {disk}", "yellow")
     for words in unhealthy_volume_lines(facts, config.wanted_resource_state(name)):
         print_wrapped(out, f"    {words}", "yellow")
 

@@ -9,6 +9,7 @@ from rich.table import Table
 from orchestrator.render import WIDE_TERMINAL_COLUMNS, make_console, print_wrapped
 from states.abilities.recovery.assessment import SplitBrainAssessment, VictimOption
 from states.model.size_format import format_size
+from states.model.state_enums import Role
 
 
 def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO) -> None:
@@ -52,6 +53,15 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO) ->
             "bold green",
         )
         return
+    idle = [side.node for side in found.sides if side.role != Role.PRIMARY.value]
+    if found.agreed is None and any(
+        [one.victim] == idle and one.refusal is None and not one.hangs for one in found.choices
+    ):
+        print_wrapped(
+            out,
+            f"Clients stay connected if {idle[0]} is the victim. Its changes are saved first, "
+            "so you can copy its files back afterwards.",
+        )
     for choice in found.choices:
         _print_victim_option(found, choice, stream)
 

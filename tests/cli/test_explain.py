@@ -103,6 +103,8 @@ def cells(situation: Situation) -> set[str]:
         cluster=SimpleNamespace(name="nas"),
         wanted_resource_state=situation.wanted,
         service={},
+        prepare=SimpleNamespace(disks={}),
+        backing_disk_of=lambda *_: "/dev/sdb",
         storage_nodes=situation.goal.resources[0].nodes,
         fencing_mode="agent",
         resource={one.name: None for one in situation.goal.resources},

@@ -199,7 +199,7 @@ def test_the_command(folder: Path, tmp_path: Path) -> None:
     assert CliRunner().invoke(extract, [str(folder)]).exit_code == 2
     assert CliRunner().invoke(extract, [str(folder), "--all"]).exit_code == 2
     said = CliRunner().invoke(extract, [str(folder), "--all", "--to", str(tmp_path / "out")], standalone_mode=False)
-    assert said.output == f"{len(NAMES) + 3} names below {tmp_path / 'out'}\n"
+    assert said.output.startswith(f"{len(NAMES) + 3} names below {tmp_path / 'out'}\nAmong them:\n")
 
 
 @pytest.mark.parametrize("name", ["/etc/passwd", "../outside", "vg/lv/../../../outside", "link/outside"])

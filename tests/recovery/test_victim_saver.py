@@ -67,7 +67,8 @@ def test_changed_files_are_saved_by_name_beside_the_changed_blocks(here: Here, t
 def test_the_last_lines_of_a_recovery_have_a_whole_command(here: Here, tmp_path: Path) -> None:
     archive, _ = saved(here, tmp_path / "Tom's archives")
     _, *words = shlex.split(how_to_get_files_back("nas02", archive.folder).splitlines()[2])
-    subprocess.run([sys.executable, "-m", "orchestrator", *words], cwd=tmp_path, check=True)
+    done = subprocess.run([sys.executable, "-m", "orchestrator", *words], cwd=tmp_path, check=True, capture_output=True)
+    assert b"/precious'" in done.stderr
     assert next((tmp_path / words[-1]).rglob("precious")).read_text() == "mine"
     assert how_to_get_files_back("nas02", tmp_path / "not saved") == ""
 

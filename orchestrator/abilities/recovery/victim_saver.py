@@ -154,7 +154,9 @@ class VictimSaver:
             sum_ = await hash_victim_changes(self.remote, request, victim, self.watch)
             with translate_disk_errors(into):
                 await anyio.to_thread.run_sync(write_atomically, beside / CHANGES_SHA256_FILE, sum_.encode())
-            self.watch.show_message(f"{request.volume_name}: {len(names)} files of {request.victim} saved by name")
+            self.watch.show_message(
+                f"{request.volume_name}: {len(names)} folders and files of {request.victim} saved by name"
+            )
         elif not found.unmapped:
             self.watch.show_message(
                 f"{request.volume_name}: {request.victim} has changed no file that has to be saved by name"

@@ -45,8 +45,9 @@ def plan_preparation(servers: Sequence[ServerFacts], resource: str) -> Plan:
 
 def preparation_problems(plan: Plan) -> tuple[Problem, ...]:
     """For `status`: one for each server that `up` would prepare."""
-    advice = Advice("to prepare the servers, and start the pair", UP)
-    first = (item for item in plan.items if not item.needs)
+    first = [item for item in plan.items if not item.needs]
+    alone = f"to prepare {first[0].node}, and have it join the other node" if len(first) == 1 else ""
+    advice = Advice(alone or "to prepare the servers, and start the pair", UP)
     return tuple(Problem(UNPREPARED, item.node, "it is not prepared yet", item.because, advice) for item in first)
 
 
