@@ -194,6 +194,7 @@ class Action:
         30,
         pair_effect=effects.after_recording_lone_primary,
         plain_name="record that its copy is the newest",
+        history_words=("recorded that {node} has the newest {about}", "record that {node} has the newest {about}"),
     )
     # only to start it
     VERIFY = StepKind("verify", 30, rules=("unknown-is-not-down", "verify-at-rest"), exempt_from=("other-manager",))

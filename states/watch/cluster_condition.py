@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from attrs import evolve
 
 from states.abilities.history.records import WRITES_WAITED, Condition, Pause, PauseCause, Served
+from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import ServingState
 from states.model.problem import Severity
@@ -31,6 +32,7 @@ def condition_of(snapshot: ClusterSnapshot, *, command: bool) -> Condition:
     served, nodes, why = whether_served(snapshot)
     alarms = (one for one in snapshot.alarms if one.severity is not Severity.NOTICE)
     leaving = tuple(node.name for node in facts.nodes if node.leaving)
+    sides = (side for one in snapshot.goal.resources for side in facts.resource_sides(one.name, one.nodes))
     return Condition(
         snapshot.at,
         "",
@@ -45,6 +47,7 @@ def condition_of(snapshot: ClusterSnapshot, *, command: bool) -> Condition:
         marked=tuple(sorted(snapshot.maintenance | {node for node, text in snapshot.marks if text})),
         command=command or bool(leaving),
         leaving=leaving,
+        diskless=tuple(sorted({side.node for side in sides if side.connected and has_lost_disk(side)})),
         shut_out=snapshot.goal.arbiter.shuts_out and bool(facts.nodes_known_off),
         alarms=tuple(sorted(one.what for one in alarms if not one.kind.implied_in_history)),
     )

@@ -20,6 +20,7 @@ from states.abilities.history.incidents import IncidentKind, history_from_record
 from states.abilities.history.periods import Service, start_of_open_outage
 from states.abilities.history.records import (
     MAX_TEXT_CHARACTERS,
+    WRITES_WAITED,
     Condition,
     Deed,
     DeedKind,
@@ -332,3 +333,17 @@ def test_a_unit_that_a_supervisor_saw_stop_and_a_late_second_record_add_nothing(
 @pytest.mark.parametrize("span", [(-9, -1), (-9, 5), (NOW + 1, NOW + 9), (505, 500)])
 def test_a_pause_outside_the_recorded_time_is_left_out(span):
     assert outages(told(*watch("c", NOW, (0, WELL)), pause(*span, PauseCause.FREEZE))) == []
+
+
+def test_a_dead_disk_is_no_split_brain_although_its_peer_reports_it_first():
+    dead = WELL | {"copies": CopiesState.ONE, "newest": ("b",), "diskless": ("a",)}
+    records = watch("b", 500, (10, WELL), (100, WELL | {"copies": CopiesState.DIFFER}), (100.2, dead), (160, WELL))
+    (incident,) = told(*records).incidents
+    assert (incident.kind, describe_cause(incident)) == (IncidentKind.NO_SPARE, "DRBD lost its disk on a.")
+    assert "only b had the newest data" in words(incident)
+
+
+def test_a_split_brain_is_named_before_the_wait_that_began_it():
+    records = watch("b", 500, (10, WELL), (104, WELL | {"copies": CopiesState.DIFFER}), (160, WELL))
+    (incident,) = told(*records, Pause(100, 103, "a", PauseCause.FREEZE, WRITES_WAITED, "froze")).incidents
+    assert describe_cause(incident) == "Each node went on with its own data."

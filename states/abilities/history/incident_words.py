@@ -35,6 +35,7 @@ DEED_WORDS = {
     DeedKind.MAINTENANCE: "{node} was put into maintenance: {about}.",
 }
 UNKNOWN_NOW = "Whether clients are served is not known."
+SPLIT = "Each node went on with its own data."
 SERIOUS_DEEDS = (DeedKind.FENCE, DeedKind.FENCE_ACK, DeedKind.CONSENT)
 
 
@@ -107,12 +108,15 @@ def describe_cause(incident: Incident) -> str:
     if lost:
         gone = incident.outages or any(one.off for _, one in seen)
         return f"{list_names(lost)} {'could not be reached' if not gone else 'was lost' if len(lost) == 1 else 'were lost'}."
+    if diskless := {name: None for at, one in seen if at <= began + CAUSE_SECONDS for name in one.diskless}:
+        return f"DRBD lost its disk on {list_names(diskless)}."
+    if incident.copies_differed and noticed > began:  # the wait for the peer was the lesser trouble
+        return SPLIT
     old = incident.before.condition.alarms if incident.before and incident.before.condition else ()
     alarms = [alarm for at, one in seen if at <= began + CAUSE_SECONDS for alarm in one.alarms if alarm not in old]
     if first.why or alarms:
         return first.why or f"{alarms[0]}."
-    differed = any(one.copies is CopiesState.DIFFER for _, one in seen)
-    return "Each node went on with its own data." if differed else "The replication was interrupted."
+    return SPLIT if incident.copies_differed else "The replication was interrupted."
 
 
 def describe_clients(incident: Incident) -> str:
@@ -158,7 +162,7 @@ def describe_data(incident: Incident) -> str:
         ((CopiesState.UNKNOWN,), "The copies could not be compared for {span}.", "The copies cannot be compared."),
     ):
         found = [(seconds, one) for seconds, one in seen if one.copies in states]
-        if found:
+        if found and (CopiesState.DIFFER not in states or incident.copies_differed):
             now = incident.ongoing and seen[-1][1].copies in states
             holders = {one.newest for _, one in (found[-1:] if now else found) if one.newest}
             nodes = list_names(holders.pop()) if len(holders) == 1 else "one node"
@@ -260,6 +264,7 @@ def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
         f"{name} is {'shut out' if new.shut_out else 'known to be off'}." for name in new.off if name not in old.off
     )
     yield from (f"{name} answers again." for name in old.lost if name not in new.lost)
+    yield from (f"{name} loses its disk." for name in new.diskless if name not in old.diskless)
     yield from (f"Alarm: {alarm}." for alarm in new.alarms if alarm not in old.alarms)
     words = {
         CopiesState.DIFFER: "The copies have different data.",

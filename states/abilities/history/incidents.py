@@ -86,12 +86,19 @@ class Incident:
         return first.service is Service.PLANNED or explained
 
     @property
+    def copies_differed(self) -> bool:
+        """If a disk fails, one node reports it a moment before the other one. That is no difference of the data."""
+        seen = [(one.seconds, one.condition) for one in self.periods if one.condition is not None]
+        differing = [seconds for seconds, one in seen if one.copies is CopiesState.DIFFER]
+        return bool(differing) and (sum(differing) >= FLICKER_SECONDS or not any(one.diskless for _, one in seen))
+
+    @property
     def kind(self) -> IncidentKind:
         """See IncidentKind."""
         services = {one.service for one in self.periods}
         if Service.OUTAGE in services:
             return IncidentKind.OUTAGE
-        if any(one.condition is not None and one.condition.copies is CopiesState.DIFFER for one in self.periods):
+        if self.copies_differed:
             return IncidentKind.COPIES_DIFFER
         if sum(one.seconds for one in self.periods if one.service is Service.UNKNOWN) >= FLICKER_SECONDS:
             return IncidentKind.UNKNOWN

@@ -60,6 +60,7 @@ class Condition:
     leaving: tuple[str, ...] = ()
     waited_until: float = 0.0
     shut_out: bool = False  # `off` cannot write, but may have power
+    diskless: tuple[str, ...] = ()  # connected nodes that have lost their disk
 
 
 @frozen
