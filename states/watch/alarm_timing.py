@@ -9,8 +9,8 @@ from attrs import Factory, define, frozen
 from states.abilities.installation.planned_reboot import (
     SETTLE_SECONDS,
     is_explained_by_reboot,
+    may_hand_over,
     may_predate_hand_over,
-    nodes_in_reboot,
 )
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
@@ -28,7 +28,7 @@ MAX_ALARM_HOLD_SECONDS = 300.0
 """Seconds after which an alarm is raised even while a command runs. No step of a command takes so long."""
 OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
 """For which clients are not served before that is an alarm. The second one: while a command such as `move` is at
-work, or a node reboots."""
+work, or a node that reboots hands over."""
 GROWING_SECONDS = 20.0
 """For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0
@@ -97,7 +97,8 @@ class AlarmTimer:
         if is_explained_by_reboot(facts, alarm) or (may_predate_hand_over(facts, alarm) and age < SETTLE_SECONDS):
             return False
         if alarm.is_outage:
-            return age >= (TYPED_OUTAGE_SECONDS if moment.command or nodes_in_reboot(facts) else OUTAGE_SECONDS)
+            planned = moment.command or may_hand_over(facts, alarm.about)
+            return age >= (TYPED_OUTAGE_SECONDS if planned else OUTAGE_SECONDS)
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
         if suspect is not None and not current_uuids_differ(worst_pair(facts, suspect, RunLedger())):
             return age >= GROWING_SECONDS

@@ -63,8 +63,8 @@ def test_a_node_that_does_not_come_back_is_an_alarm(tmp_path):
     ticketed(tmp_path, act, 0)
 
 
-@pytest.mark.parametrize(("leaving", "away", "alarms"), [(0, 90, ["not-served"]), (0, 20, []), (1, 90, [])])
-def test_during_a_copy_only_a_long_outage_is_an_alarm(tmp_path, leaving, away, alarms):
+@pytest.mark.parametrize(("leaving", "away", "alarms"), [(0, 90, ["not-served"]), (0, 20, ["not-served"]), (1, 90, [])])
+def test_during_a_copy_only_a_reboot_of_its_source_is_an_outage(tmp_path, leaving, away, alarms):
     async def act(scene, _):
         async with watched(scene, tmp_path) as watchman:
             await announce_and_shut_down(scene, watchman, leaving)

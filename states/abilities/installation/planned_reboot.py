@@ -10,6 +10,7 @@ from states.health.machine_health import healthy_resources_and_layers
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunState
 from states.model.problem import LayerOnNode, Problem, Scope
+from states.model.state_enums import DiskState
 
 AWAY_SECONDS = 720.0
 """For a shutdown, and a boot of ten minutes."""
@@ -23,6 +24,13 @@ def nodes_in_reboot(facts: ClusterFacts) -> set[str]:
     """From the start of their shutdown, which can be seen before the note is, until they have rejoined."""
     noted = {note.node for keeper, note in _notes(facts) if _is_in_force(facts, keeper, note)}
     return noted | {node.name for node in facts.nodes if node.leaving}
+
+
+def may_hand_over(facts: ClusterFacts, resource: str) -> bool:
+    """A node reboots, and the clients do not have to wait for its boot because the other copy is whole."""
+    away = nodes_in_reboot(facts)
+    disks = [node.side(resource).disk for node in facts.nodes if node.name not in away]
+    return bool(away) and (not disks or DiskState.UP_TO_DATE in disks)
 
 
 def is_explained_by_reboot(facts: ClusterFacts, alarm: Problem) -> bool:
