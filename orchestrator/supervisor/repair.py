@@ -135,6 +135,7 @@ async def run_repair(
 
 
 def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
+    """The repair could not reach a node that reboots, or a rule forbids going on without that node."""
     silent = {node.name for node in facts.nodes if not node.reachable}
-    missed = isinstance(error, RefusedError) and error.refused.kind is RefusalKind.UNREACHABLE
+    missed = isinstance(error, RefusedError) and error.refused.kind in (RefusalKind.UNREACHABLE, RefusalKind.RULE)
     return bool(silent) and (repair.hands_over or (missed and silent <= nodes_in_reboot(facts)))

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import pytest
+from attrs import evolve
 
 from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from orchestrator.remote_command import Command
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.reboot_notes import NOTE
+from states.abilities.repair.plan import PlannedRepair
 from tests.sim.long_copy_support import during_first_copy, is_copying, watched
 from tests.sim.service_tickets_support import shots, ticketed, until, until_whole
 
@@ -73,5 +75,25 @@ def test_during_a_copy_only_a_reboot_of_its_source_is_an_outage(tmp_path, leavin
             await until(60, lambda: is_copying(scene) and scene.stack.write(0))
             await until(200, lambda: not scene.world.machines[1 - leaving].files.exists(NOTE))
             assert raised(watchman) == ["syncing", *alarms]
+
+    during_first_copy(tmp_path, act)
+
+
+def test_a_take_over_that_a_rule_forbids_during_a_reboot_has_not_failed(tmp_path):
+    """A supervisor begins such a repair if it sees the loss before it has looked at the other copy."""
+
+    def repairs(watchman):
+        return [one for one in read_records(watchman.journal) if one["kind"] == "repaired"]
+
+    async def act(scene, _):
+        async with watched(scene, tmp_path) as watchman:
+            await announce_and_shut_down(scene, watchman, 0)
+            await sleep(30)
+            before = len(repairs(watchman))
+            goal = evolve(watchman.told.snapshots[-1].goal, unasked=True, degraded=True, fences=True)
+            watchman.supervisor._queue_repair(PlannedRepair(goal, ("r0",), "a look"))
+            await until(60, lambda: len(repairs(watchman)) > before)
+            last = repairs(watchman)[-1]
+            assert (last["end"], "Inconsistent" in last["said"]) == ("done", True), last["said"]
 
     during_first_copy(tmp_path, act)
