@@ -214,6 +214,8 @@ def test_a_restored_standby_does_not_serve_until_it_is_copied_anew(pair):
 
 @pytest.mark.long
 def test_a_standby_with_a_read_only_system_disk_takes_over(pair):
+    if pair.sh(N1, "uname -r").startswith("6.12."):
+        pytest.skip("after an error, this kernel's ext4 cannot even be read: name a newer one with KERNEL=")
     first = pair.serving()
     said = pair.sh(other(first), f"{BREAK_SYSTEM_DISK}; touch /var/lib/file 2>&1")
     assert "Read-only" in said
