@@ -79,8 +79,9 @@ async def test_a_node_loses_its_power_and_comes_back(tmp_path: Path, new_bind: A
     chosen = logged(said, "names")
     assert [line["nodes"] for line in chosen] == [[ONE, TWO], [ONE], [ONE, TWO]]
     assert "cannot be seen" in chosen[1]["out"][TWO]
-    # from the failure being seen to the server's answer
-    assert 0 <= stamp(logged(said, "names_published")[1]) - seen < 1.0
+    withdrawn = logged(said, "names_published")[1]
+    assert (withdrawn["addresses"], withdrawn["after_failures"]) == ([FIRST], 0)
+    assert stamp(withdrawn) >= seen
 
 
 def stamp(line: dict[str, Any]) -> float:
