@@ -224,12 +224,12 @@ def up(lab: Lab, journal: Path, way: Way) -> Run:
 
 
 def table(ways: list[Way], critical: float) -> str:
-    """Medians, and what they are in terms of the critical path and of the first way."""
+    """Medians, also in terms of the critical path. The ratio is the first way's time divided by that of the row."""
     base = statistics.median(ways[0].cold)
     lines = [
-        f"{'blank disks to serving on both nodes':38} {'seconds':>8} {'to critical path':>17} {'to `up`':>8} "
+        f"{'blank disks to serving on both nodes':38} {'seconds':>8} {'to critical path':>17} {'ratio':>8} "
         f"{'run again':>10}",
-        f"{'critical path of `up`':38} {critical:8.2f} {1:17.2f} {critical / base:8.2f}",
+        f"{'critical path of `up`':38} {critical:8.2f} {1:17.2f} {base / critical:8.2f}",
     ]
     for way in ways:
         said = f"   {way.failed} of {way.failed + len(way.cold)} failed" if way.failed else ""
@@ -238,7 +238,7 @@ def table(ways: list[Way], critical: float) -> str:
             continue
         cold = statistics.median(way.cold)
         again = f"{statistics.median(way.again):8.2f} s" if way.again else ""
-        lines.append(f"{way.name:38} {cold:8.2f} {cold / critical:17.2f} {cold / base:8.2f} {again:>10}{said}")
+        lines.append(f"{way.name:38} {cold:8.2f} {cold / critical:17.2f} {base / cold:8.2f} {again:>10}{said}")
     return "\n".join(lines)
 
 

@@ -17,9 +17,9 @@ def test_the_table_has_both_ratios() -> None:
     ours = Way("orchestrate up", lambda lab, folder: False, cold=[44.0, 40.0, 48.0], again=[2.0])
     other = Way("a script", lambda lab, folder: False, cold=[88.0])
     rows = {line[:38].strip(): line[38:].split() for line in table([ours, other], 40.0).splitlines()[1:]}
-    assert rows["critical path of `up`"] == ["40.00", "1.00", "0.91"]
+    assert rows["critical path of `up`"] == ["40.00", "1.00", "1.10"]
     assert rows["orchestrate up"] == ["44.00", "1.10", "1.00", "2.00", "s"]
-    assert rows["a script"] == ["88.00", "2.20", "2.00"]
+    assert rows["a script"] == ["88.00", "2.20", "0.50"]
 
 
 def test_who_failed_is_counted_and_has_no_time() -> None:
