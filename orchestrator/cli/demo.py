@@ -109,6 +109,8 @@ def _run_demo_in_lab(
     lab = Lab(folder)
     try:
         try:
+            if power_cut:
+                _require_power_switches()
             _print_demo_message("starting a lab: two nodes, each with its own Linux kernel and a blank disk")
             new = LabSpec(
                 disk=SMALL_DISK_MIB if service else DISK_MIB, memory=MEMORY_MIB, flavour="full", ctdb=not service
@@ -143,6 +145,17 @@ def _run_demo_in_lab(
     if keep:
         _print_commands_to_try(lab, folder, service=service)
     return None
+
+
+def _require_power_switches() -> None:
+    """Raises LabError without them, because no node takes over unless it can switch its peer off."""
+    from fixtures.lab import LabError, bmc
+
+    if not bmc.available():
+        raise LabError(
+            "a power cut needs the lab's power switches, and their package pyghmi is not installed. "
+            "Type `pipx inject drbd-orchestrate pyghmi`, or `pip install pyghmi` in a virtual environment"
+        )
 
 
 def _run_simulated_demo(ctx: click.Context, folder: Path, keep: bool, *, service: bool) -> None:

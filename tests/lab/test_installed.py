@@ -34,3 +34,11 @@ def test_demo(installed: Path, tmp_path: Path) -> None:
     done = subprocess.run([installed, "demo", "--simulated"], cwd=tmp_path, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr
     assert done.stdout.count("DualPrimary") == 2  # `up` ends with it, `status` sees it
+
+
+def test_a_power_cut_without_the_lab_extra_is_refused_before_a_node_boots(installed: Path, tmp_path: Path) -> None:
+    argv = [installed, "demo", "--power-cut", "--lab", "--down"]
+    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 4
+    assert "pipx inject drbd-orchestrate pyghmi" in done.stderr
+    assert not list(tmp_path.iterdir())
