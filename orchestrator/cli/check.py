@@ -12,8 +12,6 @@ import click
 from attrs import evolve
 
 from orchestrator.abilities.comparison.run import compare_nodes
-from orchestrator.abilities.domain.membership import domain_findings, serving_by_node
-from orchestrator.abilities.domain.node_calls import DomainNodes
 from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.advice_output import finding_to_json
 from orchestrator.cli.check_as_found import as_found_findings
@@ -26,7 +24,9 @@ from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.folder import is_folder
 from orchestrator.config.shared_settings import files_with_any_text
 from orchestrator.config.tolerated_mistakes import unexpanded_variable_warnings
-from orchestrator.layers.shares.unknown_names import unknown_name_findings
+from orchestrator.file_server.domain.membership import domain_findings, serving_by_node
+from orchestrator.file_server.domain.node_calls import DomainNodes
+from orchestrator.file_server.shares.unknown_names import unknown_name_findings
 from orchestrator.names import NamePublishError, our_addresses, sorted_addresses
 from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from orchestrator.abilities.recovery.backup import find_abandoned_snapshots
-from orchestrator.abilities.users.node_calls import AccountNodes
-from orchestrator.abilities.users.spread import find_account_problems
 from orchestrator.abilities.verify.records import read_verify_records
 from orchestrator.cli.common import wall_clock
 from orchestrator.config import Config
+from orchestrator.file_server.users.node_calls import AccountNodes
+from orchestrator.file_server.users.spread import find_account_problems
 from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.resync_readings import measure_resync_limits

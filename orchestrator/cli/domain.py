@@ -11,8 +11,6 @@ from typing import TypeVar
 import anyio
 import click
 
-from orchestrator.abilities.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
-from orchestrator.abilities.domain.node_calls import DomainNodes
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config
 from orchestrator.cli.passwords import password_option, read_password
@@ -20,8 +18,10 @@ from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
-from orchestrator.layers.domain.settings import wanted_membership
-from states.abilities.domain.problems import is_joined, is_trusted
+from orchestrator.file_server.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
+from orchestrator.file_server.domain.node_calls import DomainNodes
+from orchestrator.file_server.domain.settings import wanted_membership
+from states.file_server.domain.problems import is_joined, is_trusted
 from states.model.state_enums import Direction
 
 Result = TypeVar("Result")

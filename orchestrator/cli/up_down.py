@@ -24,8 +24,6 @@ from orchestrator.abilities.preparation.run import prepare_servers
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse_now
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
-from orchestrator.abilities.users.node_calls import AccountNodes
-from orchestrator.abilities.users.spread import find_account_problems
 from orchestrator.advice_output import advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
@@ -46,6 +44,8 @@ from orchestrator.config.service_move_goal import goal_for_service_move, service
 from orchestrator.config.share_addresses import share_address_lines
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.file_server.users.node_calls import AccountNodes
+from orchestrator.file_server.users.spread import find_account_problems
 from orchestrator.layers.connections.catch_up import record_connections
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render import (

@@ -11,9 +11,6 @@ from typing import TypeVar
 import anyio
 import click
 
-from orchestrator.abilities.users import operations
-from orchestrator.abilities.users.directory import StoredChange, read_directory
-from orchestrator.abilities.users.node_calls import AccountNodes
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
@@ -21,7 +18,10 @@ from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
-from states.abilities.users.problems import account_problems
+from orchestrator.file_server.users import operations
+from orchestrator.file_server.users.directory import StoredChange, read_directory
+from orchestrator.file_server.users.node_calls import AccountNodes
+from states.file_server.users.problems import account_problems
 
 Result = TypeVar("Result")
 Options = dict[str, Path | None]

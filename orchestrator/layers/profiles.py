@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import shlex
 from importlib import import_module
+from importlib.util import find_spec
 
 from attrs import evolve
 
 from orchestrator.config import Config
+from orchestrator.file_server.ctdb import CTDB
+from orchestrator.file_server.domain.winbind import WINBIND
+from orchestrator.file_server.samba import SAMBA
+from orchestrator.file_server.settings import file_server_of_service
 from orchestrator.layers.cluster import CLUSTER
 from orchestrator.layers.cluster.parse import uptime_when_locks_hung
-from orchestrator.layers.ctdb import CTDB
 from orchestrator.layers.fencing import FENCING
 from orchestrator.layers.fencing.files import FENCE_FOLDER
 from orchestrator.layers.gfs2 import GFS2
@@ -18,10 +22,8 @@ from orchestrator.layers.gfs2.steps import drbd_disks_on, expected_volume
 from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile, Subject
 from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.rhcs import RHCS
-from orchestrator.layers.samba import SAMBA
 from orchestrator.layers.service import SERVICE
 from orchestrator.layers.service.steps import expected_service
-from orchestrator.layers.settings import file_server_of_service
 from orchestrator.layers.setup import SETUP
 from orchestrator.layers.step_context import StepContext
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
@@ -37,10 +39,15 @@ from states.model.step_kinds import Action
 def _with_plain_layers(*subjects: Subject) -> tuple[Subject, ...]:
     """These subjects, and for each layer that none of them has, the `SUBJECT` of the folder with the layer's name."""
     plain = [row.name for row in PROFILES["modern"] if all(row.name not in one.layers for one in subjects)]
-    return (*subjects, *(import_module(f"orchestrator.layers.{name}").SUBJECT for name in plain))
+    return (*subjects, *(import_module(_folder_of(name)).SUBJECT for name in plain))
 
 
-MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, CTDB, FENCING))
+def _folder_of(layer: str) -> str:
+    of_file_server = f"orchestrator.file_server.{layer}"
+    return of_file_server if find_spec(of_file_server) else f"orchestrator.layers.{layer}"
+
+
+MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, CTDB, WINBIND, FENCING))
 RHCS_PROFILE = Profile((RHCS,), base=MODERN_PROFILE, reboot_command=("/sbin/shutdown", "-r", "now"))
 _SERVER_LAYERS = {"samba", *(row.name for row in FILE_SERVER_ROWS)}
 FILE_SERVERS = Profile(tuple(one for one in MODERN_PROFILE.subjects if _SERVER_LAYERS & set(one.layers)))

@@ -20,11 +20,11 @@ from orchestrator.drbd.look import (
     read_resource_state,
 )
 from orchestrator.drbd.other_resources import resources_not_in_config
+from orchestrator.file_server.samba.parse import count_smb_sessions
 from orchestrator.layers.fencing.parse import parse_fencing_records
 from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
-from orchestrator.layers.samba.parse import count_smb_sessions
 from orchestrator.layers.service.parse import programs_for_missing_units
 from orchestrator.layers.setup.parse import missing_programs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers

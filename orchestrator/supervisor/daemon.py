@@ -25,8 +25,6 @@ from orchestrator.abilities.rehearsal.node_calls import TrialRunner
 from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
 from orchestrator.abilities.rehearsal.rehearser import Rehearser
 from orchestrator.abilities.symptoms.alarms import SymptomAlarms
-from orchestrator.abilities.users.alarms import AccountAlarms
-from orchestrator.abilities.users.node_calls import AccountNodes
 from orchestrator.abilities.verify.alarms import VerifyAlarms
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.scheduler import VerifyScheduler
@@ -37,6 +35,8 @@ from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
 from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
+from orchestrator.file_server.users.alarms import AccountAlarms
+from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner

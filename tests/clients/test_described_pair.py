@@ -10,7 +10,7 @@ import pytest
 from fixtures.clients.administrators import DESCRIBED_SHARES, WithCommands
 from fixtures.clients.rights import Rights
 from orchestrator.config import load
-from orchestrator.layers.shares import apply_shares_argv
+from orchestrator.file_server.shares import apply_shares_argv
 from tests.layers.shares.samba_support import SCRIPT
 from tests.support.containers import NAMES, started
 from tests.users.pair_support import CLUSTER, PREPARE, Pair

@@ -9,7 +9,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.mount_options import mount_options
-from orchestrator.layers.samba.files import render_samba_conf
+from orchestrator.file_server.samba.files import render_samba_conf
 from tests.support.stack_cluster import FENCED, SERVICE, loaded
 
 PAIR = SERVICE[: SERVICE.index("[service.files]")] + '[service.files]\nresource = "r0"\nmount = "/srv/files"\n'

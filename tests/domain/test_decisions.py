@@ -6,9 +6,9 @@ import pytest
 from attrs import evolve
 
 from orchestrator.errors import ConfigError
-from orchestrator.layers.domain.settings import wanted_membership
-from states.abilities.domain.facts import DomainOnNode
-from states.abilities.domain.problems import obstacles_to_join
+from orchestrator.file_server.domain.settings import wanted_membership
+from states.file_server.domain.facts import DomainOnNode
+from states.file_server.domain.problems import obstacles_to_join
 from tests.domain.domain_support import SERVICE, SHARE
 from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config
+from orchestrator.file_server.samba.files import render_samba_conf
 from orchestrator.layers.fencing.files import quote_fence_agent_option
 from orchestrator.layers.gfs2.files import render_lvm_conf
 from orchestrator.layers.node_file import NodeFile, is_package_default_file
@@ -18,7 +19,6 @@ from orchestrator.layers.profiles import (
     expected_stack,
     layer_step_argv,
 )
-from orchestrator.layers.samba.files import render_samba_conf
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
@@ -249,7 +249,9 @@ def test_no_file_of_ours_is_taken_for_a_packages(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "path", sorted((PACKAGE / "layers").rglob("*.sh")), ids=lambda path: f"{path.parent.name}/{path.name}"
+    "path",
+    sorted(path for top in ("layers", "file_server") for path in (PACKAGE / top).rglob("*.sh")),
+    ids=lambda path: f"{path.parent.name}/{path.name}",
 )
 def test_the_scripts_are_good_for_any_sh(path: Path) -> None:
     assert subprocess.run(["/bin/sh", "-n", str(path)], check=False).returncode == 0

@@ -254,7 +254,7 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     walk = page.partition("## Adding a layer")[2]
     paths = [
         ROOT / "states/model/profiles.py",
-        *(path for path in (ROOT / "orchestrator/layers/nfs").iterdir() if path.is_file()),
+        *(path for path in (ROOT / "orchestrator/file_server/nfs").iterdir() if path.is_file()),
     ]
     assert "nfs" not in (ROOT / "orchestrator/layers/profiles.py").read_text().lower(), "its row is the only list"
     snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)

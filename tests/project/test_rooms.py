@@ -40,7 +40,9 @@ ROOMS = {
     "orchestrator.supervisor": "watches and repairs for as long as it runs",
     "orchestrator.cli": "the commands",
 }
-WINGS = ("states.arbiters", "states.abilities", "orchestrator.arbiters", "orchestrator.abilities")
+WINGS = tuple(
+    f"{top}.{wing}" for top in ("states", "orchestrator") for wing in ("abilities", "arbiters", "file_server")
+)
 """Each folder in these has a part for several rooms, such as its facts, its rules and its plan."""
 STARTS = {"orchestrator.__main__", "orchestrator.graph"}
 """Modules that people start: they stand above everything."""

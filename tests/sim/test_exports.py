@@ -8,7 +8,7 @@ from fixtures.sim.layers.service.serving import service_config
 from orchestrator.config.export import ExportSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
-from orchestrator.layers.exports.files import EXPORTS
+from orchestrator.file_server.exports.files import EXPORTS
 from tests.sim.service_support import ONE, OTHER, on, served
 
 

@@ -12,16 +12,16 @@ from unittest import mock
 import anyio
 import pytest
 
-from orchestrator.abilities.users.node_calls import AccountNodes
-from orchestrator.abilities.users.spread import compare_accounts
 from orchestrator.cli import main
 from orchestrator.config import load
-from orchestrator.layers.samba.files import render_samba_conf
-from orchestrator.layers.samba.share_lines import SHARES_GID, SHARES_GROUP
-from orchestrator.layers.users.settings import SCRIPTS, identity_arguments
+from orchestrator.file_server.samba.files import render_samba_conf
+from orchestrator.file_server.samba.share_lines import SHARES_GID, SHARES_GROUP
+from orchestrator.file_server.users.node_calls import AccountNodes
+from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
+from orchestrator.file_server.users.spread import compare_accounts
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
-from states.abilities.users.problems import account_problems
+from states.file_server.users.problems import account_problems
 from tests.support.containers import started
 
 CLUSTER = """

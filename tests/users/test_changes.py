@@ -8,8 +8,8 @@ from click.testing import CliRunner
 from orchestrator.cli import users
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from states.abilities.users import changes
-from states.abilities.users.accounts import Accounts, Group, User
+from states.file_server.users import changes
+from states.file_server.users.accounts import Accounts, Group, User
 from tests.users.pair_support import CLUSTER
 
 

@@ -7,10 +7,10 @@ import shlex
 import anyio
 import pytest
 
-from orchestrator.abilities.users.alarms import AccountAlarms
-from orchestrator.abilities.users.directory import read_directory, store_change
-from orchestrator.abilities.users.node_calls import AccountCall
-from states.abilities.users import changes
+from orchestrator.file_server.users.alarms import AccountAlarms
+from orchestrator.file_server.users.directory import read_directory, store_change
+from orchestrator.file_server.users.node_calls import AccountCall
+from states.file_server.users import changes
 from tests.users.pair_support import CLUSTER, add_by_hand, started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built

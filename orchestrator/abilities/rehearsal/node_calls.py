@@ -30,7 +30,7 @@ RESULT = re.compile(r"^==trial (\d+)\n(.*?)^==code \1 (\d+)$", re.MULTILINE | re
 @cache
 def _functions() -> str:
     of_steps = ("node/lease.sh", "layers/service/look_mount.sh", "layers/service/look.sh")
-    of_users = ("layers/users/accounts.sh", "layers/users/act.sh")
+    of_users = ("file_server/users/accounts.sh", "file_server/users/act.sh")
     own = read_scripts(*(f"abilities/rehearsal/{name}.sh" for name in ("trials", "units", "dependencies")))
     smbd = shlex.quote(read_scripts("abilities/rehearsal/sandboxed_smbd.sh"))
     shared = map(strip_shell_comments, (look.SCRIPT, read_scripts(*of_steps, *of_users)))

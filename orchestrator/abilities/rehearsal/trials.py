@@ -9,9 +9,9 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
+from orchestrator.file_server.users.settings import identity_arguments
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.layers.service.health_checks import NFS_PORT, PORT_OF_UNIT, SMB_PORT
-from orchestrator.layers.users.settings import identity_arguments
 from states.model.profiles import NO_STACK
 
 

@@ -6,10 +6,10 @@ is started, what LVM is asked.
 
 from __future__ import annotations
 
+from orchestrator.file_server.samba.steps import start_samba_argv
 from orchestrator.layers.gfs2 import GFS2
 from orchestrator.layers.layer_driver_types import LayerDriver, StepCall, Subject, call
 from orchestrator.layers.rhcs import files, parse, steps
-from orchestrator.layers.samba.steps import start_samba_argv
 from orchestrator.layers.state_reader_helpers import FieldReader, StateReader, fact_reader
 from orchestrator.text.read_shell_scripts import read_scripts
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
+from orchestrator.file_server.samba.files import render_samba_conf
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.layers.samba.files import render_samba_conf
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
 from states.health.boot_order import lvm_reject_pattern
 

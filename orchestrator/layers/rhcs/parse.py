@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable
 
 from orchestrator.config import replication_address
+from orchestrator.file_server.samba.parse import smbd_state
 from orchestrator.layers.cluster.parse import lockspace_names, orphaned_lockspaces_state, stopped_lockspaces
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.node_file import NodeFile, summarize_file_diff
@@ -23,7 +24,6 @@ from orchestrator.layers.rhcs.cluster_conf import (
 )
 from orchestrator.layers.rhcs.cman import CmanStatus, parse_cman_status, parse_fence_domain
 from orchestrator.layers.rhcs.files import CLUSTER_CONF, render_lvm_filter
-from orchestrator.layers.samba.parse import smbd_state
 from orchestrator.layers.setup.parse import installed_packages_state
 from orchestrator.layers.state_reader_helpers import (
     DOWN,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.layers.exports.leftovers import with_leftover_exports
+from orchestrator.file_server.exports.leftovers import with_leftover_exports
 from orchestrator.layers.layer_driver_types import Call, LayerDriver, LayerStep, Subject, systemd_wants_symlink_patterns
 from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.own_files import is_own_file

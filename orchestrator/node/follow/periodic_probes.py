@@ -10,7 +10,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.layers.ctdb.files import smbd_watch_script
+from orchestrator.file_server.ctdb.files import smbd_watch_script
 from orchestrator.layers.service.steps import service_watch_script
 from orchestrator.node import look
 from orchestrator.text.read_shell_scripts import read_scripts

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.abilities.installation.hand_over import hand_over_files
 from orchestrator.errors import ConfigError
-from orchestrator.layers.ctdb.parse import addresses_state, ctdb_state
+from orchestrator.file_server.ctdb.parse import addresses_state, ctdb_state
 from orchestrator.layers.profiles import expected_stack
 from orchestrator.names import client_addresses_by_node, our_addresses
 from orchestrator.text.output_sections import OutputSections

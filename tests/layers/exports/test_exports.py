@@ -10,8 +10,8 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from orchestrator.config.load import parse_config_leniently
-from orchestrator.layers.exports import SUBJECT, apply_exports_argv
-from orchestrator.layers.exports.files import EXPORTS, SERVER, nfs_files, render_exports
+from orchestrator.file_server.exports import SUBJECT, apply_exports_argv
+from orchestrator.file_server.exports.files import EXPORTS, SERVER, nfs_files, render_exports
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.layers.service.scripts_support import SCRIPT
 from tests.support.containers import started

@@ -8,12 +8,12 @@ import subprocess
 from contextlib import contextmanager
 
 from fixtures.sim.layers.service.serving import file_server_config
+from orchestrator.file_server.samba.share_lines import guest_lines, share_lines
+from orchestrator.file_server.settings import write_settings_argv
+from orchestrator.file_server.shares import apply_shares_argv
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.layers.own_files import OUR_SHARES
 from orchestrator.layers.profiles import SERVICE_PROFILE
-from orchestrator.layers.samba.share_lines import guest_lines, share_lines
-from orchestrator.layers.settings import write_settings_argv
-from orchestrator.layers.shares import apply_shares_argv
 from orchestrator.node import look, steps
 from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
 from orchestrator.text.read_shell_scripts import read_scripts

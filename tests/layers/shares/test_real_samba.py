@@ -8,7 +8,7 @@ import pytest
 
 from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.share import ShareSection as Share
-from orchestrator.layers.shares.unknown_names import parse_unknown_names, unknown_names_script
+from orchestrator.file_server.shares.unknown_names import parse_unknown_names, unknown_names_script
 from orchestrator.text.read_shell_scripts import PACKAGE
 from tests.layers.shares.samba_support import Samba
 from tests.support.containers import started

@@ -1,1 +1,0 @@
-"""Changes the users and groups of a file server, and brings them to both nodes."""

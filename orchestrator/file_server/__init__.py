@@ -1,0 +1,1 @@
+"""What clients meet: Samba, NFS and ctdb, with their shares, exports, users and domain. A folder for each subject."""

@@ -1,0 +1,97 @@
+"""Writes the files of ctdb from cluster.toml."""
+
+from __future__ import annotations
+
+import ipaddress
+import math
+import shlex
+from collections.abc import Iterator
+
+from orchestrator.config import Config, replication_address
+from orchestrator.layers.node_file import NodeFile
+from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.read_shell_scripts import read_scripts
+
+CTDB_CONF, CTDB_NODES = "/etc/ctdb/ctdb.conf", "/etc/ctdb/nodes"
+EVENT_SCRIPT = "/etc/ctdb/events/legacy/08.orchestrate.script"
+UNIT_DROP_IN = f"# {GENERATED_FILE_NOTICE}\n[Service]\nExecStopPost=-{EVENT_SCRIPT} ended\n"
+INTERFACE_OPTIONS = f"""\
+# {GENERATED_FILE_NOTICE}
+# ctdb_killtcp would hold an address back for five seconds. 08.orchestrate has the new node reset the connections.
+kill_tcp_connections() {{ :; }}
+"""
+WATCH_FUNCTIONS = ("file_server/samba/answers.sh", "file_server/ctdb/held_addresses.sh")
+WHY_NOT_REALTIME = (
+    "# with it, a starting ctdb was seen to stall a small node for two seconds, long enough for corosync to lose it"
+)
+
+
+def ctdb_recovery_lock_path(config: Config) -> str:
+    """A file on the first shared file system. The ctdb node that holds its lock leads the others."""
+    first = next(iter(config.share.values()))
+    return f"{config.filesystem[first.filesystem].mount}/.ctdb/recovery"
+
+
+def render_ctdb_conf(config: Config) -> str:
+    """ctdb's configuration: the recovery lock, and the services that ctdb leaves to `orchestrate`."""
+    return join_nonempty_lines(
+        f"# {GENERATED_FILE_NOTICE}",
+        ini_section("logging", "location = syslog"),
+        ini_section("cluster", f"recovery lock = {ctdb_recovery_lock_path(config)}"),
+        ini_section("legacy", WHY_NOT_REALTIME, "realtime scheduling = false"),
+    )
+
+
+def wished_addresses(config: Config) -> tuple[str, ...]:
+    """The addresses that move, with their prefixes, spelled as `ip` prints them."""
+    return tuple(str(ipaddress.ip_interface(one)) for one in config.samba.addresses)
+
+
+def durable_handle_lines(config: Config) -> tuple[str, ...]:
+    """For [global]. Samba grants no durable handle while it passes locks on to the kernel (smb.conf(5))."""
+    return ("posix locking = no", "kernel share modes = no") if config.samba.addresses else ()
+
+
+def _tunables(config: Config) -> dict[str, int]:
+    """See ctdb-tunables(7)."""
+    return {
+        "KeepaliveInterval": 1,
+        "KeepaliveLimit": max(5, math.ceil(config.node_loss_seconds)),  # GFS2 waits for corosync anyway
+        "MonitorInterval": 10,
+        "RecoveryBanPeriod": 30,  # recoveries fail while GFS2 waits for a fence, and the node may be the only one left
+        "RerecoveryTimeout": 2,  # each start waits for it
+        "TakeoverTimeout": 30,  # the NFS server may start with an address
+    }
+
+
+def render_event_script(config: Config) -> str:
+    """The program with which ctdb asks smbd."""
+    tunables = shlex.join(f"{name}={value}" for name, value in _tunables(config).items())
+    functions = read_scripts(*WATCH_FUNCTIONS, "file_server/ctdb/event.sh")
+    ours = f"set_our_tunables() {{ set_tunables {tunables}; }}"
+    return join_nonempty_lines("#!/bin/sh", f"# {GENERATED_FILE_NOTICE}", functions, ours, 'handle_event "$@"')
+
+
+def smbd_watch_script() -> str:
+    """A script whose output changes when smbd may hang, or an address has moved."""
+    return f"{read_scripts(*WATCH_FUNCTIONS)}\n! smbd_is_suspect || echo suspect\nheld_addresses"
+
+
+def runs_ctdb(config: Config, node: str) -> bool:
+    """True if the node has the layer `ctdb`."""
+    return bool(config.share) and config.samba.clustering == "ctdb" and node in config.storage_nodes
+
+
+def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
+    """The files of one node."""
+    if runs_ctdb(config, node):
+        addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
+        yield NodeFile(CTDB_NODES, addresses)
+        yield NodeFile(CTDB_CONF, render_ctdb_conf(config))
+    if runs_ctdb(config, node) and config.samba.addresses:
+        # ctdb's own list needs the node's interfaces. This one makes a change wait for --apply-config.
+        wished = join_nonempty_lines(*sorted(wished_addresses(config)), config.samba.interface)
+        yield NodeFile("/etc/ctdb/orchestrate.addresses", wished)
+        yield NodeFile("/etc/ctdb/events/legacy/10.interface.options", INTERFACE_OPTIONS)
+        yield NodeFile(EVENT_SCRIPT, render_event_script(config), "0755", ours=True)
+        yield NodeFile("/etc/systemd/system/ctdb.service.d/orchestrate.conf", UNIT_DROP_IN, ours=True)

@@ -1,0 +1,33 @@
+"""Samba's settings, and smbd above a shared file system. In a service, smbd is one of the units."""
+
+from __future__ import annotations
+
+from orchestrator.file_server.samba import files, parse, steps
+from orchestrator.layers.layer_driver_types import ExpectedStack, Subject, call, systemd_wants_symlink_patterns
+from orchestrator.layers.state_reader_helpers import debian_unit_of, make_systemd_layer_driver
+from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.distributions import SAMBA_UNITS, all_unit_names
+
+
+def _boot_links(expected: ExpectedStack) -> tuple[str, ...]:
+    """A service names its own units. Beside them, nmbd would claim the server's name for a node that does not serve,
+    and winbind would use databases that only the serving node has."""
+    units = (
+        all_unit_names("nmb", "winbind") if expected.config.samba_service else () if expected.moving else SAMBA_UNITS
+    )
+    return systemd_wants_symlink_patterns(*(f"{unit}.service" for unit in units))
+
+
+SAMBA = Subject(
+    layers={
+        "samba": make_systemd_layer_driver(
+            debian_unit_of("samba"), steps.start_samba_argv, call("stop_samba"), parse.smbd_state
+        ),
+    },
+    look_script=read_scripts("file_server/samba/answers.sh", "file_server/samba/look.sh"),
+    act_script=read_scripts("file_server/samba/act.sh"),
+    look_calls=lambda expected: [] if expected.moving else [("look_samba",)],
+    files=files.samba_files,
+    programs=files.samba_programs,
+    boot_links=_boot_links,
+)

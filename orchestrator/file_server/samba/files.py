@@ -1,0 +1,62 @@
+"""Writes the files of Samba from cluster.toml."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+from orchestrator.config import Config
+from orchestrator.file_server.ctdb.files import durable_handle_lines
+from orchestrator.file_server.domain.settings import domain_global_lines
+from orchestrator.file_server.samba.share_lines import guest_lines, share_lines
+from orchestrator.file_server.users.settings import identity_global_lines, restricting_section
+from orchestrator.layers.node_file import NodeFile
+from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
+
+SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
+CLUSTERED = (
+    "clustering = yes",
+    "ctdbd socket = /run/ctdb/ctdbd.socket",
+    "vfs objects = fileid",
+    "fileid:algorithm = fsname",
+)
+
+
+def _clustering_lines(config: Config) -> Iterable[str]:
+    return CLUSTERED if config.samba.clustering == "ctdb" else ()
+
+
+GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
+    _clustering_lines,
+    durable_handle_lines,
+    guest_lines,
+    domain_global_lines,
+    identity_global_lines,
+)
+"""Each gives lines for [global], and none if cluster.toml does not ask for its subject."""
+
+
+def render_samba_conf(config: Config) -> str:
+    """Samba's configuration of the shares."""
+    return join_nonempty_lines(
+        SAMBA_ORIGIN,
+        ini_section("global", *(line for lines in GLOBAL_LINES for line in lines(config))),
+        *("\n" + ini_section(name, *share_lines(config, share)) for name, share in config.share.items()),
+        restricting_section(config),
+    )
+
+
+def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
+    """The files of one node."""
+    clustering = _clustering_on_node(config, node)
+    if clustering != "none":
+        yield NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config))
+
+
+def samba_programs(config: Config, node: str) -> tuple[str, ...]:
+    """The programs and libraries that one node needs."""
+    programs = {"none": (), "plain": ("smbd",), "ctdb": ("smbd", "ctdbd", "samba/vfs/fileid.so")}
+    return programs[_clustering_on_node(config, node)]
+
+
+def _clustering_on_node(config: Config, node: str) -> str:
+    return config.samba.clustering if config.share and node in config.storage_nodes else "none"

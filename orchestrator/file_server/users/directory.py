@@ -1,0 +1,139 @@
+"""Reads the pair's users and groups from the node that serves, and stores changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+
+from attrs import frozen
+
+from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
+from orchestrator.file_server.users.node_calls import (
+    AccountCall,
+    AccountNodes,
+    as_whole_file,
+    output_of,
+    require_success,
+)
+from orchestrator.file_server.users.spread import send_list
+from orchestrator.remote_command import CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.transport import CommandExited
+from states.file_server.users.accounts import NUMBERS, Accounts, RemovedAccount
+from states.file_server.users.changes import AccountRefusedError
+from states.file_server.users.problems import AccountDifferences
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import STATUS, Advice
+from states.model.usual_errors import way_on
+
+LIST_HAS_CHANGED = 75
+WRITE_ATTEMPTS = 10
+
+
+@frozen
+class Directory:
+    """What the nodes said at one moment."""
+
+    server: str
+    """The node that has the replicated disk."""
+    pair: Accounts
+    checksum: str
+    sid: str
+    samba_users: frozenset[str]
+    """In small letters."""
+    local: Mapping[str, Accounts]
+    """The Unix accounts of each node that answered."""
+    hand_made: Mapping[str, frozenset[str]]
+    """The users among them that we did not make, and so never delete."""
+    missed: Mapping[str, str]
+    """Why each other node gave no answer."""
+
+    def has_password(self, user: str) -> bool:
+        """True if Samba knows the user."""
+        return user.lower() in self.samba_users
+
+
+async def read_directory(nodes: AccountNodes) -> Directory:
+    """Raises RefusedError if no node serves, StepFailedError if the list cannot be read."""
+    call = AccountCall(("show_accounts",), effect=CommandEffect.READ)
+    outcomes = await nodes.run_on_each(nodes.config.storage_nodes, call)
+    said = {node: OutputSections.parse(text) for node, one in outcomes.items() if (text := output_of(one)) is not None}
+    missed = {node: str(one) for node, one in outcomes.items() if node not in said}
+    server = next((node for node, sections in said.items() if "list" in sections.found), None)
+    if server is None:
+        seen = "; ".join(f"{node}: {missed.get(node, 'the layer users is not started')}" for node in outcomes)
+        answered = all(isinstance(one, CommandExited) for one in outcomes.values())
+        kind = RefusalKind.RULE if answered else RefusalKind.UNREACHABLE
+        advice = Advice("they lie on the replicated disk. To see how to serve it", STATUS)
+        raise RefusedError(Refused("layer-needs-lower", "read the users", seen, advice, kind))
+    found = said[server].found
+    pair = parse_accounts(server, found["list"])
+    local = {node: _local_accounts(node, sections, pair) for node, sections in said.items()}
+    return Directory(
+        server,
+        pair,
+        found["checksum"],
+        found["sid"].rpartition(" ")[2],
+        frozenset(line.partition(":")[0].lower() for line in found["samba"].splitlines()),
+        local,
+        {node: frozenset(local[node].users).difference(said[node].found["made"].split()) for node in said},
+        missed,
+    )
+
+
+def parse_accounts(node: str, text: str) -> Accounts:
+    """Raises StepFailedError."""
+    try:
+        return Accounts.parse(text)
+    except ValueError as error:
+        raise StepFailedError(f"the accounts on {node} cannot be read: {error}") from error
+
+
+def _local_accounts(node: str, sections: OutputSections, pair: Accounts) -> Accounts:
+    """Without those that the node deletes as soon as it gets the list."""
+    found, made = parse_accounts(node, sections.found["local"]), sections.found["made"].split()
+    listed = pair.numbers("user")
+    users = {name: one for name, one in found.users.items() if name not in made or listed.get(name) == one.number}
+    groups = {
+        name: one
+        for name, one in found.groups.items()
+        if one.number not in NUMBERS or RemovedAccount("group", name, one.number) not in pair.removed
+    }
+    return Accounts(users, groups)
+
+
+@frozen
+class StoredChange:
+    """`left`: what each node that answered still lacks."""
+
+    before: Directory
+    after: Accounts
+    left: list[AccountDifferences]
+
+
+async def store_change(nodes: AccountNodes, seen: Directory, change: Callable[[Directory], Accounts]) -> StoredChange:
+    """Write the changed list, and bring it to the nodes. If another command was quicker, `change` is asked again."""
+    for _ in range(WRITE_ATTEMPTS):
+        try:
+            after = change(seen)
+        except AccountRefusedError as error:
+            raise RefusedError(error.refused) from error
+        outcome = await nodes.run(
+            seen.server, AccountCall(("write_list", seen.checksum), as_whole_file(after.render()))
+        )
+        if not (isinstance(outcome, CommandExited) and outcome.code == LIST_HAS_CHANGED):
+            require_success(seen.server, "write the list of users", outcome)
+            return StoredChange(seen, after, await send_list(nodes, seen.local, after.render()))
+        seen = await read_directory(nodes)
+    raise LeaseHeldError("other commands keep changing the users\n  When they have ended, type the same again")
+
+
+def require_on_server(stored: StoredChange, names: Iterable[str]) -> None:
+    """Raises StepFailedError unless the node that serves has these accounts as the list says."""
+    left = next(one for one in stored.left if one.node == stored.before.server)
+    lacking = sorted({*left.pending, *(one.name for one in left.conflicts)}.intersection(names))
+    if lacking or (left.error and not left.pending):
+        cause = left.error or "; ".join(map(str, left.conflicts))
+        raise StepFailedError(
+            f"{left.node} could not change its Unix accounts: {cause}\n  "
+            f"On {left.node}, {way_on(cause, 'repair what `pwck -r` and `grpck -r` report')}. Then type the same again"
+        )
