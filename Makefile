@@ -70,7 +70,9 @@ KIND ?=
 ONLY ?=
 JOBS ?=
 PROGRAM ?=
-KERNEL ?=
+# The kernel of every lab that a target makes: unstable, release, a Debian package or a folder.
+KERNEL ?= $(ORCHESTRATE_KERNEL)
+export ORCHESTRATE_KERNEL := $(or $(abspath $(wildcard $(KERNEL))),$(KERNEL))
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
@@ -117,8 +119,8 @@ quick: $(INSTALLED) ## check, the golden plans, each arrow reversed, and the saf
 check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which room may import which
 	$(CHECK)
 
-lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (three hours); KERNEL=FOLDER
-	ORCHESTRATE_KERNEL='$(abspath $(KERNEL))' $(PYTEST) tests/lab
+lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (three hours); KERNEL=unstable
+	$(PYTEST) tests/lab
 
 lab-counts: $(INSTALLED) $(TOOLS) ## 20 times `up` killed, 20 times the cable cut; STATE=FILE makes it resumable (an hour or more)
 	$(PY) -m tests.lab.counts $(if $(STATE),--state $(STATE))

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from attrs import define, evolve, field, frozen
+from attrs import define, field, frozen
 
 from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabError, LabSpec
@@ -64,7 +64,7 @@ def booted(folder: Path, spec: LabSpec) -> Iterator[Lab]:
     """A lab that is up. In CI one that cannot start fails; elsewhere its scenarios are skipped, with the reason."""
     made = Lab(folder)
     try:
-        made.up(spec if spec.kernel or spec.modules else evolve(spec, kernel=os.environ.get("ORCHESTRATE_KERNEL", "")))
+        made.up(spec)
     except LabError as error:
         if os.environ.get("CI"):
             raise

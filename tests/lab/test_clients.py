@@ -40,7 +40,7 @@ def server(request, tmp_path_factory):
     made = FileServer(request.param, folder, program, threading.Event(), Wishes(ping_timeout=100))
     failed_before = request.session.testsfailed
     try:
-        made.build(os.environ.get("ORCHESTRATE_KERNEL", ""))
+        made.build("")
         yield made
         keep_logs(made, ["a test has failed"] * (request.session.testsfailed > failed_before))
     finally:

@@ -35,11 +35,9 @@ SERVES = "drbdadm wait-connect r0; drbdadm new-current-uuid --clear-bitmap r0; d
 @pytest.fixture
 def lab(tmp_path):
     """Two nodes with 8.4, on the kernel that the modules were built for."""
-    spec = evolve(drbd_9_spec(), nodes=2, modules=(), disk=48)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.delenv("ORCHESTRATE_KERNEL", raising=False)
-        with booted(tmp_path / "lab", spec) as made:
-            yield made
+    spec = evolve(drbd_9_spec(), nodes=2, modules=(), disk=48, kernel="release")
+    with booted(tmp_path / "lab", spec) as made:
+        yield made
 
 
 def install_drbd_9(pair, *nodes):

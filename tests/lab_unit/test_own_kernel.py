@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import io
 import subprocess
 import tarfile
@@ -9,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from fixtures.lab import kernel, seed
+from fixtures.lab import apt, kernel, seed, unstable_kernel
 from fixtures.lab.errors import LabError
+from fixtures.lab.lab import _with_kernel
 from fixtures.lab.layout import LabSpec, Layout
 
 CONFIG = "".join(f"CONFIG_{name}=y\n" for name in kernel.NEEDED)
@@ -116,3 +118,62 @@ def test_its_modules_replace_the_images_on_the_seed_disk(tmp_path: Path) -> None
         ("usr/lib/modules/6.9.1/dm.ko", False),
         ("usr/lib/modules/6.9.1/modules.dep", False),
     ]
+
+
+@pytest.mark.parametrize(
+    ("spec", "chosen"),
+    [
+        (LabSpec(), "unstable"),
+        (LabSpec(kernel="/own"), "/own"),
+        (LabSpec(kernel="release"), ""),
+        (LabSpec(suite="bookworm"), ""),
+        (LabSpec(modules=(("drbd", "drbd.ko"),)), ""),
+    ],
+)
+def test_the_environment_chooses_the_kernel_where_the_lab_leaves_it_open(spec, chosen, monkeypatch) -> None:
+    monkeypatch.setenv(kernel.VARIABLE, "unstable")
+    assert _with_kernel(spec).kernel == chosen
+
+
+@pytest.fixture
+def mirror(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An empty folder in the place of Debian's mirror, and an empty cache."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    folder = tmp_path / "mirror"
+    folder.mkdir()
+    source = f"Types: deb\nURIs: copy:{folder}\nSuites: ./\nTrusted: yes\n"
+    monkeypatch.setattr(apt, "unstable_sources", lambda: source)
+    return folder
+
+
+def test_the_kernel_of_unstable_is_fetched_once(mirror: Path, tmp_path: Path) -> None:
+    tree = _folder(tmp_path / "tree", program="usr/bin/linux.uml")
+    (tree / "usr/lib/uml/modules/6.9.1").mkdir(parents=True)
+    (tree / "DEBIAN").mkdir()
+    control = "Package: user-mode-linux\nVersion: 6.9um1\nArchitecture: all\nMaintainer: a\nDescription: a\n"
+    (tree / "DEBIAN/control").write_text(control)
+    subprocess.run(["dpkg-deb", "--root-owner-group", "-b", tree, mirror / "u.deb"], check=True, capture_output=True)
+    data = (mirror / "u.deb").read_bytes()
+    listed = f"Filename: ./u.deb\nSize: {len(data)}\nSHA256: {hashlib.sha256(data).hexdigest()}\n"
+    (mirror / "Packages").write_text(control + listed)
+    folder = unstable_kernel.provide()
+    (mirror / "Packages").unlink()
+    assert (unstable_kernel.provide(), unstable_kernel.version(folder)) == (folder, "6.9um1")
+    with kernel.chosen(NO_IMAGE, folder) as found:
+        assert found.version == "6.9.1"
+
+
+def test_a_mirror_without_unstable_leaves_nothing_in_the_cache(mirror: Path, tmp_path: Path) -> None:
+    with pytest.raises(LabError, match="could not be fetched"):
+        unstable_kernel.provide()
+    assert [path.name for path in (tmp_path / "cache/orchestrate/lab").iterdir()] == ["kernel.lock"]
+
+
+def test_unstable_comes_from_the_mirror_of_this_machines_release(tmp_path: Path) -> None:
+    (tmp_path / "sources.list").write_text(
+        "deb http://safe.example/debian bookworm-security main\ndeb http://near.example/debian bookworm main\n"
+    )
+    assert (
+        apt.unstable_sources(tmp_path)
+        == "Types: deb\nURIs: http://near.example/debian\nSuites: sid\nComponents: main\n"
+    )
