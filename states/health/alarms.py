@@ -19,7 +19,7 @@ from states.arbiters.quorum.voting import (
 from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice_for_state
 from states.health.machine_health import is_at_or_beyond_goal_state
-from states.health.outage_alarms import STATUS_ADVICE, full_file_system_alarms, outage_alarms
+from states.health.outage_alarms import STATUS_ADVICE, outage_alarms
 from states.health.problem_kinds import (
     CRITICAL,
     DEGRADED,
@@ -48,6 +48,7 @@ from states.health.problem_kinds import (
     UNSEEN,
     WARNING,
 )
+from states.health.room import full_file_system_alarms
 from states.health.serving_summary import ServingState, ServingSummary
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.resource import UNCERTAIN_STATES, classify_pair, worst_pair

@@ -30,6 +30,7 @@ from states.health.problem_kinds import (
     SUSPECT,
     UNRELATED,
 )
+from states.health.room import full_file_system_alarms
 from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
@@ -523,6 +524,7 @@ CHECKS: tuple[Check, ...] = (
     _warn_of_failed_layers,
     _warn_of_resource_states,
     working_layer_findings,
+    full_file_system_alarms,
     _warn_of_unreadable_recovery,
     _warn_of_weak_fencing,
     _warn_of_unclustered_samba,

@@ -1,5 +1,4 @@
-"""What `check` says of layers that work: a full or unprotected mount, and settings that would keep clients waiting.
-Pure."""
+"""What `check` says of layers that work: an unprotected mount, and settings that would keep clients waiting."""
 
 from __future__ import annotations
 
@@ -8,13 +7,11 @@ from collections.abc import Iterator
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.profiles import FULL_PERCENT, NEARLY_FULL_PERCENT
-from states.model.remedy import UP, Advice, advise_repair
+from states.model.remedy import UP, Advice
 from states.model.state_enums import Layer
 
 LAYER_WEAKNESS = ProblemKind("layer-weakness", Severity.NOTICE)
 MOUNT_POINT_UNPROTECTED = ProblemKind("mount-point-unprotected", Severity.NOTICE)
-LITTLE_SPACE = ProblemKind("little-space", Severity.NOTICE)
 
 
 def working_layer_findings(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
@@ -29,9 +26,4 @@ def working_layer_findings(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]
                 "an empty mount point is not protected",
                 fact.detail,
                 Advice("to protect it", UP),
-            )
-        if fact.used is not None and fact.used >= NEARLY_FULL_PERCENT:
-            what = f"the file system is {'full' if fact.used >= FULL_PERCENT else 'nearly full'}"
-            yield Problem(
-                LITTLE_SPACE, node, what, fact.detail, advise_repair(node, "delete files there, or make it larger")
             )

@@ -1,4 +1,4 @@
-"""Alarms about what clients notice: an outage, whatever its cause, and a file system that runs out of room."""
+"""Alarms about what clients notice: an outage, whatever its cause."""
 
 from __future__ import annotations
 
@@ -10,13 +10,12 @@ from states.health.serving_summary import ServingState, ServingSummary
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal
-from states.model.problem import ClientsOf, Problem, ProblemKind, Severity
-from states.model.profiles import FULL_PERCENT, NEARLY_FULL_PERCENT, NO_STACK
-from states.model.remedy import STATUS, Advice, advise_repair
+from states.model.problem import ClientsOf, Problem
+from states.model.profiles import NO_STACK
+from states.model.remedy import STATUS, Advice
 from states.model.state_enums import Layer
 from states.rules.node_reachability import evidence_node_is_running
 
-FILE_SYSTEM_FULL = ProblemKind("file-system-full", Severity.WARNING)
 STATUS_ADVICE = Advice(command=STATUS)
 
 
@@ -65,26 +64,3 @@ def _describe_service_outage(
         return "not served", service.why
     lost = not node.reachable and not evidence_node_is_running(facts, node.name)
     return ("not served by any node that can be reached", service.why) if lost else ("", "")
-
-
-def full_file_system_alarms(goal: Goal, facts: ClusterFacts, off: frozenset[str]) -> Iterator[Problem]:
-    """An alarm for each mounted file system that is nearly full, or full. It stays the same alarm when the service
-    moves."""
-    for placed in goal.stack.layers if goal.stack is not None else ():
-        seen = [
-            (facts.node(name).layer(placed.name).used or 0, name)
-            for name in placed.nodes
-            if f"{placed.name} on {name}" not in off
-        ]
-        used, node = max(seen, default=(0, ""))
-        if used >= NEARLY_FULL_PERCENT:
-            name, full = placed.subject, used >= FULL_PERCENT
-            what = f"the file system of {name} is {'full, so clients cannot write' if full else 'nearly full'}"
-            yield Problem(
-                FILE_SYSTEM_FULL,
-                name,
-                what,
-                f"{used} % of its blocks or inodes are used on {node}",
-                advise_repair(node, f"on {node}, delete files that are not needed, or enlarge the file system"),
-                Severity.CRITICAL if full else Severity.WARNING,
-            )

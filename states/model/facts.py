@@ -17,6 +17,7 @@ from states.abilities.recovery.facts import RecoveryRecord
 from states.arbiters.witness.facts import NO_WITNESS, WitnessOnNode
 from states.model.by_name import PairsByName, TupleByName
 from states.model.fast_evolve import evolve
+from states.model.fullness import Fullness
 from states.model.layer_id import layer_id
 from states.model.mount_point import MountPointFiles
 from states.model.remedy import Advice
@@ -45,7 +46,7 @@ class LayerFact:
     """One layer of the stack on one node, with what was seen in words (or a diff, for a file that differs).
 
     `since`: the node's uptime in seconds when it began to hang; None where it does not, or nobody on the node knows.
-    `used`: how full a mounted file system is, in percent. `notes`: what `check` warns of although the layer works, each
+    `room`: of a file system, while its mount is Up. `notes`: what `check` warns of although the layer works, each
     with its advice.
     """
 
@@ -53,7 +54,7 @@ class LayerFact:
     state: Layer
     detail: str = ""
     since: float | None = None
-    used: int | None = None
+    room: Fullness | None = None
     notes: tuple[tuple[str, Advice], ...] = ()
     commands: tuple[str, ...] = ()  # shell commands that would bring it Up, for a layer that may be left to its owner
     not_installed: bool = False  # of the layer `module`: the running kernel has no DRBD at all

@@ -164,8 +164,6 @@ SERVICE: tuple[LayerSpec, ...] = (
 # fmt: on
 """What moves with the Primary role, for each service. The address comes last and goes first, so that clients wait
 instead of being refused."""
-NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
-"""Of `LayerFact.used`. Neither is a reason to move, because the other node has the same file system."""
 FENCE_FILES_LAYER = LayerSpec(
     "files", (), "write the cluster's files", "a take-over needs them to make sure that the lost node is off", file=True
 )

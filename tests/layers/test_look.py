@@ -13,6 +13,7 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from orchestrator.config import Config
 from orchestrator.layers.fencing.parse import parse_fencing_records
+from orchestrator.layers.gfs2.parse import volume_layer_fact
 from orchestrator.layers.profiles import read_stack_layer_facts
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact
@@ -255,6 +256,15 @@ def test_what_gfs2_cannot_use_is_not_asked_for(tmp_path: Path, size: str, state:
     world, _ = seen(tmp_path, config, "up")
     world.write("/sys/block/dm-0/size", f"{SECTORS['160']}\n")
     assert facts(world, expected(config))["extended opt"][0] is state
+
+
+@pytest.mark.parametrize(("free", "percent"), [(20000, 50), (4000, 90), (256, 99), (255, 100)])
+def test_how_full_it_is(tmp_path: Path, config: Config, free: int, percent: int) -> None:
+    world, _ = seen(tmp_path, config, "up")
+    world.tool("stat", f"echo blocks 40000 4096 {free}")
+    sections = OutputSections.parse(world.look(expected(config)))
+    room = volume_layer_fact("mount opt", sections, expected(config)).room
+    assert (room.used_percent, room.free_kib, room.size_kib) == (percent, 4 * free, 160000)
 
 
 @pytest.mark.parametrize("spoil", ["hangs", "stopped", "inactive"])

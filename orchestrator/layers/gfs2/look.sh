@@ -1,5 +1,5 @@
 # The volume group, the logical volume and the GFS2 of a shared file system. After `say_locks`, which sets $stopped.
-look_volume() { # NAME VG LV MOUNT MINOR DISK SIZE: 0: nobody asks how large it is
+look_volume() { # NAME VG LV MOUNT MINOR DISK
 	active=no mounted=no mounted_as=''
 	while read -r what where type _; do
 		[ "$where" != "$4" ] || mounted_as=${mounted_as:-"$type $what"} mounted=yes
@@ -14,7 +14,7 @@ look_volume() { # NAME VG LV MOUNT MINOR DISK SIZE: 0: nobody asks how large it 
 		for below in "$dm"/slaves/*; do [ -e "$below" ] && printf 'active on %s\n' "${below##*/}"; done
 	done
 	if [ $mounted = yes ]; then # what is mounted need not be read, and must not be where its locks are stopped
-		[ "$7" = 0 ] || [ $stopped = yes ] || is_suspended "$5" || filled "$4"
+		[ $stopped = yes ] || is_suspended "$5" || filled "$4"
 		return 0
 	fi
 	device=/dev/drbd$5
@@ -74,15 +74,15 @@ rows() { # pv|lv: what LVM's tool says, and how it ended: one that was cut short
 pv_rows() { timeout -k 1 5 pvs --nolocking --noheadings --separator '|' -o pv_name,vg_name,vg_lock_type 2>&1; } # locks: none may be there
 lv_rows() { timeout -k 1 5 lvs --nolocking --noheadings --separator '|' -o vg_name,lv_name 2>&1; }
 
-filled() { aside stat -f -c 'blocks %b %S' "$1"; } # MOUNT: its blocks and their size
+filled() { aside stat -f -c 'blocks %b %S %a' "$1"; } # MOUNT: its blocks, their size, and how many are free
 
 aside() { # COMMAND...: what it says of a mounted file system. It may take a lock, as where another node has just grown it: nobody waits for that
 	counted=/run/orchestrate.$$.blocks
 	rm -f $counted
 	("$@" >$counted.new 2>&1 </dev/null; mv $counted.new $counted) >/dev/null 2>&1 </dev/null &
-	for _ in 1 2 3 4 5 6 7 8 9 10; do
+	for pause in 0.02 0.08 0.1 0.1 0.1 0.1 0.1 0.1 0.1 0.1 0.1; do
 		[ ! -e $counted ] || { copy $counted; rm -f $counted; return; }
-		sleep 0.1
+		sleep $pause
 	done
 }
 

@@ -15,6 +15,7 @@ from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.growth.facts import ActiveVolume
 from states.model.facts import LayerFact
+from states.model.fullness import FULL_PERCENT, Fullness
 from states.model.layer_id import layer_id
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 
@@ -43,6 +44,17 @@ class _ObservedVolume:
         """Bytes of the mounted file system without the headers of its resource groups; None if that was not read."""
         found = re.search(r"^blocks (\d+) (\d+)", self.text, re.MULTILINE)
         return int(found[1]) * int(found[2]) if found else None
+
+    @property
+    def room(self) -> Fullness | None:
+        """None if it was not read. GFS2 keeps no blocks for root, and makes inodes from free blocks."""
+        found = re.search(r"^blocks ([1-9]\d*) (\d+) (\d+)", self.text, re.MULTILINE)
+        if found is None:
+            return None
+        blocks, block_bytes, free = map(int, found.groups())
+        free_kib = free * block_bytes // 1024
+        used = FULL_PERCENT if free_kib < 1024 else (blocks - free) * 100 // blocks
+        return Fullness(used, free_kib, blocks * block_bytes // 1024)
 
     @property
     def is_drbd_primary(self) -> bool:
@@ -95,7 +107,8 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
         return LayerFact(name, worst, "; ".join(words for state, words in states if state is worst))
     fact = LayerFact(name, *VOLUME_READERS[kind](seen, one))
     if kind == "mount":
-        return evolve(fact, would_hide=parse_mount_point_files(sections, one.mount))
+        room = seen.room if fact.state is UP else None
+        return evolve(fact, room=room, would_hide=parse_mount_point_files(sections, one.mount))
     if kind == "gfs2" and fact.state is FAILED and "TYPE=gfs2" not in seen.text.splitlines():
         volume = f"/dev/{one.vg}/{one.lv}"  # a new volume on a used disk has the old bytes
         return evolve(fact, commands=(f"wipefs -a {volume}", f"dd if=/dev/zero of={volume} bs=1M count=1 conv=fsync"))

@@ -46,7 +46,7 @@ def volume_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
 
 def volume_probe_argv(one: ExpectedVolume) -> Call:
     """The call that looks at all layers of a file system."""
-    return "look_volume", one.name, one.vg, one.lv, one.mount, str(one.minor), one.disk, str(one.size)
+    return "look_volume", one.name, one.vg, one.lv, one.mount, str(one.minor), one.disk
 
 
 def volume_step_argv(kind: str, to: LayerStep) -> Call:

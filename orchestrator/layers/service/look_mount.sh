@@ -16,7 +16,7 @@ mounted_at() { # PLACE, into $source, $fs_type and $fs_options: what is mounted 
 	[ -n "$source" ]
 }
 
-# PLACE DEVICE: "refuses WHY", "waits SECONDS" or "used PERCENT". After `mounted_at`.
+# PLACE DEVICE: "refuses WHY", "waits SECONDS" or "used PERCENT free KIB of KIB". After `mounted_at`.
 #
 # XFS that has shut down is still listed as rw, and so is ext4 on Linux 6.12 to 6.14. A real write would tell, but users would see it, and
 # a Primary without its peer would begin a new generation of data. So a user without the right to do so asks to give the top folder the
@@ -60,7 +60,7 @@ say_used() { # BLOCKS FREE AVAILABLE BLOCK-SIZE INODES FREE-INODES: as df counts
 	percent=100
 	[ $(($3 * $4)) -lt 1048576 ] || percent=$((($1 - $2) * 100 / ($1 - $2 + $3)))
 	[ "$5" = 0 ] || [ $((($5 - $6) * 100 / $5)) -le $percent ] || percent=$((($5 - $6) * 100 / $5))
-	printf 'used %s\n' $percent
+	printf 'used %s free %s of %s\n' $percent $(($3 * $4 / 1024)) $(($1 * $4 / 1024))
 }
 
 link_of() { # ADDRESS INTERFACE, into $device: the interface that has the address, or would get it. Into $held: the lines of `ip`
@@ -85,6 +85,7 @@ lacks_carrier() { # INTERFACE: it has no cable, or is switched off. Drivers that
 service_sign() { # MOUNT ADDRESS INTERFACE NEARLY-FULL HUNG-SECONDS: a few words that change whenever a look would see something new
 	if [ "$1" != - ] && real_place "$1" && mounted_at "$place"; then
 		health=$(mount_health "$place" "$source")
+		health=${health% free *}
 		case $health in
 		"used 100") health=full ;;
 		"used "*) if [ "${health#* }" -ge "$4" ]; then health=nearly-full; else health=''; fi ;;

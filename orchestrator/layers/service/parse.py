@@ -15,8 +15,8 @@ from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, STARTIN
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from states.model.distributions import all_unit_names, program_providing_unit
 from states.model.facts import LayerFact
+from states.model.fullness import Fullness
 from states.model.layer_id import layer_id
-from states.model.profiles import NEARLY_FULL_PERCENT
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 from states.model.state_enums import Layer
 
@@ -45,18 +45,22 @@ def service_layer_fact(name: str, sections: OutputSections, one: ExpectedService
     state, detail = service_layer_state(kind, sections, one)
     if kind == "packages" and state is UP and missing_programs(sections.get("packages") or ""):
         state, detail = packages_state(sections)
-    used = _value_after_keyword(text, "used") if kind == "mount" and state is UP else ""
     serves = kind == "address" and state is UP and not one.address_first
     return LayerFact(
         name,
         state,
         detail,
-        used=int(used) if used else None,
+        room=_room(text) if kind == "mount" and state is UP else None,
         notes=(*_service_layer_warnings(kind, text, one), *_share_warnings(kind, text, one)),
         would_hide=parse_mount_point_files(sections, one.mount) if kind == "mount" else None,
         unrecorded=kind == "address" and state is UP and "unrecorded" in text.splitlines(),
         serves_since=parse_seconds(_value_after_keyword(text, "added")) if serves else 0.0,
     )
+
+
+def _room(text: str) -> Fullness | None:
+    found = re.search(r"^used (\d+) free (\d+) of (\d+)$", text, re.MULTILINE)
+    return None if found is None else Fullness(*map(int, found.groups()))
 
 
 def _value_after_keyword(text: str, first: str) -> str:
@@ -215,11 +219,7 @@ def _service_mount_state(text: str, one: ExpectedService) -> StateAndDetail:
     if device != one.device_to_mount:
         return DOWN, f"nothing is mounted on {one.mount}"
     options = re.findall(r"^mounted \S+ \S+ (\S+)", text, re.MULTILINE)
-    refuses, waits, used = (
-        _value_after_keyword(text, "refuses"),
-        int(_value_after_keyword(text, "waits") or 0),
-        int(_value_after_keyword(text, "used") or 0),
-    )
+    refuses, waits = _value_after_keyword(text, "refuses"), int(_value_after_keyword(text, "waits") or 0)
     if one.writes and options and READ_ONLY_OPTIONS & set(options[-1].split(",")):
         return FAILED, f"{one.mount} is read-only, as {kind} becomes after an error of its device"
     if refuses and (one.writes or "Read-only" not in refuses):
@@ -229,7 +229,8 @@ def _service_mount_state(text: str, one: ExpectedService) -> StateAndDetail:
             HUNG,
             f"a write to {one.mount} has waited for {waits} s: it is frozen (fsfreeze), or its device does not answer",
         )
-    return UP, f"{kind} on {one.mount}" + (f", {used}% full" if used >= NEARLY_FULL_PERCENT else "")
+    room = _room(text)
+    return UP, f"{kind} on {one.mount}" + (f", {room.used_percent}% full" if room and room.is_low else "")
 
 
 def _unit_properties(text: str, one: ExpectedService) -> Iterator[tuple[str, dict[str, str]]]:

@@ -13,7 +13,7 @@ from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
 from orchestrator.layers.service.parse import HUNG_SECONDS
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.profiles import NEARLY_FULL_PERCENT
+from states.model.fullness import NEARLY_FULL_PERCENT
 from states.model.step_kinds import Action
 
 WATCH_SCRIPT = read_scripts("layers/service/look_mount.sh")

@@ -28,9 +28,10 @@ def test_a_file_system_that_has_shut_down_is_failed_whatever_its_options_say(nod
 
 
 def test_a_full_file_system_is_up_and_says_so(node):
-    assert node.layer("mount", "").used < 10
+    assert node.layer("mount", "").room.used_percent < 10
     fact = node.layer("mount", "cat /dev/zero >$M/large 2>/dev/null")
-    assert (fact.state, fact.used) == (Layer.UP, 100)
+    assert (fact.state, fact.room.used_percent) == (Layer.UP, 100)
+    assert fact.room.free_kib < 1024 < fact.room.size_kib
 
 
 def test_a_frozen_file_system_holds_no_look_and_hangs_after_a_minute(node):

@@ -115,9 +115,6 @@ def test_the_address_can_come_before_the_units(tmp_path):
 @pytest.mark.parametrize(
     ("kind", "text", "said"),
     [
-        ("mount", "mounted xfs /dev/drbd1 rw\nused 89", []),
-        ("mount", "mounted xfs /dev/drbd1 rw\nused 90", ["the file system is nearly full"]),
-        ("mount", "mounted xfs /dev/drbd1 rw\nused 100", ["the file system is full"]),
         ("sealed", "sealed no", ["an empty mount point is not protected"]),
         (
             "address",

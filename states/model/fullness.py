@@ -1,0 +1,28 @@
+"""How full a mounted file system is."""
+
+from __future__ import annotations
+
+from attrs import field, frozen
+
+NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
+"""Neither is a reason to move, because the other node has the same file system."""
+
+
+@frozen
+class Fullness:
+    """`used_percent`: of its blocks or its inodes, whichever is more; 100 only if no user can write any more.
+    `free_kib`: for users. It changes with every write, so it makes no two facts differ."""
+
+    used_percent: int
+    free_kib: int = field(eq=False)
+    size_kib: int
+
+    @property
+    def is_low(self) -> bool:
+        """Nearly full, or full."""
+        return self.used_percent >= NEARLY_FULL_PERCENT
+
+    @property
+    def is_full(self) -> bool:
+        """No user can write."""
+        return self.used_percent >= FULL_PERCENT
