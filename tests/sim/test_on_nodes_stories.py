@@ -16,6 +16,18 @@ from orchestrator.config.on_node_paths import NODE_UNIT
 from states.model.state_enums import DiskState
 from tests.support.on_nodes_stories import alarms, half, leaders, record, repair, serves, shots, tell, throughout, until
 
+NOTICE_SECONDS = 4
+FENCING_SECONDS = 15
+START_SECONDS = 6
+"""The simulator gives the mount and the two units up to 1.6 s, and runs a script up to three times slower."""
+
+
+async def until_taken_over(pair, survivor):
+    """With a witness, the survivor has to wait as long as its round says."""
+    arbiter_seconds = int(record(pair, survivor, "round")[2]) if pair.world.config.witness else FENCING_SECONDS
+    await until(NOTICE_SECONDS + arbiter_seconds + START_SECONDS, lambda: serves(pair, survivor))
+
+
 # -- with either arbiter -----------------------------------------------------------------------------------------------
 
 
@@ -27,7 +39,7 @@ async def a_second_up_sends_nothing(pair):
 async def each_node_takes_over_after_a_power_cut_of_the_other(pair):
     for dead, survivor in ((0, 1), (1, 0)):
         pair.stack.cut(dead)
-        await until(25, lambda survivor=survivor: serves(pair, survivor))
+        await until_taken_over(pair, survivor)
         await repair(pair)
         assert serves(pair, survivor)
     assert pair.resets == shots(pair) == []
@@ -173,7 +185,7 @@ async def a_witness_that_forgets_gets_a_new_round(pair):
     await until(60, lambda: record(pair, 0, "round")[:1] != before)
     await repair(pair)
     pair.stack.cut(0)
-    await until(25, lambda: serves(pair, 1))
+    await until_taken_over(pair, 1)
 
 
 async def without_the_witness_the_primary_gets_the_round(pair):
