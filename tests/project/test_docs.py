@@ -163,14 +163,15 @@ def test_every_rule_is_described() -> None:
     assert sorted(described) == sorted({*names_of_refusals(), "no-row"})
 
 
-@pytest.mark.parametrize("path", SOURCES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_every_place_a_message_points_to_is_there(path: Path) -> None:
-    for page, heading in re.findall(r"(docs/[\w-]+\.md)(?:, `([\w ]+)`)?", path.read_text()):
-        if page == "docs/machines.md":
-            continue  # drawn by `make docs`, with a test of its own
-        assert (ROOT / page).exists(), page
-        if heading:
-            assert slug(heading) in anchors(ROOT / page), heading
+def test_every_place_a_message_points_to_is_there() -> None:
+    missing = [
+        (path, page, heading)
+        for path in SOURCES
+        for page, heading in re.findall(r"(docs/[\w-]+\.md)(?:, `([\w ]+)`)?", path.read_text())
+        if page != "docs/machines.md"  # drawn by `make docs`, with a test of its own
+        and not ((ROOT / page).exists() and (not heading or slug(heading) in anchors(ROOT / page)))
+    ]
+    assert missing == []
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
