@@ -6,6 +6,7 @@ write_file() { # PATH CONTENT: whole or not at all; what was there is kept besid
 }
 
 define() { # FILE NAME CONTENT [OPTION...]: the file that defines it, if drbdadm can read it, alone and with all others. The options are for a connection that runs
+	local file had globals code name
 	file=$1 had=no globals='global { usage-count no; disable-ip-verification; }'
 	shift
 	[ -e "$file" ] && had=yes
@@ -30,7 +31,7 @@ define() { # FILE NAME CONTENT [OPTION...]: the file that defines it, if drbdadm
 }
 
 quiet_boot() { # UNIT-OR-LINK...: nothing but orchestrate may connect DRBD
-	units=''
+	local units='' unit service
 	for unit; do
 		case $unit in
 		/etc/rc*)

@@ -1,30 +1,26 @@
 # The steps on a DRBD resource, each with what must still be true, asked in the same shell right before it. After node/lease.sh.
 # NAME is the resource, or one of several volumes (r0/1).
+# The checks read $volumes.
 with_volumes() { # LINES FUNCTION ARGS...: a step on a resource with several volumes. Each line: NAME/VOLUME MINOR DISK IDENTIFIERS UNMARKED
-	volumes=$1; shift
+	local volumes="$1"; shift
 	"$@"
-	set -- $?
-	volumes=''
-	return "$1"
 }
 
+# The checks read $peers and $other.
 with_peers() { # PEERS FUNCTION ARGS...: a step on a resource with several copies. PEERS: ":NAME :NAME", those whose connections are checked
-	peers=$1; shift
+	local peers="$1" other; shift
 	case $peers in *' '*) other='' ;; *) other=$peers ;; esac
 	"$@"
-	set -- $?
-	peers='' other=''
-	return "$1"
 }
 
 each() { # CHECK NAME MINOR DISK IDENTIFIERS UNMARKED: the check for the connection to each peer
 	if [ -z "${peers:-}" ]; then each_volume "$@"; return; fi
-	only=$other
+	local other
 	for other in $peers; do each_volume "$@" || return; done
-	other=$only
 }
 
 each_volume() { # the same words: the check of every volume; these words are those of the only one
+	local asks of_name of_minor of_disk of_gi of_marks
 	if [ -z "${volumes:-}" ]; then "$@"; return; fi
 	asks=$1
 	while read -r of_name of_minor of_disk of_gi of_marks; do
@@ -37,8 +33,9 @@ each_volume() { # the same words: the check of every volume; these words are tho
 # -- what must still be true, asked in the same shell right before the step ---------------------------------------------
 gi_of() { without_flags ask_gi "$@"; } # NAME MINOR DISK: into $gi
 
+# The parts of $gi go into $current, $bitmap, $newer and $older.
 without_flags() { # COMMAND...: what it reads into $gi. A look may have a detached disk to itself for some milliseconds
-	asked=0
+	local asked=0
 	until "$@" || [ $asked = 10 ]; do
 		asked=$((asked + 1))
 		sleep 0.1
@@ -49,7 +46,7 @@ without_flags() { # COMMAND...: what it reads into $gi. A look may have a detach
 	gi=$current:$bitmap:$newer:$older
 }
 
-ask_gi() { # NAME MINOR DISK
+ask_gi() { # NAME MINOR DISK. Into $gi
 	to_other "$1"
 	if [ $generation = 9 ]; then gi=$($adm get-gi "$to" 2>/dev/null) # asked only where a resource file is in place
 	elif [ -r /proc/drbd ] && gi=$(gi_of_kernel "$1" "$2" 2>/dev/null); then :
@@ -61,7 +58,8 @@ still() { # NAME MINOR DISK IDENTIFIERS
 	[ "$gi" = "$4" ] || { printf 'identifiers are %s, were %s\n' "$gi" "$4"; return 76; }
 }
 
-link_now() { # NAME MINOR: into $seen, as the kernel has it now
+link_now() { # NAME MINOR: into $seen, as the kernel has it now. DRBD 9: all connections go into $told
+	local minor
 	seen=''
 	if [ $generation = 9 ]; then told=$($setup events2 --now --statistics "${1%/*}"); of_link "${other:-}"; of_volume "$1"; else
 		while read -r minor seen; do
@@ -73,6 +71,7 @@ link_now() { # NAME MINOR: into $seen, as the kernel has it now
 }
 
 of_link() { # :PEER: into $seen what is told of this connection, and of none in particular; "": all
+	local event
 	seen=$told
 	[ -n "$1" ] || return 0
 	seen=''
@@ -86,6 +85,7 @@ of_link() { # :PEER: into $seen what is told of this connection, and of none in 
 }
 
 never_good() { # NAME MINOR DISK: connected, nobody Primary, neither disk was ever good, and nothing is on ours
+	local holds seen
 	link_now "$1" "$2"
 	case ${volumes:+several}$seen in # beside a new volume there may be one that has its copy
 	*Primary*) ;;
@@ -105,6 +105,7 @@ never_good() { # NAME MINOR DISK: connected, nobody Primary, neither disk was ev
 }
 
 blank() { # DISK MINOR NAME: the same eyes as the look's
+	local seen
 	kept_as "$3"
 	seen=$(look_disk "$1" "$2" 0 no "$kept")
 	case $seen in
@@ -135,6 +136,7 @@ number_of() { # NAME: into $number its volume
 }
 
 attach() { # NAME MINOR CONFIGURED LINKED: disk up, not connected; `up` and `adjust` would connect
+	local refused code
 	[ "$4" = yes ] || each is_apart "$@" || return
 	drop_ticket "$1" || return
 	link_now "$1" "$2"
@@ -163,6 +165,7 @@ attach() { # NAME MINOR CONFIGURED LINKED: disk up, not connected; `up` and `adj
 }
 
 demote() { # NAME MINOR: a look of ours or udev may just be reading the device; who holds it for three seconds is somebody (-12)
+	local refused code
 	for _ in 1 2 3 4 5 6 7 8 9 10; do
 		refused=$($adm secondary "$1" 2>&1); code=$?
 		case $code$refused in 11*'(-12)'*) sleep 0.3 ;; *) break ;; esac
@@ -174,8 +177,9 @@ demote() { # NAME MINOR: a look of ours or udev may just be reading the device; 
 
 # NAME MINOR SECOND OWN PEER. SECOND no: somebody may have made the other side Primary since the look, and one is enough. OWN PEER: the disks
 # that were looked at: Diskless for a side that has lost its own, and uses the other one's
+# `seen_whole` reads $second, $own_disk and $peer_disk.
 promote() {
-	second=$3 own_disk=$4 peer_disk=$5
+	local second="$3" own_disk="$4" peer_disk="$5"
 	each has_all_data "$@" && $adm primary "$1" && renew_activity_log "$1"
 }
 
@@ -228,6 +232,7 @@ seen_whole() { # by $seen: connected and UpToDate on both sides. $second: no: th
 }
 
 note_use() { # NAME MINOR DISK: something has the disk while DRBD has it not: what is on it may change unseen
+	local by kept before
 	kept_as "$1"
 	by=$(look_disk "$3" "$2" - no "$kept" | while read -r kind who; do [ "$kind" != holder ] || printf ' %s' "$who"; done)
 	kept=$TOUCHED_DIR/$kept before=''
@@ -238,6 +243,7 @@ note_use() { # NAME MINOR DISK: something has the disk while DRBD has it not: wh
 }
 
 release_backing() { # NAME MINOR DISK: volumes that stand on it and that nobody uses; device mapper itself refuses for one that is open
+	local holder volume
 	note_use "$@" || return # afterwards nothing tells
 	resolve "$3"
 	for holder in "$sys"/holders/* "$sys"/*/holders/*; do
@@ -249,6 +255,7 @@ release_backing() { # NAME MINOR DISK: volumes that stand on it and that nobody 
 }
 
 distrust() { # NAME MINOR DISK IDENTIFIERS: what is on this disk counts as old, all of it; the other side has what DRBD knows of
+	local holder
 	still "$@" || return
 	resolve "$3"
 	for holder in "$sys"/holders/* "$sys"/*/holders/*; do [ ! -e "$holder" ] || { printf 'still in use by %s\n' "${holder##*/}"; return 76; }; done
@@ -260,6 +267,7 @@ distrust() { # NAME MINOR DISK IDENTIFIERS: what is on this disk counts as old, 
 }
 
 promote_alone() { # NAME MINOR DISK IDENTIFIERS PEER TICKET: the peer is known to be off; DRBD's fence-peer handler may believe that, this once
+	local promoted
 	for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do # DRBD itself notices only after ping-int and ping-timeout
 		link_now "$1" "$2"
 		case $seen in *cs:Connected*|*connection:Connected*) sleep 1 ;; *) break ;; esac
@@ -288,18 +296,19 @@ take_down() { # NAME MINOR: one thing after the other; 8.4.11 was seen to panic 
 }
 
 peer_known() { # NAME: DRBD 9 connects to a peer that was made known; $told is what there is
+	local ways way seen
 	case ${tied:-} in *" ${1%/*} "*) ways="$voter $other" ;; *) ways=${other:-${peers:-:}} ;; esac
-	own=$seen
 	for way in $ways; do # the tie-breaker comes first: a disk has room for the bitmap of one peer, and it must not take that
 		way=${way%:}
 		of_link "$way"
 		case $seen in *"exists connection"*) ;; *) $adm new-peer "${1%/*}$way" || return ;; esac
 		case $seen in *"exists path"*) ;; *) $adm new-path "${1%/*}$way" ;; esac
 	done
-	seen=$own
+	return 0
 }
 
 has_disk() { # NAME MINOR DISK IDENTIFIERS UNMARKED: and no block was marked since; "yes" if none was before
+	local gone
 	link_now "$1" "$2"
 	case $seen in # identifiers are read from a disk that failed, too
 	*ds:Diskless/*|*ds:Failed/*|*" disk:Diskless"*|*" disk:Failed"*|*" disk:Detaching"*) gone=yes ;;
@@ -339,14 +348,14 @@ is_at_rest() { # NAME MINOR
 }
 
 power_cycle() { # NAME PATH MODE CONTENT...: another node, which hangs: off by its fence agent, seen to be off, and on again
-	hung=$1; shift
+	local hung="$1"; shift
 	[ $# = 0 ] || write_files "$@" || return # its agent may be in cluster.toml only since it hangs
 	/usr/local/sbin/orchestrate-fence --cycle "$hung"
 }
 
 fence_lost() { # NODE NAME ADDRESS...: another one, which served and is lost. If a service of it still answers, clients are told of writes
 	# that this node does not get: it has to know that its own data is old, and nobody is switched off
-	lost=$1 of=$2; shift 2
+	local lost="$1" of="$2" linger address; shift 2
 	[ $# = 0 ] || have ping || { printf 'ping is not installed here, so it cannot be tested whether %s still answers clients at %s\n' "$lost" "$*"; return 76; }
 	linger=1 # a node that DRBD freezes confirms nothing, so a late answer costs no data. Only newer iputils take a fraction (ping(8))
 	[ -z "${fence_as:-}" ] || [ $# = 0 ] || case $(ping -V 2>&1) in *"iputils 20"*) linger=0.1 ;; esac
@@ -362,7 +371,8 @@ fence_lost() { # NODE NAME ADDRESS...: another one, which served and is lost. If
 	[ "$1" != 76 ] || $adm outdate "$of" # it woke up meanwhile
 	return "$1"
 }
-fence_silent() { fence_as=--silent; fence_lost "$@"; } # the same words, where DRBD freezes a node that wakes up
+# `fence_lost` reads $fence_as.
+fence_silent() { local fence_as=--silent; fence_lost "$@"; } # the same words, where DRBD freezes a node that wakes up
 
 ask_power() { # NODE: it is recorded as off if its power switch says so. If not, the question is recorded, and asked again later
 	/usr/local/sbin/orchestrate-fence --if-off "$1" && return
@@ -371,7 +381,7 @@ ask_power() { # NODE: it is recorded as off if its power switch says so. If not,
 }
 
 give_ticket() { # NAME MINOR DISK IDENTIFIERS WORDS: the other node runs, so what was kept about its power is over
-	second=yes own_disk='' peer_disk=''
+	local second=yes own_disk='' peer_disk=''
 	each still "$@" && each is_whole "$@" && mkdir -p "$RUN" || return
 	rm -f $OFF_FILE.* $FAILED_FILE.* $POWER_ASKED_FILE
 	printf '%s\n' "$5" >"$TICKET_FILE.$1"
@@ -392,6 +402,7 @@ outdate() { # NAME MINOR DISK IDENTIFIERS: the other side has newer data. Whoeve
 }
 
 outdate_volume() { # NAME MINOR DISK IDENTIFIERS: in the kernel if that has the disk, else in the metadata
+	local seen
 	[ "$4" = - ] || still "$@" || return
 	if [ -r /proc/drbd ]; then link_now "$1" "$2"; else seen=''; fi
 	case $seen in
@@ -411,6 +422,7 @@ note_alone() { # NAME MINOR DISK: it serves while the other node is off or Incon
 }
 
 note_parting() { # NAME MINOR DISK: the record is the last generation that both sides have
+	local bitmap
 	gi_of "$1" "$2" "$3"
 	link_now "$1" "$2"
 	case $seen in *cs:Connected*|*cs:*Sync*|*cs:WFBit*|*connection:Connected*) seen_as_source && [ "$bitmap" != 0000000000000000 ] || return 0 ;; esac
@@ -445,6 +457,7 @@ tie_breaker_down() { # NAME
 }
 
 join_tie_breaker() { # NAME [OPTION...]: on a node with a disk. The options make DRBD ask for a quorum, if it runs without
+	local name
 	link_now "$1" -
 	peer_known "$1" || return
 	$adm peer-device-options "$1$voter" || return
@@ -466,6 +479,7 @@ forget() { # NAME: kept beside, for people
 }
 
 cib_is_written() { # a look reads the file that Pacemaker writes a moment after each change
+	local newest epoch
 	while newest=$(cibadmin --query --no-children); do
 		epoch=${newest#* epoch=\"}
 		read -r newest </var/lib/pacemaker/cib/cib.xml
@@ -476,6 +490,7 @@ cib_is_written() { # a look reads the file that Pacemaker writes a moment after 
 }
 
 pause_pacemaker() { # NAME CALLED: it neither starts, stops nor monitors DRBD; what depends on DRBD runs on, and is monitored
+	local monitors
 	# That it was us is written down first: who finds it paused has to know.
 	write_mark "$PAUSED_DIR/$1" "$2" || return
 	crm_resource --resource "$2" --meta --set-parameter maintenance --parameter-value true || return
@@ -486,6 +501,7 @@ pause_pacemaker() { # NAME CALLED: it neither starts, stops nor monitors DRBD; w
 }
 
 resume_pacemaker() { # NAME CALLED MINOR: a side that is down would be a failure, unless Pacemaker knows that before
+	local code
 	link_now "$1" "$3"
 	case $seen in
 	*" ro:"*|*"exists resource"*) ;;
@@ -499,6 +515,7 @@ resume_pacemaker() { # NAME CALLED MINOR: a side that is down would be a failure
 }
 
 written() { # NAME MINOR: KiB that were written to the disk since it was attached, into $kib; $seen is as the kernel has it
+	local word found minor rest
 	kib=unknown
 	if [ $generation = 9 ]; then
 		for word in $seen; do case $word in written:*) kib=${word#written:} ;; esac; done
@@ -540,6 +557,7 @@ discard() { # NAME MINOR DISK IDENTIFIERS CLEAN: this side's changes go, on all 
 }
 
 marked() { # NAME MINOR: 76 if a block of this side is marked as changed
+	local found minor rest
 	if [ $generation = 9 ]; then
 		case $seen in *out-of-sync:[1-9]*) ;; *out-of-sync:0*) return 0 ;; esac
 		printf 'it has changes, or nobody counts them: %s\n' "$seen"; return 76

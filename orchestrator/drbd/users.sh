@@ -1,6 +1,6 @@
 # Who has a DRBD device open. Asked only where DRBD has refused to make it Secondary.
 who_has() { # NAME MINOR: mounts, devices and processes, each with what ends its use
-	mounts='' others='' users=''
+	local mounts='' others='' users='' kind user where
 	each users_of "$@"
 	while read -r kind user; do
 		case $kind$user in
@@ -22,6 +22,7 @@ users_of() { # NAME MINOR: adds to $users
 }
 
 openers() { # NAME MINOR: adds processes to $others; the links of /proc are read, and no file that they lead to
+	local links line process='' called
 	links=$(ls -l /proc/[0-9]*/fd 2>/dev/null)
 	while read -r line; do
 		case $line in

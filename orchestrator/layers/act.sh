@@ -6,20 +6,22 @@ export LVM_SUPPRESS_FD_WARNINGS=1 # a claimed step has its lock file open
 # Between two tries goes twice the time that one takes, a second at most: on a small node whoever asks all the time keeps it from what
 # is waited for.
 await() { # SECONDS COMMAND...: until it succeeds
+	local wait_until slept asked tick=''
 	ticks; wait_until=$((tick + $1 * 100)) slept=0; shift
 	until "$@" >/dev/null 2>&1; do
 		asked=$tick
 		ticks
-		[ $tick -lt $wait_until ] || { printf 'waited in vain for: %s\n' "$*"; "$@"; return 1; }
+		[ "$tick" -lt $wait_until ] || { printf 'waited in vain for: %s\n' "$*"; "$@"; return 1; }
 		slept=$(((tick - asked - slept) * 2))
 		[ $slept -ge 10 ] || slept=10
 		[ $slept -le 90 ] || slept=90
 		sleep 0.$slept
 	done
 }
-ticks() { now; tick=$((${uptime%.*} * 100 + 1${uptime#*.} - 100)); } # hundredths of a second since boot; 08 would be no number
+ticks() { now; tick=$((${uptime%.*} * 100 + 1${uptime#*.} - 100)); } # into $tick: hundredths of a second since boot; 08 would be no number
 
 service() { # start|stop UNIT
+	local code
 	# During a hand-over systemd has a stop job for the unit already, and that job waits for the hand-over.
 	if [ "$1" = stop ] && [ -e $LEAVING_FILE ]; then systemctl --job-mode=ignore-dependencies stop "$2"
 	else systemctl "$1" "$2"; fi && return
@@ -33,7 +35,7 @@ at_primary() { is_primary "$1" || { printf 'drbd%s is not Primary here any more\
 # DEVICE SECONDS COMMAND...: waits for the command, until nothing has been written to the device for so long. The command may hang in the
 # kernel, so it gets no file of ours but its own. Reads do not count, because each look reads.
 while_writing() {
-	written_to=$1 limit=$2; shift 2
+	local written_to="$1" limit="$2" words code nap written_before written_now done_code; shift 2
 	words=/run/orchestrate.$$.$1.words code=/run/orchestrate.$$.$1.code
 	[ ! -e "$code" ] || rm -f "$code"
 	("$@" >"$words" 2>&1 </dev/null; echo $? >"$code") >/dev/null 2>&1 </dev/null &
@@ -52,15 +54,16 @@ while_writing() {
 	return "$done_code"
 }
 sectors_written() { # DEVICE
+	local count
 	resolve "$1"
 	if [ -r "$sys/stat" ] && read -r _ _ _ _ _ _ count _ <"$sys/stat"; then printf '%s' "$count"; else printf unknown; fi
 }
-device_at() { while read -r what where _; do [ "$where" != "$1" ] || { printf '%s' "$what"; return; }; done </proc/mounts; } # PLACE
+device_at() { local what where; while read -r what where _; do [ "$where" != "$1" ] || { printf '%s' "$what"; return; }; done </proc/mounts; } # PLACE
 
 # -- writing out while clients are still served. Otherwise they would wait for all of it during the unmount ---------------
 FLUSH_FROM_KIB=16384 FLUSH_STALL_SECONDS=20
 is_much_dirty() {
-	dirty_kib=0
+	local dirty_kib=0 counter amount
 	[ -r /proc/meminfo ] && while read -r counter amount _; do
 		case $counter in Dirty:) dirty_kib=$amount ;; Writeback:) dirty_kib=$((dirty_kib + amount)); break ;; esac
 	done </proc/meminfo
@@ -76,6 +79,7 @@ flush_mount() { # DEVICE PLACE: fails only if the device takes no writes. Client
 flush() { env sync -f "$1"; return 0; } # PLACE: a file system that reports an error has to be stopped all the more
 
 flush_drbd_mounts() { # all that is mounted from a DRBD device that is not frozen, or from a volume on one. A stop follows in any case
+	local flushed
 	is_much_dirty || return 0
 	for flushed in /sys/class/block/drbd*; do
 		[ -e "$flushed" ] && ! is_suspended "${flushed##*drbd}" || continue
@@ -87,12 +91,14 @@ flush_drbd_mounts() { # all that is mounted from a DRBD device that is not froze
 }
 
 called_here() { # UNIT: its name on this node
+	local each
 	names_of "$1"
 	for each in $names; do ! is_unit "$each" || { printf '%s' "$each"; return; }; done
 	printf '%s' "$1"
 }
 
 forget_prepared() { # MOUNT: the other node may have changed the file system since this one had it
+	local record line
 	for record in "$PREPARED_DIR"/*; do
 		# shellcheck disable=SC2094 # nothing is read after it is emptied
 		[ ! -s "$record" ] || while IFS= read -r line; do [ "$line" != "$1" ] || { : >"$record"; break; }; done <"$record"

@@ -1,5 +1,6 @@
 # The step of a layer that prepares something on mounted file systems. `look_prepared` reads its record, and a mount removes it.
 prepare_mounts() { # RECORD DIGEST MOUNT... -- FUNCTION ARGUMENT...
+	local prepared_file prepared_lines
 	prepared_file=$PREPARED_DIR/$1 prepared_lines=$2
 	shift 2
 	while [ "$1" != -- ]; do

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from functools import cache
 
 import pytest
 
@@ -13,6 +14,7 @@ from orchestrator.node.follow import node_follower
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.text.node_records import RECORD_PATHS, STATE
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
+from tests.node.shell_variables_support import variables_by_function
 
 FILES = {str(path.relative_to(PACKAGE)): path.read_text() for path in sorted(PACKAGE.rglob("*.sh"))}
 HANDLERS = {
@@ -32,6 +34,15 @@ LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, nam
 """Any of these may be sent together."""
 REPLACED_FOR_RHCS = {"running", "look_stack", "pv_rows", "lv_rows", "pvs_of", "service", "create_vg", "create_lv"}
 REPLACED_FOR_RHCS |= {"start_active", "stop_active", "start_samba", "stop_samba"}
+ONLY_READ = (
+    r"look|survey|/follow/|answers|held_addresses|health_checks|open_files|hidden_files|/disk_(counters|progress)"
+)
+WITHOUT_LOCALS = r"node/lease|/rehearsal/|rhcs/fence"
+"""These change a node, and still share their variables. Do not add to them."""
+CHANGE_A_NODE = [name for name in FILES if not re.search(rf"{ONLY_READ}|{WITHOUT_LOCALS}|/handler[/.]|/round", name)]
+"""A new script is among these. The handlers have a stricter test."""
+SET_BY_PYTHON = {"token", "patience", "views", "pool_limit", "text", "timer", "names", "lease_seconds", "grace_seconds"}
+SET_BY_PYTHON |= {"tied", "voter"}
 FUNCTION = re.compile(r"^(\w+)\(\) \{(.*; \}$|(?s:.*?)^\})", re.MULTILINE)
 
 
@@ -70,6 +81,44 @@ def test_a_variable_of_the_handler_is_local_or_set_at_the_top(name):
         used = assigned(body) | set(re.findall(r"\$\{?([a-z_]+)", body))
         assert used <= local | shared, function
         assert not local & shared, function
+
+
+@pytest.mark.parametrize("name", CHANGE_A_NODE)
+def test_a_variable_is_local_or_named_in_the_comment_of_its_function(name):
+    """A function that hands a value over says so, as in "into $seen"."""
+    functions = {key: one for key, one in variables_by_function(FILES[name]).items() if key}
+    assert not {key: shared for key, one in functions.items() if (shared := one.assigned - one.local - one.mentioned)}
+
+
+@pytest.mark.parametrize("name", CHANGE_A_NODE)
+def test_a_function_reads_only_its_own_variables_and_those_that_are_handed_over(name):
+    """Otherwise a `local` elsewhere could take a value away from it unnoticed."""
+    known = SET_BY_PYTHON | handed_over()
+    functions = variables_by_function(FILES[name])
+    assert not {key: foreign for key, one in functions.items() if (foreign := one.read - one.all_set - known)}
+
+
+@pytest.mark.parametrize("name", CHANGE_A_NODE)
+def test_no_exit_trap_reads_a_local_variable(name):
+    """It runs after its function has returned."""
+    assert not [key for key, one in variables_by_function(FILES[name]).items() if one.read_at_exit & one.local]
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_local_means_the_same_in_every_shell(name):
+    """An older dash splits an unquoted value into words, and `local` hides the exit code of a command in it."""
+    declarations = re.findall(r"(?:^\t+|[{;] )local ([^;\n]*)", strip_shell_comments(FILES[name]), re.MULTILINE)
+    assert not [one for one in declarations if re.search(r"\$\((?!\()", one) or "$" in re.sub(r'"[^"]*"', "", one)]
+
+
+@cache
+def handed_over():
+    """What a top level or a script without locals sets, and what a function both sets and names in its comment."""
+    names = set()
+    for name in (name for name in FILES if not re.search(r"/handler[/.]|rhcs/fence|/follow/", name)):
+        for key, one in variables_by_function(FILES[name]).items():
+            names |= one.all_set & one.mentioned if key and name in CHANGE_A_NODE else one.assigned - one.local
+    return names
 
 
 def test_scripts_take_the_paths_of_records_from_the_list():

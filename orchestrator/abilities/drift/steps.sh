@@ -1,5 +1,6 @@
 # Steps that bring what runs to what is wished. After node/look.sh and node/lease.sh.
 in_turn() { # LINES: each line is a call, and its words have no blanks. The first one that fails ends it
+	local first_word more_words
 	while read -r first_word more_words; do
 		# shellcheck disable=SC2086 # the words of the call
 		"$first_word" $more_words </dev/null || return
@@ -21,6 +22,7 @@ leave_address() { # OLD NEW PLACE...: OLD, NEW: the peer's addresses. PLACE: the
 answers_ping() { ping -q -c 1 -W 2 "$1" >/dev/null 2>&1; }
 
 part_to_copy() { # NAME [MINOR...]: these devices get a new identifier, which DRBD 8.4 gives only without a connection
+	local minor
 	if [ $# -gt 1 ]; then
 		link_now "$1" "$2"
 		case $seen in cs:Connected\ ro:Secondary/Secondary\ *) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac

@@ -8,6 +8,7 @@ keep_drill() { # LINE
 
 # A virtual machine can boot faster than the other node takes over, and then no take-over would be rehearsed.
 hold_next_boot() { # SECONDS: the next boot waits before its network starts, until so long from now. The unit removes itself first
+	local end
 	[ -e /proc/sysrq-trigger ] || { printf 'its kernel has no /proc/sysrq-trigger\n' >&2; return 1; }
 	end=$(date +%s) && end=$((end + $1)) || return
 	mkdir -p $UNITS/sysinit.target.wants && printf '%s\n' '[Unit]' "Description=orchestrate drill: wait $1 s at most" \
@@ -21,6 +22,7 @@ hold_next_boot() { # SECONDS: the next boot waits before its network starts, unt
 release_next_boot() { rm -f $UNITS/$HOLD $UNITS/sysinit.target.wants/$HOLD; }
 
 crash() { # BOOT_ID: the kernel restarts at once. It writes nothing out, and closes no connection
+	local boot=''
 	read -r boot </proc/sys/kernel/random/boot_id
 	[ "$boot" = "$1" ] || { printf 'it has booted since it was looked at\n' >&2; return 76; }
 	printf b >/proc/sysrq-trigger

@@ -1,5 +1,6 @@
 # Steps that make something larger or blank, and the metadata for a disk that has data. After steps.sh and look_room.sh.
 wipe_disk() { # NAME MINOR DISK KIB: wipefs opens the disk exclusively, so it also refuses one that swap or ZFS uses
+	local seen
 	kept_as "$1"
 	seen=$(look_disk "$3" "$2" - no "$kept")
 	case $seen in
@@ -11,6 +12,7 @@ wipe_disk() { # NAME MINOR DISK KIB: wipefs opens the disk exclusively, so it al
 }
 
 zero_samples() { # DISK
+	local sectors at
 	resolve "$1"
 	read -r sectors <"$sys/size" || return
 	samples_of "$sectors"
@@ -21,6 +23,7 @@ zero_sectors() { dd if=/dev/zero of="$1" bs=512 seek="$2" count="$3" conv=notrun
 # NAME MINOR DISK KIB, for both: the free space of a volume group has old bytes, and may have old signatures.
 enlarge_blank_disk() { blank "$3" "$2" "$1" && enlarge_disk "$@" && zero_samples "$3"; }
 enlarge_data_disk() {
+	local old_end sectors added
 	resolve "$3"
 	read -r old_end <"$sys/size" && enlarge_disk "$@" && read -r sectors <"$sys/size" || return
 	added=$((sectors - old_end))
@@ -29,6 +32,7 @@ enlarge_data_disk() {
 }
 
 enlarge_disk() { # NAME MINOR DISK KIB
+	local sectors
 	resolve "$3"
 	read -r sectors <"$sys/size" || return
 	[ $((sectors / 2)) -lt "$4" ] || return 0
@@ -38,6 +42,7 @@ enlarge_disk() { # NAME MINOR DISK KIB
 # MINOR DISK SECTORS: the metadata stays at the old end until DRBD resizes. After a power cut in between, DRBD finds it only through this
 # file. drbdadm does not sync it, and does not renew it on the peer of a node that resizes.
 note_end_of_disk() {
+	local last_end
 	blockdev --flushbufs "$2" || return # DRBD writes past the cache
 	case $(blkid -p -o export "$2" 2>/dev/null) in *TYPE=drbd*) ;; *) return 0 ;; esac
 	last_end=/var/lib/drbd/drbd-minor-$1.lkbd
@@ -46,7 +51,7 @@ note_end_of_disk() {
 }
 
 resize() { # NAME MINOR DISK: drbdadm also ends with 0 if the device keeps its size
-	second=yes own_disk='' peer_disk=''
+	local second=yes own_disk='' peer_disk='' was sectors=''
 	is_whole "$1" "$2" || return
 	case $seen in *ro:Primary/Primary*|*role:Primary*role:Primary*) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
 	read -r was <"/sys/class/block/drbd$2/size" && $adm resize "$1" || return
@@ -64,6 +69,7 @@ grow_group() { # NAME MINOR DISK
 }
 
 extend_volume() { # VG LV KIB
+	local there room
 	there=$(lvs --noheadings --nosuffix --units b -o lv_size "$1/$2") || return
 	[ $((there / 1024)) -lt "$3" ] || return 0
 	room=$(vgs --noheadings --nosuffix --units b -o vg_free "$1") || return
@@ -83,6 +89,7 @@ grow_file_system() { # MINOR DEVICE
 }
 
 add_metadata() { # NAME MINOR DISK DATA KIB: DATA: what `data_on_disk` said. drbdmeta checks the size of a file system, too
+	local seen sectors
 	kept_as "$1"
 	seen=$(look_disk "$3" "$2" - no "$kept"; data_on_disk "$3")
 	resolve "$3"
@@ -100,15 +107,13 @@ add_metadata() { # NAME MINOR DISK DATA KIB: DATA: what `data_on_disk` said. drb
 	return 76
 }
 
-with_data() { # KIB FUNCTION ARGS...: a first copy from a disk whose data ends there
-	data_kib=$1; shift
+with_data() { # KIB FUNCTION ARGS...: a first copy from a disk whose data ends there. The function reads $data_kib
+	local data_kib="$1"; shift
 	"$@"
-	set -- $?
-	data_kib=''
-	return "$1"
 }
 
 holds_data() { # MINOR: DRBD has made the device as small as the smaller disk
+	local sectors=''
 	read -r sectors <"/sys/class/block/drbd$1/size" && [ $((sectors / 2)) -ge "$data_kib" ] && return
 	printf 'drbd%s has %s KiB, and the data has %s KiB\n' "$1" $((sectors / 2)) "$data_kib"
 	return 1

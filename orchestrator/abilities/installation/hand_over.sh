@@ -2,6 +2,7 @@
 OWN=/etc/orchestrate/node
 
 leave() { # NAME MINOR SERVES, for each resource. SERVES yes: the other node is to take a service over
+	local move_begins_within moving
 	[ "$(systemctl is-system-running)" = stopping ] || return 0 # an upgrade or a person has only stopped this unit
 	flush_drbd_mounts # clients are still served, because a supervisor moves nothing before $LEAVING_FILE is there
 	move_begins_within=15 # seconds. A UPS may be running out, with both nodes shutting down
@@ -27,6 +28,7 @@ leave() { # NAME MINOR SERVES, for each resource. SERVES yes: the other node is 
 }
 
 announce_reboot() { # to the other nodes, so that no alarm is raised. Clients are still served meanwhile. 1: none was told
+	local me boot='' untold name login address port as_root
 	case $(systemctl list-jobs --no-legend) in *" reboot.target"* | *" kexec.target"*) ;; *) return 1 ;; esac
 	read -r me </proc/sys/kernel/hostname
 	read -r boot </proc/sys/kernel/random/boot_id
@@ -48,7 +50,7 @@ is_supervised() {
 }
 
 for_each_resource() { # FUNCTION, then NAME MINOR SERVES for each resource: 1 if it fails for one
-	each_call=$1 each_code=0
+	local each_call="$1" each_code=0
 	shift
 	while [ $# -ge 3 ]; do
 		"$each_call" "$1" "$2" "$3" || each_code=1
@@ -58,11 +60,12 @@ for_each_resource() { # FUNCTION, then NAME MINOR SERVES for each resource: 1 if
 }
 
 is_no_primary() { ! is_primary "$2"; }
-note_if_served() { [ "$3" = no ] || ! is_primary "$2" || peer_has_or_cannot_take "$1" "$2" || moving="$moving $1 "; }
+note_if_served() { [ "$3" = no ] || ! is_primary "$2" || peer_has_or_cannot_take "$1" "$2" || moving="$moving $1 "; } # adds to $moving
 demote_if_primary() { ! is_primary "$2" || demote "$1" "$2"; }
 
 is_watched_or_moved() { watcher_now; [ -d "/proc/${watcher_pid:-none}" ] || is_move_over "$@"; }
 is_lease_free() {
+	local boot
 	now; read -r boot </proc/sys/kernel/random/boot_id
 	lease_read
 	[ "$left" -le 0 ] || { sleep 0.5; return 1; } # a move is under way, and needs the processor

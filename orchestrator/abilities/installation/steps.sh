@@ -24,7 +24,8 @@ unpack_over() { # each file of the upload takes its place in $ON_NODE whole, and
 
 # -- the program ---------------------------------------------------------------------------------------------------------
 
-copy_program() { # OWNER DIGEST
+copy_program() { # OWNER DIGEST. `can_import` reads $folder
+	local folder
 	find_python || { echo 'Python 3.11 or newer is needed, with its module cffi'; return 1; }
 	note owner "$1" && rm -f $ON_NODE/program $ON_NODE/settings || return
 	mkdir -p $PROGRAMS && folder=$(mktemp -d $PROGRAMS/version.XXXXXX) && chmod 755 "$folder" || return
@@ -50,6 +51,7 @@ copy_program() { # OWNER DIGEST
 }
 
 can_import() { # from $folder, with $python. The node's own cryptography takes the place of one that it cannot load
+	local ours
 	imports() { PYTHONPATH=$folder "$python" -P -OO -X no_debug_ranges -c 'import orchestrator.cli.supervise, asyncssh' 2>&1; }
 	ours=$(imports) && return
 	rm -rf "$folder"/cryptography*
@@ -59,6 +61,7 @@ can_import() { # from $folder, with $python. The node's own cryptography takes t
 }
 
 remove_versions() { # KEPT: the others go as soon as nothing runs from them
+	local version
 	for version in "$PROGRAMS"/version.*; do
 		[ ! -d "$version" ] || [ "$version" = "$1" ] || flock -n "$version" rm -rf "$version" ||
 			systemd-run -q --collect flock "$version" sh -c 'rm -rf "$0"; rmdir "$1" 2>/dev/null || :' "$version" $PROGRAMS
@@ -69,6 +72,7 @@ remove_versions() { # KEPT: the others go as soon as nothing runs from them
 
 # Several machines can share one authorized_keys, as on Proxmox or NFS. So each node marks its lines with its own name.
 admit_nodes() { # OWNER DIGEST USER KNOWN-HOSTS PEERS [KEY ADDRESSES]...
+	local admits login new_peers lines from address number
 	note owner "$1" && rm -f $ON_NODE/admits $ON_NODE/authorized && note known_hosts "$4" || return
 	admits=$2 login=$3 new_peers=$5 lines=''
 	shift 5
@@ -91,6 +95,7 @@ $keys_target" && note authorized "$lines" && note admits "$admits"
 numbers_of_host() { getent ahosts "$1" | while read -r found kind _; do [ "$kind" != STREAM ] || echo "$found"; done; }
 
 own_key_lines() { # patterns for grep. A line with the bare mark is ours if it has the key or the address of one of our nodes
+	local address
 	echo " $KEY_MARK:$(uname -n | sed 's/\./\\./g')\$"
 	[ ! -r $ON_NODE/key.pub ] || echo " $(cut -d ' ' -f 2 $ON_NODE/key.pub) $KEY_MARK\$"
 	[ ! -r $ON_NODE/peers ] || while read -r _ _ address _; do
@@ -98,6 +103,7 @@ own_key_lines() { # patterns for grep. A line with the bare mark is ours if it h
 	done <$ON_NODE/peers
 }
 
+# Also sets $home.
 authorize() { # USER LINES: they replace our lines in its authorized_keys, which is $keys_target. The others stay as they are
 	home=$(getent passwd "$1" | cut -d : -f 6)
 	[ -d "$home" ] || { printf 'user %s has no home folder here\n' "$1"; return 1; }
@@ -115,6 +121,7 @@ authorize() { # USER LINES: they replace our lines in its authorized_keys, which
 # -- the supervisor ------------------------------------------------------------------------------------------------------
 
 run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
+	local settings name login address port root_there said
 	note owner "$1" && rm -f $ON_NODE/settings || return
 	settings=$2
 	shift 2

@@ -7,6 +7,7 @@ install_packages() { # PACKAGE...: "A|B" is A if apt knows it, and else B
 }
 
 run_package_manager() {
+	local package
 	if have apt-get; then
 		apt-get update -qq # one source that fails, such as the installer's DVD, need not have any of these packages
 		for package; do
@@ -20,12 +21,14 @@ run_package_manager() {
 }
 
 allow_sudo() { # USER: sudo ignores a file with a dot in its name, so the new one is checked before it counts
+	local rules
 	rules=/etc/sudoers.d/orchestrate
 	{ [ ! -e $rules ] || copy $rules; printf '"%s" ALL=(root) NOPASSWD: ALL\n' "$1"; } >$rules.new &&
 		chmod 440 $rules.new && visudo -cqf $rules.new && sync $rules.new && mv $rules.new $rules && sync ${rules%/*}
 }
 
 make_volume() { # DISK GROUP NAME KIB: the volume gets its name only when it is blank
+	local used
 	if ! is_unfinished "$1" "$2"; then
 		used=$(why_disk_is_used "$1")
 		[ -z "$used" ] || { printf '%s %s\n' "$1" "$used"; return 76; }

@@ -5,9 +5,9 @@
 export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
 notes=$ROOM/backup-notes/$resource files=$ROOM/backup/$resource tag=orchestrate-backup-$resource
 
-seconds() { read -r clock _ </proc/uptime; clock=${clock%.*}; }
-is_ours() { [ -r "$notes/token" ] && read -r owner <"$notes/token" && [ "$owner" = "$token" ]; }
-is_renewed() { seconds; [ -r "$notes/renewed" ] && read -r last <"$notes/renewed" && [ $((clock - last)) -lt "$patience" ]; }
+seconds() { read -r clock _ </proc/uptime; clock=${clock%.*}; } # into $clock
+is_ours() { [ -r "$notes/token" ] && read -r owner <"$notes/token" && [ "$owner" = "$token" ]; } # sets $owner
+is_renewed() { local last; seconds; [ -r "$notes/renewed" ] && read -r last <"$notes/renewed" && [ $((clock - last)) -lt "$patience" ]; }
 still_ours() { is_ours || { printf 'the backup was given up here, because it was not renewed\n' >&2; return 1; }; }
 renew() { is_ours && seconds && printf '%s\n' "$clock" >"$notes/renewed.new" && mv "$notes/renewed.new" "$notes/renewed"; }
 
@@ -44,6 +44,7 @@ pool_is_full() { # a full pool would stop the copy, too. Device mapper is asked,
 end() { ! is_ours || remove; }
 
 remove() { # whatever a backup of this resource has left, also before a boot
+	local where key disk left volume
 	thaw >/dev/null
 	stop_command
 	for where in $(below "$files"); do
@@ -64,6 +65,7 @@ remove() { # whatever a backup of this resource has left, also before a boot
 snapshots() { lvs --noheadings -o "$1" "@$tag"; } # FIELDS
 
 stop_command() { # and all that it has started, known by their environment
+	local signal found process
 	for signal in TERM 0 0 0 0 0 KILL 0 0; do
 		found=$(grep -lsxzF "ORCHESTRATE_BACKUP=$files" /proc/[0-9]*/environ | cut -d/ -f3)
 		[ -n "$found" ] || return 0
@@ -75,6 +77,7 @@ stop_command() { # and all that it has started, known by their environment
 # -- on the Primary ----------------------------------------------------------------------------------------------------
 # fsfreeze cannot be killed, and may freeze long after its caller has given up. So the process that freezes also thaws.
 freezer() { # NUMBER MOUNT DEADLINE
+	local verdict
 	trap '' TERM INT
 	verdict=failed
 	if fsfreeze -f "$2" 2>"$notes/$1.said"; then
@@ -87,7 +90,7 @@ freezer() { # NUMBER MOUNT DEADLINE
 }
 
 freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `thaw` or for so many seconds
-	limit=$1; shift
+	local limit="$1" where deadline number note; shift
 	for where; do sync -f "$where"; done # most of the writing, while clients still go on
 	still_ours || return
 	seconds
@@ -108,6 +111,7 @@ freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `t
 }
 
 thaw() { # says of each mount "held" if it was frozen until now, else "late" or "failed"
+	local note tries where=''
 	[ -d "$notes" ] || return 0
 	: >"$notes/thaw"
 	for note in "$notes"/*.mount; do
@@ -126,18 +130,21 @@ thaw() { # says of each mount "held" if it was frozen until now, else "late" or 
 
 # -- on the standby ----------------------------------------------------------------------------------------------------
 describe() { # DISK: group, volume, its bytes, the group's free bytes, type and pool of each segment; nothing if it is no logical volume
+	local number
 	command -v lvs >/dev/null && number=$(stat -L -c '%t %T' "$1") || return 0
 	lvs --noheadings --nosuffix --units b -o vg_name,lv_name,lv_size,vg_free,segtype,pool_lv \
 		-S "lv_kernel_major=$((0x${number% *})) && lv_kernel_minor=$((0x${number#* }))"
 }
 
 watch_pool() { # GROUP/POOL: says its bytes, and how full its data and its metadata are
+	local path
 	path=$(lvs --noheadings -o lv_dm_path "$1") && path=${path##*/} || return
 	printf '%s\n' "${path%% *}" >>"$notes/pools.planned"
 	lvs --noheadings --nosuffix --units b -o lv_size,data_percent,metadata_percent "$1"
 }
 
 take() { # [GROUP/VOLUME NAME BYTES]...: BYTES is "thin" for a snapshot in the volume's pool
+	local kind
 	still_ours || return
 	while [ $# -ge 3 ]; do
 		if [ "$3" = thin ]; then kind=--setactivationskip=n; else kind=--size=${3}b; fi
@@ -148,6 +155,7 @@ take() { # [GROUP/VOLUME NAME BYTES]...: BYTES is "thin" for a snapshot in the v
 }
 
 show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
+	local key
 	still_ours || return
 	while read -r key _; do chmod 700 "$ROOM/view-$key" || return; done <<-END
 	$views
@@ -159,6 +167,7 @@ show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
 }
 
 fullness() { # attributes and percentage of each snapshot; for a thin one, the percentage of its pool
+	local found
 	still_ours && found=$(snapshots lv_attr,data_percent,vg_name,pool_lv) || return
 	printf '%s\n' "$found" | while read -r attributes used group pool; do
 		[ -z "$pool" ] || used=$(lvs --noheadings -o data_percent "$group/$pool" </dev/null)

@@ -8,12 +8,13 @@ trap '' PIPE HUP
 ROOM=/run/orchestrate
 GONE=1 HUNG=124
 
-names() { # RESOURCE
+names() { # RESOURCE. Into $name and $room
 	name=orchestrate-view-$1 room=$ROOM/view-$1 # a folder of its own, that goes with its view
 }
 
+# Sets $job to the number of that session.
 detached() { # SECONDS COMMAND...: in a session of its own, where `jobs` are known; HUNG if it does nothing for so long
-	limit=$1; shift
+	local limit="$1" idle before now code; shift
 	rm -f "$room/code" "$room/ended" && mkfifo "$room/ended" && exec 6<>"$room/ended" || return
 	job=$(room=$room setsid sh -c "$jobs" sh "$@" </dev/null 2>/dev/null &) # it says its number, and then nothing more
 	trap 'end_job; exit 143' TERM
@@ -38,6 +39,7 @@ worked() { # SESSION: the clock ticks that its processes have had; nothing where
 }
 
 end_job() { # a view below which somebody is at work cannot be taken down; what hangs in the kernel stays
+	local tries
 	kill -s KILL -- "-$job" 2>/dev/null
 	tries=0
 	while [ -n "$(worked "$job")" ] && [ $tries -lt 20 ]; do
@@ -97,6 +99,7 @@ frame() { # NAME FILE: as a line "NAME BYTES" and the bytes that are packed in t
 
 # -- what is mounted ---------------------------------------------------------------------------------------------------
 list_mounted() { # MINOR: what of the DRBD device is mounted, as mountinfo and device mapper have it; no file system is asked
+	local number root where rest type volume table
 	while read -r _ _ number root where rest; do
 		[ "$root" = / ] || continue
 		type=${rest##* - } type=${type%% *}
@@ -109,6 +112,7 @@ list_mounted() { # MINOR: what of the DRBD device is mounted, as mountinfo and d
 }
 
 bitmap_on_disk() { # NAME, r0 or r0/1: as it was last written there, beside a running DRBD
+	local code
 	{ code=$({ { drbdadm -- --force dump-md "$1" </dev/null; echo $? >&3; } | gzip -1 >&4; } 3>&1); } 4>&1
 	return "$code"
 }
@@ -119,6 +123,7 @@ read_head() { # DISK: its first 2 MiB, where LVM keeps what its volumes are made
 
 # -- a tree ------------------------------------------------------------------------------------------------------------
 walk() { # RESOURCE KEY WHERE SECONDS (see `detached`): every name below a mount point, and where the contents of files and folders lie
+	local job code
 	names "$1"
 	if [ -r "$room.hangs" ] && read -r job <"$room.hangs" && [ -n "$(worked "$job")" ]; then
 		printf 'hung\n' # an earlier walk still does: another one would only hang beside it
@@ -138,6 +143,7 @@ walk() { # RESOURCE KEY WHERE SECONDS (see `detached`): every name below a mount
 
 # -- a view of a backing disk ------------------------------------------------------------------------------------------
 open_disk() { # RESOURCE DISK SKIPPED: read-only, from byte SKIPPED on: without its first block nobody takes it for a disk of LVM's
+	local loop
 	names "$1"
 	mkdir -p "$room" || return
 	[ -d /sys/module/loop ] || modprobe loop # without udev nobody loads it for losetup
@@ -156,6 +162,7 @@ over() { # LOOP PART MODE TARGET: a device all over a loop device, which goes wi
 }
 
 view() { # RESOURCE DISK SKIPPED [KEY TABLE FOLDER]...: every volume of a disk that DRBD does not write to, mounted read-only
+	local loop size made
 	close "$1" "$2" && open_disk "$1" "$2" "$3" || return
 	shift 3
 	dd if=/dev/zero of="$room/cow" bs=1048576 count=0 seek=4096 2>/dev/null || return # takes what a journal's replay writes
@@ -174,7 +181,7 @@ view() { # RESOURCE DISK SKIPPED [KEY TABLE FOLDER]...: every volume of a disk t
 }
 
 view_volume() { # KEY TABLE FOLDER: says "TYPE WHERE", or "hung" or "failed WORDS"
-	table=$2
+	local table="$2" type options
 	[ "$2" = whole ] && table="0 $size linear /dev/mapper/$name:all 0"
 	printf '%s\n' "$table" | dmsetup create "$name:$1" >"$room/said" 2>&1 || { ended $GONE; return; }
 	type=$(blkid -p -n gfs2,xfs,ext4,ext3,ext2 -o value -s TYPE "/dev/mapper/$name:$1") # not the metadata of DRBD at the end
@@ -190,10 +197,12 @@ view_volume() { # KEY TABLE FOLDER: says "TYPE WHERE", or "hung" or "failed WORD
 }
 
 below() { # PREFIX: mount points that begin with it
+	local where
 	while read -r _ _ _ _ where _; do case $where in "$1"*) printf '%s\n' "$where" ;; esac; done </proc/self/mountinfo
 }
 
 close() { # RESOURCE DISK: take down a view, whole or what was left of one
+	local where part dm there
 	names "$1"
 	mkdir -p "$room"
 	for where in $(below "$room/mnt/"); do
@@ -214,6 +223,7 @@ close() { # RESOURCE DISK: take down a view, whole or what was left of one
 
 # -- what blocks hold --------------------------------------------------------------------------------------------------
 digest() { # RESOURCE BLOCKS UNIT, a device-mapper table on stdin: of each UNIT bytes in its order, half a SHA-256
+	local at
 	names "$1"
 	dmsetup create --readonly "$name:blocks" || return
 	mkdir -p "$room/blocks" && cd "$room/blocks" || return
@@ -261,6 +271,7 @@ read_parts() { # RESOURCE: the parts that were kept, one after the other
 }
 
 pack() { # RESOURCE, names kept: a compressed tar archive of just these
+	local more
 	names "$1"
 	cd "$room/mnt" || return
 	more=''

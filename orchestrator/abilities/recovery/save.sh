@@ -4,6 +4,7 @@ RUN=/run/orchestrate # gone after a reboot, as it has to be, and never on a file
 
 # NAME[/VOLUME] PEER: what is saved, as drbdadm names it: into $device. Into $kept: for the names of our own files. PEER: the other side, if
 # there is a third node, too. Only that connection is touched, because the quorum may depend on the other one.
+# Into $other: ":PEER", or nothing.
 about() {
 	device=$1 other=${2:+:$2}
 	kept_as "$1"
@@ -17,16 +18,18 @@ not_so() { printf 'not what was looked at: %s\n' "$*"; return 76; }
 
 numbers_now() { without_flags ask_device; } # into $gi
 
-ask_device() { to_other "$device"; gi=$($adm get-gi "$to" 2>/dev/null); } # drbdadm knows where the metadata is
+ask_device() { to_other "$device"; gi=$($adm get-gi "$to" 2>/dev/null); } # drbdadm knows where the metadata is. Into $gi
 
 same() { # IDENTIFIERS: as `still`, but for the lowest bit of each, which says who was Primary
+	local wanted
 	numbers_now
 	even "$1"; wanted=$evened
 	even "$gi"
 	[ "$evened" = "$wanted" ] || { printf 'identifiers are %s, were %s\n' "$gi" "$1"; return 76; }
 }
 
-even() { # WORD:WORD...
+even() { # WORD:WORD...: into $evened
+	local word last
 	evened=''
 	set -- $(printf '%s' "$1" | tr : ' ')
 	for word; do
@@ -37,6 +40,7 @@ even() { # WORD:WORD...
 }
 
 connection_now() { # NAME MINOR: into $link: Down, StandAlone or what it is; $role; $oos (KiB); $seen is what they were read from
+	local minor line
 	link=Down role=Unknown oos=0 seen=''
 	[ -r /proc/drbd ] && link_now "$device" "$2" 2>/dev/null
 	if [ $generation = 9 ]; then
@@ -62,7 +66,7 @@ connection_now() { # NAME MINOR: into $link: Down, StandAlone or what it is; $ro
 }
 
 no_view() { # a view that is just being left by its last reader goes by itself; one without a reader does not
-	tries=0
+	local tries=0
 	while dmsetup info "orchestrate-save-$kept" >/dev/null 2>&1; do
 		dmsetup remove "orchestrate-save-$kept" >/dev/null 2>&1
 		tries=$((tries + 1))
@@ -72,6 +76,7 @@ no_view() { # a view that is just being left by its last reader goes by itself; 
 }
 
 down_now() { # NAME MINOR DISK IDENTIFIERS: DRBD does not have it, nobody else has its disk, and it is the side that was looked at
+	local holder
 	no_view || return
 	connection_now "$1" "$2"
 	[ $link = Down ] || { not_so "$1 is $link here: $seen"; return 76; }
@@ -81,19 +86,20 @@ down_now() { # NAME MINOR DISK IDENTIFIERS: DRBD does not have it, nobody else h
 }
 
 versions() {
+	local system
 	read -r system _ <<-END
 	$(uname -r)
 	END
 	printf 'versions drbd %s, %s, Linux %s\n' "$version" "$(drbdadm --version 2>/dev/null | sed -n 's/^DRBDADM_VERSION=/drbd-utils /p')" "$system"
 }
 
-taken() { # FILE: a look's drbdmeta had the disk to itself, for some milliseconds, and ours said so there: ask again
+taken() { # FILE: a look's drbdmeta had the disk to itself, for some milliseconds, and ours said so there: ask again. Counts in $tries
 	tries=$((tries + 1))
-	[ $tries -lt 100 ] && grep -q 'Device or resource busy' "$1" && sleep 0.1
+	[ "$tries" -lt 100 ] && grep -q 'Device or resource busy' "$1" && sleep 0.1
 }
 
 dump() { # WORD...: `drbdadm WORD... dump-md`, kept for the caller to fetch
-	tries=0
+	local tries=0 code line
 	mkdir -p $RUN || return
 	while
 		{ $adm "$@" dump-md "$device" </dev/null; printf '%s\n' $? >"$RUN/dump-$kept.code"; } 2>"$RUN/dump-$kept.said" | gzip -1 >"$RUN/dump-$kept.gz"
@@ -104,6 +110,7 @@ dump() { # WORD...: `drbdadm WORD... dump-md`, kept for the caller to fetch
 }
 
 own() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH: what a side that is Down changed alone
+	local tries code line
 	down_now "$1" "$2" "$3" "$4" && leased "$5" "$6" || return
 	mkdir -p $RUN || return
 	tries=0
@@ -128,7 +135,9 @@ apply_log() { # NAME MINOR: what the activity log names counts as changed
 
 # -- the flush: a Primary keeps its bitmap in memory; it writes it down when it disconnects from Connecting ----------------
 
+# Its trap reads $flushed and $minor_of.
 flush() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH PORT FAMILY MOUNT ADDRESS: $text and $timer are set by who started us
+	local before was after
 	connection_now "$1" "$2"
 	if [ $link = Down ]; then own "$1" "$2" "$3" "$4" "$5" "$6"; return; fi
 	release "$1" "$2" || return # what a flush that was killed left behind, if its timer was killed too
@@ -162,6 +171,7 @@ $timer $$" </dev/null >/dev/null 2>&1 & # keeps our lock as long as it lives
 }
 
 write_bitmap() { # NAME MINOR: identifiers do not change by it (seen, 8.4.11); they are compared afterwards
+	local tries
 	connection_now "$1" "$2"
 	: >"$RUN/flush-$1.connecting"
 	case $link in
@@ -180,6 +190,7 @@ write_bitmap() { # NAME MINOR: identifiers do not change by it (seen, 8.4.11); t
 }
 
 freeze() { # NAME MOUNT: noted before it is done, so that it is undone whoever is killed
+	local tries code words
 	rm -rf "$RUN/flush-$1.turn" "$RUN/flush-$1.froze" # of one that was killed: we have the lock, so nobody is at it any more
 	printf '%s\n' "$2" >"$RUN/flush-$1.frozen"
 	setsid sh -c "$freezer" sh "$RUN/flush-$1" "$2" </dev/null >/dev/null 2>&1 & # has our lock until it has ended
@@ -212,7 +223,9 @@ case $code in 0|1[2-9][0-9]) fsfreeze -u "$2" ;; esac # killed: it may have froz
 rm -rf "$1.froze" "$1.turn"
 '
 
+# `rules_of` reads $only and $net.
 close_port() { # NAME PORT FAMILY [ADDRESS]: nothing in or out on the replication port, in front of every other rule; each undoing is noted first
+	local only net tools tool
 	only=${4:-} net=ip${3%4}
 	case $3 in 6) tools='ip6tables-legacy ip6tables' ;; *) tools='iptables-legacy iptables' ;; esac
 	for tool in $tools nft ip; do
@@ -224,6 +237,7 @@ close_port() { # NAME PORT FAMILY [ADDRESS]: nothing in or out on the replicatio
 }
 
 rules_of() { # TOOL NAME PORT
+	local ip end rule way whose wait chain
 	if [ "$1" = ip ]; then # no packet filter: without a route for the port, no connection can begin, and none is answered
 		ip="ip -4"
 		[ "$net" = ip ] || ip="ip -6"
@@ -260,12 +274,14 @@ rules_of() { # TOOL NAME PORT
 }
 
 open_port_again() { # NAME
+	local undo
 	[ -e "$RUN/flush-$1.port" ] || return 0
 	while IFS= read -r undo; do sh -c "$undo" >/dev/null 2>&1 </dev/null; done <"$RUN/flush-$1.port" # those that were never made fail
 	rm -f "$RUN/flush-$1.port"
 }
 
 release() { # NAME MINOR: whatever a flush has done to this node is undone; more than once does no harm
+	local mount='' tries
 	if [ -e "$RUN/flush-$1.frozen" ]; then
 		read -r mount <"$RUN/flush-$1.frozen"
 		if mkdir "$RUN/flush-$1.turn" 2>/dev/null; then # it has not frozen yet, and will thaw by itself, unless that was killed, too
@@ -290,7 +306,7 @@ release() { # NAME MINOR: whatever a flush has done to this node is undone; more
 }
 
 release_after() { # NAME MINOR SECONDS PID: the timer; it ends when the flush of that pid has
-	passed=0
+	local passed=0 pid
 	while [ $passed -lt "$3" ]; do
 		sleep 1
 		read -r pid 2>/dev/null <"$RUN/flush-$1.armed" && [ "$pid" = "$4" ] || return 0
@@ -303,6 +319,7 @@ release_after() { # NAME MINOR SECONDS PID: the timer; it ends when the flush of
 # -- the blocks ----------------------------------------------------------------------------------------------------------
 
 keep_list() { # NAME SUM: a list of runs from stdin, named by its sha256; no resource's name has a colon
+	local sum
 	mkdir -p $RUN && cat >"$RUN/extents-$kept:$2.$$" || return
 	read -r sum _ <<-END
 	$(sha256sum <"$RUN/extents-$kept:$2.$$")
@@ -316,6 +333,7 @@ view() { # NAME MINOR DISK IDENTIFIERS SUM SECTORS: the listed runs of a side th
 }
 
 lent_view() { # the same arguments: of a side that DRBD has; nobody else can open its disk but through a loop device
+	local loop disk
 	alone "$1" && no_view || return
 	connection_now "$1" "$2"
 	same "$4" || return
@@ -333,7 +351,8 @@ alone() { # NAME: one view at a time; the lock goes with the last process that h
 	flock -w 20 8 || { printf 'another save of %s is running\n' "$1"; return 75; }
 }
 
-make_view() { # NAME SUM SECTORS, on $disk
+make_view() { # NAME SUM SECTORS, on $disk. Into $view
+	local volume head number ro
 	[ -e /sys/module/dm_mod ] || modprobe dm-mod
 	volume=orchestrate-save-$kept
 	# Before the runs, 1 MiB of nothing: whatever looks for signatures (udev, LVM) finds none of the victim's there.
@@ -358,6 +377,7 @@ read_view() { # NAME MINOR DISK IDENTIFIERS SUM SECTORS SKIP COUNT: MiB of the v
 }
 
 hash_view() { # VIEW NAME MINOR DISK IDENTIFIERS SUM SECTORS: sha256 of all of a view; "at BYTES" while it is read
+	local pipe reader code line sum
 	"$@" >&2 || return
 	shift
 	pipe=$RUN/hash-$kept
@@ -381,6 +401,7 @@ hash_view() { # VIEW NAME MINOR DISK IDENTIFIERS SUM SECTORS: sha256 of all of a
 }
 
 tidy() { # the lists and dumps of what `about` names, and no others
+	local kind
 	no_view
 	for kind in gz code said now al; do rm -f "$RUN/dump-$kept.$kind"; done
 	rm -f "$RUN/extents-$kept":* "$RUN/hash-$kept.sum" "$RUN/hash-$kept.said" "$RUN/save-$kept.lock"

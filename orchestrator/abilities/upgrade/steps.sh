@@ -10,6 +10,7 @@ rewrite_file() { # FILE TEXT: drbdadm cannot try it, because it reads no file wh
 
 # NAME MINOR DISK IDENTIFIERS: `create-md --force` converts the metadata of 8.4. It would overwrite that of 9, so it follows only a look at the former
 convert_metadata() {
+	local saved older newer flags
 	metadata_of "$2" "$3"
 	without_flags read_old_gi
 	[ "$gi" = "$4" ] || { printf 'the identifiers of 8.4 are %s, were %s\n' "$gi" "$4"; return 76; }
@@ -26,7 +27,7 @@ convert_metadata() {
 	drbdmeta --force "$2" v09 "$where" "$index" create-md 1
 }
 
-read_old_gi() { gi=$(drbdmeta - v08 "$where" "$index" get-gi 2>/dev/null) && flags=${gi#*:*:*:*:}; }
+read_old_gi() { gi=$(drbdmeta - v08 "$where" "$index" get-gi 2>/dev/null) && flags=${gi#*:*:*:*:}; } # into $gi and $flags
 
 renew_identifier() { # NAME MINOR DISK IDENTIFIERS: the marked blocks stay marked. DRBD refuses while it is connected
 	still "$@" && $setup new-current-uuid "$2"

@@ -1,5 +1,6 @@
 # What a node keeps about the verifies of each resource. After look.sh, lease.sh and records.sh.
 show_verified() {
+	local record
 	for record in "$VERIFIED_DIR"/*; do
 		[ ! -r "$record" ] || { say verified "${record##*/}"; copy "$record"; }
 	done

@@ -20,6 +20,7 @@ change_round() { # RESOURCES NAME OUTCOME WAIT; an empty NAME removes it. A late
 }
 
 open_round() { # RESOURCES WAIT: no name is ever used twice, so a round that the witness has forgotten stays forgotten
+	local new
 	new=$(tr -d - </proc/sys/kernel/random/uuid)
 	ask_witness open "$new" && [ "$witness_answer" = open ] && { change_round "$1" "$new" open "$2"; return; }
 	printf '%s %s\n' "$witness_fault" "$witness_error" >"$LAST_TRY_FILE" # the Primary gets the round until the next try succeeds
@@ -34,6 +35,7 @@ start_guard() { # OWNER DIGEST
 }
 
 enrol() { # OWNER DIGEST: the witness has got this node's key. The upload has the login, and the witness's host key
+	local said fault=''
 	note owner "$1" && note enrolled none && unpack_over && rm -f "$REFUSED_FILE" && enable_unit orchestrate-witness || return
 	said=$(/usr/local/sbin/orchestrate-fence --try-witness 2>&1) && { note enrolled "$2"; return; }
 	read -r fault _ <"$LAST_TRY_FILE"

@@ -12,6 +12,7 @@ handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 
 # ctdb logs a line for each question. So without a suspicion, only a new smbd is asked, and then once a minute.
 monitor_smbd() {
+	local uptime question answered
 	find_smbd || { printf 'smbd does not run\n'; return 1; }
 	smbd_listens || { printf 'smbd does not listen\n'; return 1; }
 	read -r uptime _ </proc/uptime
@@ -23,6 +24,7 @@ monitor_smbd() {
 }
 
 set_tunables() { # TUNABLE=VALUE...: those of the owner's file go first
+	local tunable
 	for tunable; do
 		grep -qsi "^[[:space:]]*${tunable%=*}[[:space:]]*=" /etc/ctdb/ctdb.tunables || ctdb setvar "${tunable%=*}" "${tunable#*=}" || return
 	done

@@ -1,5 +1,5 @@
 # Keeps the users and the SID when ctdb takes the place of plain Samba, and the SID when the server gets a new name.
-# The plain databases are only read. start_ctdb sets $recovery_lock, $smb_conf and $ctdb_ran.
+# The plain databases are only read.
 
 # SEED, before ctdb starts. A number: that of this node in ctdb, whose databases become those of both. "other": the other node's do.
 # "-": no node's. The recovery lock exists once ctdb has databases, and these are never replaced.
@@ -11,6 +11,7 @@ take_plain_state() {
 }
 
 seed_databases() { # NUMBER. passdb.tdb is the last one, because it shows that this is done
+	local private kept plain
 	private=$(plain_setting "$smb_conf" 'private dir') && kept=$(plain_setting "$smb_conf" 'state directory') || return
 	mkdir -p "$CTDB_DATABASES" || return
 	for plain in "$kept/account_policy" "$kept/group_mapping" "$kept/share_info" "$kept/registry" "$kept/winbindd_idmap" \
@@ -28,6 +29,7 @@ seed_database() ( # FROM TO: of the nodes' copies ctdb keeps the one with the hi
 )
 
 merge_plain_users() { # those that only this node's plain Samba knew. They get new RIDs, because theirs may be taken
+	local own_users shared_users
 	[ -e $CTDB_MERGE_FILE ] || return 0
 	own_users=$(pdbedit -s "$smb_conf" --option=clustering=no -L -w) && shared_users=$(pdbedit -s "$smb_conf" -L) || return
 	printf '%s\n' "$own_users" | while IFS= read -r account; do
@@ -44,6 +46,7 @@ import_user() ( # LINE of smbpasswd(5). Samba gives it the RID that follows from
 
 # NAME NODE...: Samba keeps a SID for each server name, and would make a new one for a new name. NAME "-": cluster.toml has none
 keep_sid() {
+	local wished_name earlier_name server_name owners_name known_as sid
 	have ltdbtool || return 0
 	wished_name=$1 earlier_name=''; shift
 	[ ! -r $CTDB_NAME_FILE ] || read -r earlier_name <$CTDB_NAME_FILE
@@ -62,6 +65,7 @@ keep_sid() {
 }
 
 sid_of() { # NAME: nothing if it has none. `net getlocalsid` alone would make one
+	local secrets sid_key
 	secrets=$(ctdb catdb secrets.tdb) || return
 	sid_key=SECRETS/SID/$(printf '%.15s' "${1%%.*}" | tr '[:lower:]' '[:upper:]')
 	case $secrets in *"\"$sid_key\""*) ;; *) return 0 ;; esac

@@ -1,7 +1,8 @@
 # Starting ctdb.
 # RECOVERY-LOCK SMB_CONF SEED ADDRESSES NAME NODE...: it may run already. SEED: see take_plain_state. ADDRESSES: yes if it has to move some
+# `keep_identity.sh` reads $recovery_lock, $smb_conf and $ctdb_ran.
 start_ctdb() {
-	recovery_lock=$1 smb_conf=$2 seed=$3 moves_addresses=$4 ctdb_ran=''
+	local recovery_lock="$1" smb_conf="$2" seed="$3" moves_addresses="$4" ctdb_ran=''
 	shift 4
 	mkdir -p "${recovery_lock%/*}" || return
 	! smbd_is_unclustered || stop_samba || return # before the other node serves with ctdb, and before its passwords are read

@@ -1,6 +1,7 @@
 # Giving ctdb the addresses of cluster.toml.
 ADDRESSES_NOTICE='# written by orchestrate from cluster.toml'
 start_addresses() { # INTERFACE ADDRESS/PREFIX...: "-": the interface whose network the address is in
+	local listed
 	listed=$(list_addresses "$@") && keeps_owners_addresses "$@" || return
 	read_ctdb_unit && "$EVENT_SCRIPT" setup || return
 	[ -e "${EVENT_SCRIPT%/*}/10.interface.script" ] || ctdb event script enable legacy 10.interface || return
@@ -8,10 +9,10 @@ start_addresses() { # INTERFACE ADDRESS/PREFIX...: "-": the interface whose netw
 	await 60 ctdb nodestatus || { ctdb event status legacy monitor; return 1; }
 	await 45 all_addresses_are_placed
 }
-all_addresses_are_placed() { placed=$(ctdb -X ip all) && ! printf '%s\n' "$placed" | grep '|-1|'; }
+all_addresses_are_placed() { local placed; placed=$(ctdb -X ip all) && ! printf '%s\n' "$placed" | grep '|-1|'; }
 
 list_addresses() { # INTERFACE ADDRESS/PREFIX...: as ctdb reads them
-	wished_interface=$1; shift
+	local wished_interface="$1" address interface; shift
 	printf '%s\n' "$ADDRESSES_NOTICE"
 	for address; do
 		interface=$wished_interface
@@ -23,6 +24,7 @@ list_addresses() { # INTERFACE ADDRESS/PREFIX...: as ctdb reads them
 }
 
 keeps_owners_addresses() { # ADDRESS/PREFIX...: a file that the owner wrote has no other ones
+	local address
 	[ -r "$PUBLIC_ADDRESSES" ] && ! are_addresses_ours || return 0
 	while read -r address _ || [ -n "$address" ]; do
 		case $address in '' | '#'*) continue ;; esac

@@ -1,5 +1,6 @@
 # Gives Samba the settings of a domain member, if the pair has joined.
 start_domain() { # RECORD DNS-NAME ADDRESS
+	local realm workgroup domain_ids other_ids smbd_unit
 	[ -e "$1" ] || { rm -f $DOMAIN_SETTINGS_FILE; return; }
 	read -r realm workgroup _ domain_ids other_ids _ <"$1" && [ -n "$other_ids" ] || { printf '%s is damaged\n' "$1"; return 1; }
 	know_own_name "$2" "$3" || printf '/etc/hosts cannot be changed, so logins are slow while DNS is silent\n'
@@ -21,6 +22,7 @@ member_settings() { # of $realm, $workgroup, $domain_ids and $other_ids
 }
 
 know_own_name() { # DNS-NAME ADDRESS: smbd looks its name up at each Kerberos login, and would wait for a DNS server that is off
+	local hosts_mark hosts_file
 	hosts_mark='# orchestrate: [domain]'
 	! grep -qxF "$2 $1 $hosts_mark" /etc/hosts || return 0
 	hosts_file=$(readlink -f /etc/hosts) && cp -a "$hosts_file" "$hosts_file.new" &&

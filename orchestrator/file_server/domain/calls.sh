@@ -1,4 +1,5 @@
 # All that asks a domain controller. Only `check` and `domain join` send it. After node/look.sh, layers/setup/look.sh and file_server/domain/act.sh.
+# Sets $membership, $smb_conf, $realm, $server_name, $dns_name and the folder $scratch for the calls that follow.
 use_domain() { # RECORD SMB_CONF REALM SERVER DNS-NAME
 	membership=$1 smb_conf=$2 realm=$3 server_name=$4 dns_name=$5
 	scratch=$(mktemp -d /run/orchestrate.XXXXXX) || exit
@@ -11,6 +12,7 @@ ask_controller() { # ARGUMENT... of `net ads`: as nobody, and without the pair's
 }
 
 look_domain() { # SERVES: yes or no
+	local workgroup family said
 	has_library libnss_winbind.so.2 && [ "$(grep -cE '^(passwd|group):[^#]*\bwinbind\b' /etc/nsswitch.conf)" = 2 ] && say nss
 	say controller
 	workgroup=$(ask_controller workgroup 2>/dev/null | sed -n 's/^Workgroup: //p')
@@ -27,6 +29,7 @@ look_domain() { # SERVES: yes or no
 	said=$(timeout -k 1 30 net -s "$smb_conf" ads testjoin 2>&1 </dev/null) || { say distrust; printf '%s\n' "${said:-no answer in time}"; }
 }
 
+# Sets $workgroup, $domain_ids and $other_ids for the calls that follow.
 use_member_settings() { # WORKGROUP IDS OTHER-IDS: for `as_member`, while the running Samba keeps its own
 	workgroup=$1 domain_ids=$2 other_ids=$3
 	{ printf '[global]\ninclude = %s\n[global]\n' "$smb_conf" && member_settings; } >"$scratch/smb.conf" || exit
@@ -34,7 +37,9 @@ use_member_settings() { # WORKGROUP IDS OTHER-IDS: for `as_member`, while the ru
 as_member() { PASSWD=${password:-} net -s "$scratch/smb.conf" ads "$@" </dev/null; } # only root can read a process's environment
 
 # USER REUSES [OPTION]: the password comes on stdin. A join takes an account of the same name from the machine that has it.
+# `as_member` reads it from $password.
 join_domain() {
+	local joiner reuses found
 	IFS= read -r password
 	joiner=$1 reuses=$2; shift 2
 	if [ "$reuses" = no ]; then
@@ -50,6 +55,7 @@ record_membership() {
 }
 
 register_name() { # ADDRESS...: as the machine, which can then change the record again
+	local said
 	said=$(as_member dns register -P "$dns_name" "$@" 2>&1) || { say unregistered; printf '%s\n' "$said"; }
 }
 

@@ -2,8 +2,9 @@
 
 # VERSION ADDRESS [NAME MOUNT PATH open|leave]...: VERSION stands for the exports, so that the call changes with them. ADDRESS: the server
 # runs where that is, or always for "-". A folder that cannot be made holds back neither the others nor a withdrawn right.
+# `reload_exports` reads ADDRESS as $followed.
 apply_exports() {
-	followed=$2 exports_code=0
+	local followed="$2" exports_code=0
 	shift 2
 	while [ $# -ge 4 ]; do
 		(make_export_folder "$2" "$3" "$4") || { printf 'so the export %s is not as cluster.toml says\n' "$1"; exports_code=1; }
@@ -26,4 +27,4 @@ reload_exports() { # clients keep their connections and locks, unless the server
 	[ "$followed" = - ] || serves_for "$followed" || { systemctl daemon-reload && service restart nfs-server; } || return
 	timeout -k 1 30 exportfs -r
 }
-serves_for() { nfsd_runs && [ -r $NFS_SETTINGS_FILE ] && read -r _ served_for <$NFS_SETTINGS_FILE && [ "$served_for" = "$1" ]; } # ADDRESS
+serves_for() { local served_for; nfsd_runs && [ -r $NFS_SETTINGS_FILE ] && read -r _ served_for <$NFS_SETTINGS_FILE && [ "$served_for" = "$1" ]; } # ADDRESS

@@ -4,7 +4,7 @@ PATH=/usr/sbin:/usr/bin:/sbin:/bin
 NOTIFIER=orchestrate-nfs-notify
 
 at_once() { systemctl --job-mode=ignore-dependencies "$@"; } # the job of nfs-server waits for this script
-has_entries() { for entry in "$1"/*; do [ -e "$entry" ]; return; done; } # FOLDER
+has_entries() { local entry; for entry in "$1"/*; do [ -e "$entry" ]; return; done; } # FOLDER
 
 take_state() {
 	! nfsd_runs && mountpoint -q "$mount" || return 0
@@ -29,6 +29,7 @@ renew_list_of_statd() {
 }
 
 prepare_state() {
+	local owned_as usual
 	case $(stat -c %u:%A "${state%/*}" 2>/dev/null) in '' | 0:d????-??-?) ;; *) return 1 ;; esac # only root may have written there
 	[ -d "$state/notify/sm.bak" ] || mkdir -p "$state/nfsdcld" "$state/statd/sm" "$state/notify/sm" "$state/notify/sm.bak" || return
 	list_clients_to_notify && renew_list_of_statd || return
@@ -58,6 +59,7 @@ notify() { # it gives a client up after 15 minutes
 }
 
 stop_nfsd() {
+	local uptime
 	read -r uptime _ </proc/uptime
 	rpc.nfsd 0 &
 	echo "$! ${uptime%.*}" >$NFS_STOPPING_FILE

@@ -10,8 +10,9 @@ samba_reads() { # FILE [yes]: yes: it is ours, so that what Samba would only ign
 }
 
 SHARES=/etc/samba/orchestrate.conf MODULES=/etc/samba/orchestrate.modules.conf
+# `new_smb_conf` and `share_modules` read $conf.
 include_shares() { # SMB_CONF MOUNT...: a line at its end for each file of ours, the rest is the user's. MOUNTs: file systems that ctdb shares
-	conf=$1; shift
+	local conf="$1"; shift
 	mkdir -p "${conf%/*}" && [ -e "$conf" ] || : >"$conf"
 	new_smb_conf "$@" && samba_reads "$conf.test" || {
 		forget_new "$conf" $MODULES; rm -f "$conf.test"
@@ -35,6 +36,7 @@ included() { grep -q "^[[:space:]]*include = $1" "$2" || printf '\n[global]\n\ti
 # SMB_CONF MOUNT...: on a file system that several smbd serve each share needs the module fileid, or they lock different files; and a
 # share's `vfs objects` is one list, the last one written. So each of these gets a list of its own: fileid, then what it has by smb.conf.
 share_modules() {
+	local plain shown
 	plain=$1.plain; shift
 	grep -v 'vfs objects = fileid$' $SHARES >$SHARES.plain
 	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' $SHARES; } >"$plain"

@@ -2,8 +2,9 @@
 
 # VERSION GROUP GID SMB_CONF CTDB-MOUNTS [NAME MOUNT PATH writable|make|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
 # A folder that cannot be made holds back neither the others nor a withdrawn right.
+# The functions below read $shares_gid and $shares_now.
 apply_shares() {
-	shares_gid=$3 shares_code=0 shares_now=''
+	local shares_gid="$3" shares_code=0 shares_now=''
 	make_shares_group "$2" "$3" || shares_code=1
 	# shellcheck disable=SC2086 # several words
 	[ -z "$5" ] || include_shares "$4" $5 || shares_code=1
@@ -19,6 +20,7 @@ $1|$2/$3
 }
 
 make_share_folder() { # MOUNT PATH writable|make
+	local mode
 	enter_folder "$1" "$2" || return
 	if ! is_unused_folder; then
 		[ "$3" = writable ] && is_for_root_alone || return 0
@@ -30,11 +32,13 @@ make_share_folder() { # MOUNT PATH writable|make
 }
 
 is_for_root_alone() { # the current folder and all in it, as far as that can be told in a moment
+	local entry
 	case $(stat -c %u:%g:%a .) in 0:*[0145][0145]) ;; *) return 1 ;; esac
 	entry=$(timeout -k 1 2 find . \( -name .orchestrate -o -name .ctdb \) -prune -o ! -type l \( ! -uid 0 -o -perm /022 \) -print -quit) && [ -z "$entry" ]
 }
 
 with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was mounted before it had such a share
+	local what where how remount_failed=''
 	while read -r what where _ how _; do
 		[ "$where" != "$1" ] || case ,$how, in *",$2,"*) ;; *) mount -o "remount,$how,$2" "$what" "$1" </dev/null || remount_failed=yes; break ;; esac
 	done </proc/mounts
@@ -43,6 +47,7 @@ with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was m
 }
 
 reload_shares() { # a client keeps its connection, unless its share is gone, lies elsewhere, or gives it other rights
+	local served
 	smbcontrol smbd reload-config || return
 	[ ! -r $SERVED_SHARES_FILE ] || while IFS= read -r served; do
 		case $shares_now in *"

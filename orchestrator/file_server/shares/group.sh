@@ -1,5 +1,6 @@
 # The group that owns the folders of the shares. It has no members: Samba gives it to each client that a share lets in.
 make_shares_group() { # NAME NUMBER
+	local group_name group_number
 	while IFS=: read -r group_name _ group_number _; do
 		case $group_name:$group_number in
 		"$1:$2") return 0 ;;

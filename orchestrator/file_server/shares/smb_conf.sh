@@ -14,6 +14,7 @@ after_tidying() { tidy_stock_smb_conf "$1" && shift && "$@"; } # SMB_CONF FUNCTI
 without_includes() { grep -vxE '\[global\]|	include = /etc/samba/orchestrate[.].*|' "$1"; } # FILE
 
 has_none_of_our_shares() { # SMB_CONF HEADS: Samba would merge two sections of one name, and the old options would stay in force
+	local twice
 	[ -s "$1" ] && twice=$(sed 's/^[[:space:]]*//; s/\].*/]/' "$1" | grep -ixF -e "$2") || return 0
 	printf '%s has the share %s, too. Delete it there, and write its folder as "path" in cluster.toml\n' "$1" "$twice"
 	return 1

@@ -24,6 +24,7 @@ COMPARING_FUNCTIONS='
 # LIST: what this node has to change for it, a line each, and what stands in the way. "bar" names a user who would have wrong rights here.
 # Only the local files are read, so that a take-over waits for no directory server.
 account_differences() {
+	local earlier
 	earlier=$ACCOUNTS_FILE
 	[ -e "$earlier" ] || earlier=/dev/null
 	awk -F: -v OFS=: -v mark="$ACCOUNT_MARK" -v lowest="$first_number" -v highest="$last_number" "$COMPARING_FUNCTIONS"'
@@ -67,6 +68,7 @@ account_differences() {
 }
 
 change_accounts() { # reads lines of account_differences. A tool that fails says why, and the next comparison shows what is left
+	local change account value main_group
 	while IFS=: read -r change account value main_group; do
 		case $change in
 		delete-user) userdel -f -- "$account" ;;
@@ -106,6 +108,7 @@ forget_cached_accounts() { # Samba keeps the SID of a number for a week, and the
 
 # DIFFERENCES. A running smbd keeps a share's setting if its line is only removed, so it first gets a file that names no user.
 bar_users() {
+	local barred
 	case $1 in *bar:*) ;; *) [ -e $BARRED_USERS_FILE ] || return 0 ;; esac
 	barred=$(printf '%s\n' "$1" | sed -n 's/^bar:\(.*\)/"\1"/p' | sort -u | tr '\n' ' ')
 	{ owners_smb_conf; grep -sv "include = $BARRED_USERS_FILE" /etc/samba/orchestrate.conf; } |

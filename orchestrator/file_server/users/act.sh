@@ -1,4 +1,6 @@
 # Gives Samba the pair's passwords and SID, and this node the pair's accounts.
+# Sets $server_folder, $users_folder, $samba_folder, $private_dir, $server_name, $smb_conf, $with_ctdb, $first_number, $last_number
+# and $shared_system_groups for the calls that follow.
 use_identity() { # the values of settings.identity_arguments
 	server_folder=$1 server_name=$2 smb_conf=$3 with_ctdb=$4 private_dir=$5 first_number=$6 last_number=$7 shared_system_groups=$8
 	users_folder=$1/users samba_folder=$1/samba
@@ -6,7 +8,7 @@ use_identity() { # the values of settings.identity_arguments
 }
 
 as_pair() { # TOOL ARGUMENT...: on the pair's databases, whether smb.conf includes our file yet or not
-	samba_tool=$1; shift
+	local samba_tool="$1"; shift
 	[ "$with_ctdb" = yes ] || set -- --option="private dir=$private_dir" --option="state directory=$samba_folder" \
 		--option="passdb backend=tdbsam:$samba_folder/private/passdb.tdb" "$@"
 	"$samba_tool" -s /dev/null --option="netbios name=$server_name" --option="clustering=$with_ctdb" "$@"
@@ -24,7 +26,7 @@ owners_setting() { owners_smb_conf | with_smb_conf testparm --parameter-name="$1
 # As use_identity. Samba runs already if the pair gets its identity or a new name now, and it would keep its old databases and SID.
 # With GFS2 this step also follows the mount of a further file system, which must drop no client.
 start_users_with_samba_stopped() {
-	paused_units='' users_code=0
+	local paused_units='' users_code=0 paused
 	[ "$4" = yes ] && [ -e $ACCOUNTS_FILE ] || for paused in winbind smbd; do
 		running "$paused" || continue
 		[ "$4 $paused" = 'yes winbind' ] && ! has_id_range "$3" || paused_units="$paused $paused_units"
@@ -52,7 +54,7 @@ link_private_dir() {
 	install -d -m 755 "$private_dir" && ln -sf "$samba_folder/private/secrets.tdb" "$private_dir"
 }
 
-is_identity_made() {
+is_identity_made() { # sets $named_before
 	named_before=''
 	[ ! -e "$users_folder/name" ] || read -r named_before <"$users_folder/name"
 	[ "$named_before" = "$server_name" ] && [ -e "$users_folder/accounts" ]
@@ -72,7 +74,7 @@ make_identity() ( # from what this node's Samba has had so far. Each part can be
 	sync -f "$users_folder" && printf '%s\n' "$server_name" | replace_durably "$users_folder/name"
 )
 
-accounts_of_samba_users() { samba_users=$(as_pair pdbedit -L) && printf '%s\n' "$samba_users" | list_unix_accounts; }
+accounts_of_samba_users() { local samba_users; samba_users=$(as_pair pdbedit -L) && printf '%s\n' "$samba_users" | list_unix_accounts; }
 
 # ctdb has the passwords of both nodes' users, but the node that began the list knew only its own Unix accounts.
 # A name or a number that the list has already is left to `user import`, which explains the conflict.
@@ -92,6 +94,7 @@ add_accounts_of_this_node() (
 )
 
 copy_samba_databases() { # whole files, because an export loses the counter that keeps a SID from being given twice
+	local private backend passdb database
 	private=$(owners_setting 'private dir') backend=$(owners_setting 'passdb backend')
 	case $backend in
 	tdbsam) passdb=$private/passdb.tdb ;;
@@ -108,7 +111,9 @@ copy_samba_databases() { # whole files, because an export loses the counter that
 }
 copy_database() { [ ! -e "$1" ] || cp -p "$1" "$samba_folder.new/$2"; } # FILE TO
 
+# The old name is $named_before, if there is one.
 carry_sid_to_name() { # Samba stores the SID under the server's name, and would make a new one for a new name
+	local sid
 	[ -n "$named_before" ] || named_before=$(owners_setting 'netbios name')
 	sid=$(server_name=$named_before; as_pair net getlocalsid) && as_pair net setlocalsid "${sid##* }"
 }

@@ -11,6 +11,7 @@ hiding_sections() { # for each share of smb.conf that has the folder in it
 	END { end_section() }'
 }
 
+# The wanted text goes into $hiding.
 is_folder_hidden() { hiding=$(hiding_sections) && [ "$hiding" = "$(cat $HIDING_FILE 2>/dev/null)" ]; }
 hide_folder() { is_folder_hidden || { printf '%s\n' "$hiding" | replace_durably $HIDING_FILE && reload_running_smbd; }; }
 

@@ -22,13 +22,13 @@ show_accounts() {
 }
 
 show_importable() { # the users of this node's former Samba, and those that were added to the pair's by hand
-	former='' added=''
+	local former='' added=''
 	[ ! -d "$(owners_setting 'private dir')" ] || former=$(owners_smb_conf | with_smb_conf pdbedit --option=clustering=no -d 0 -L -w) || return
 	! has_list || added=$(as_pair pdbedit -d 0 -L) || return
 	echo '==list' && printf '%s\n' "$former" "$added" | list_unix_accounts && printf '==hashes\n%s\n' "$former"
 }
 
-with_stdin_as_file() { # FUNCTION: in memory, and only for root
+with_stdin_as_file() { # FUNCTION: in memory, and only for root. Its trap reads $received
 	received=$(mktemp /run/orchestrate.XXXXXX) || return
 	trap 'rm -f "$received"' EXIT
 	trap 'exit 1' HUP TERM
@@ -57,6 +57,7 @@ write_list() { # CHECKSUM of the list that was read. 75: it has changed since
 store_list() { replace_durably "$users_folder/accounts" <"$1"; }
 
 set_password() { # USER [RID]: with a RID for a user that Samba does not know yet
+	local password
 	IFS= read -r password || return
 	if [ -n "${2:-}" ]; then set -- "$1" -f "$1" -U "$2"; fi
 	printf '%s\n' "$password" "$password" | as_pair pdbedit -a -t -u "$@" >/dev/null
@@ -72,11 +73,13 @@ map_group() { is_group_mapped "$1" || as_pair net groupmap add sid="$1" unixgrou
 unmap_group() { ! is_group_mapped "$1" || as_pair net groupmap delete sid="$1"; } # SID
 
 processes_serving() { # UID...: with ctdb, those of both nodes
+	local sessions
 	sessions=$(smbstatus -s "$smb_conf" -n -p) || return
 	printf '%s\n' "$sessions" | awk -v uids=" $* " '$1 ~ /^[0-9:]+$/ && index(uids, " " $2 " ") { print $1 }' | sort -u
 }
 
 end_sessions() { # UID...: a session keeps the rights that it had at its login
+	local pids pid serving
 	pids=$(processes_serving "$@") || return
 	for pid in $pids; do smbcontrol -s "$smb_conf" "$pid" shutdown; done
 	while [ -n "$pids" ]; do

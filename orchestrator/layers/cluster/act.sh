@@ -17,6 +17,7 @@ write_authkey() { # BASE64: made once, the same on every node; "" makes it here
 new_authkey() { if [ -n "$1" ]; then printf '%s' "$1" | base64 -d; else dd if=/dev/urandom bs=256 count=1 status=none; fi; }
 
 no_lockspace() {
+	local space
 	for space in /sys/kernel/dlm/*; do [ ! -d "$space" ] || { printf 'lockspace %s is in use\n' "${space##*/}"; return 76; }; done
 }
 
@@ -32,6 +33,7 @@ stop_corosync() { service stop corosync; }
 # IDS of nodes that are known to be off, or have no lock manager: without a word it would wait post_join_delay for each node of
 # corosync.conf that does not join it, and then have it fenced (dlm 4.2.0, daemon_cpg.c, startup_nodes).
 start_dlm() {
+	local id
 	service start dlm && await 10 dlm_answers || return
 	for id; do dlm_tool fence_ack "$id" || return; done
 }

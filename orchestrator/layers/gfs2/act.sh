@@ -26,7 +26,7 @@ create_vg() { # VG MINOR: only over nothing
 }
 
 add_disks() { # VG MINOR...: only over nothing
-	extends=$1; shift
+	local extends="$1" added; shift
 	for added; do
 		at_primary "$added" || return
 		label "/dev/drbd$added" >/dev/null
@@ -45,7 +45,7 @@ once_locks_started() {
 	[ -z "$lvm_said" ] || printf '%s\n' "$lvm_said"
 	return "$lvm_code"
 }
-is_past_lock_start() {
+is_past_lock_start() { # into $lvm_said and $lvm_code
 	lvm_said=$("$@" 2>&1)
 	lvm_code=$?
 	case $lvm_code$lvm_said in [1-9]*'lock start in progress'*) return 1 ;; esac
@@ -54,6 +54,7 @@ is_past_lock_start() {
 stop_lockspace() { vgchange --lock-stop "$1"; } # VG
 
 create_lv() { # VG LV SIZE MINOR
+	local how
 	at_primary "$4" || return
 	case $3 in *%*) how=-l ;; *) how=-L ;; esac
 	once_locks_started lvcreate -an -Wn -Zn $how "$3" -n "$2" "$1"
@@ -63,6 +64,7 @@ start_active() { at_primary "$3" && once_locks_started lvchange -asy "$1/$2"; } 
 stop_active() { lvchange -an "$1/$2"; } # VG LV
 
 make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole device takes longest, and it is blank
+	local seen groups sectors
 	at_primary "$6" || return
 	seen=$(blkid -p -o export "/dev/$1/$2" 2>&1; first_mib "/dev/$1/$2")
 	[ "$seen" = blank ] || { printf '/dev/%s/%s is no longer blank: %s\n' "$1" "$2" "$seen"; return 76; }
@@ -75,6 +77,7 @@ make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole 
 # VG LV MOUNT OPTIONS MINOR NODES MIB: a GFS2 that was not made here may have fewer journals than nodes that mount it. Only who has
 # it mounted can add some: the first one does, and who finds none free tries again meanwhile.
 start_mount() {
+	local there
 	forget_prepared "$3"
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
 	! have chattr || seal_mount_point "$3" || echo "$3 can be written to while nothing is mounted there"
@@ -104,6 +107,7 @@ stop_mount() { while_writing "$(device_at "$1")" 200 umount "$1"; } # MOUNT: gig
 # VG LV SIZE BYTES MINOR: -L is the whole size, and never a smaller one. lvextend takes a shared lock as it is; the other nodes'
 # kernels keep the old size until a refresh (seen: LVM 2.03.16), so who comes second only reads the new one.
 start_extended() {
+	local there code
 	at_primary "$5" || return
 	there=$(lvs --noheadings --nosuffix --units b -o lv_size "$1/$2") || return
 	if [ "$((there))" -lt "$4" ]; then
@@ -113,6 +117,7 @@ start_extended() {
 }
 
 no_room() { # VG BYTES
+	local room
 	room=$(vgs --noheadings --nosuffix --units b -o vg_free "$1") || return
 	printf 'group %s has room for %s MiB in all: write that or less as `size`\n' "$1" $((($2 + room) / 1048576))
 }
@@ -120,6 +125,7 @@ no_room() { # VG BYTES
 start_grown() { at_primary "$2" && while_writing "$(device_at "$1")" 250 gfs2_grow "$1"; } # MOUNT MINOR
 
 in_fstab() { # VG LV MOUNT OPTIONS: for people and tools that look there; noauto: only orchestrate mounts it
+	local uuid
 	grep -q "^[^#]*[[:space:]]$3[[:space:]]" /etc/fstab 2>/dev/null && return
 	uuid=$(blkid -p -o value -s UUID "/dev/$1/$2") || return
 	rm -f /etc/fstab.new

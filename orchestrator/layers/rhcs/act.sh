@@ -4,6 +4,7 @@
 service() { /sbin/service "$2" "$1"; } # start|stop NAME: nothing it says, or exits with, is believed
 
 write_checked() { # PATH MODE CONTENT...: if cman's own check refuses the new cluster.conf, the one before is put back
+	local conf
 	conf=/etc/cluster/cluster.conf
 	write_files "$@" || return
 	ccs_config_validate && return
@@ -14,6 +15,7 @@ write_checked() { # PATH MODE CONTENT...: if cman's own check refuses the new cl
 }
 
 start_lvmconf() { # FILTER: three settings of lvm.conf; every other line stays as it is
+	local conf locking filtered text line
 	conf=/etc/lvm/lvm.conf locking=no filtered=no text=''
 	while IFS= read -r line || [ -n "$line" ]; do
 		case ${line%%#*} in
@@ -37,6 +39,7 @@ start_lvmconf() { # FILTER: three settings of lvm.conf; every other line stays a
 }
 
 start_cman() { # NAMES of nodes that are known to be off: fenced is told so, else it waits for them, or shoots them once more
+	local gone
 	for gone; do (await 110 waits_for_a_victim && /usr/local/sbin/orchestrate-fence --off "$gone") >/dev/null 2>&1 </dev/null & done
 	service start cman
 	await 120 cman_quorate
@@ -69,6 +72,7 @@ create_vg() { # VG MINOR: only over nothing
 }
 
 create_lv() { # VG LV SIZE MINOR; LVM of that time knows no -an here, and activates it on every node
+	local how
 	at_primary "$4" || return
 	case $3 in *%*) how=-l ;; *) how=-L ;; esac
 	# A node that is Secondary cannot: lvcreate calls that an error, and with -Zn it keeps the volume all the same.

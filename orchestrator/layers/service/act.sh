@@ -1,7 +1,8 @@
 # Starting and stopping the layers of a service. After node/lease.sh and layers/act.sh. The looks say what came of it.
 first_naps='0.02 0.02 0.02 0.02 0.02' # of `while_writing`: clients wait for a mount, which mostly takes no longer
-run_again() { for name; do rm -f "$OFF_FILE.$name"; done; } # NODE...: they are not off any more
+run_again() { local name; for name; do rm -f "$OFF_FILE.$name"; done; } # NODE...: they are not off any more
 make_file_system() { # MINOR TYPE SECTOR-BYTES: only over nothing
+	local seen sectors
 	at_primary "$1" || return
 	seen=$(signature "/dev/drbd$1"; first_mib "/dev/drbd$1")
 	[ "$seen" = blank ] || { printf '/dev/drbd%s is no longer blank: %s\n' "$1" "$seen"; return 76; }
@@ -12,6 +13,7 @@ make_file_system() { # MINOR TYPE SECTOR-BYTES: only over nothing
 # zero a journal of up to 2 GiB. ext4 would write to one place in every 2 GiB, and each place costs an update of DRBD's activity log: -G makes
 # that 32 GiB. SECTOR-BYTES is the largest of all nodes, because mkfs sees only this node's.
 format_device() {
+	local mkfs_options='' if_large='' if_wide=''
 	case $2 in
 	ext4) mkfs_options='-E nodiscard,lazy_itable_init=1' if_large='-G 256 -J size=256' if_wide="-b $4" ;;
 	xfs) mkfs_options=-K if_large='-l size=256m' if_wide="-s size=$4" ;;
@@ -35,20 +37,23 @@ deactivate_group() { change_group "$1" "$(foreign_ids "$1" "$2")" -an "$2"; } # 
 # MINOR VG: Pacemaker keeps a group from the other node by its system ID, or by a volume_list and a tag (lvmsystemid(7), lvm.conf(5)).
 # Here DRBD's role does that, so the group gets this node's ID, and the list does not count.
 claim_group() {
+	local foreign
 	foreign=$(foreign_ids "$1" "$2")
 	case $foreign in *extra_system_ids*) change_group "$1" "$foreign" -y --systemid "$(own_id)" "$2" || return ;; esac
 	change_group "$1" "$foreign activation { volume_list = [ \"$2\" ] }" -ay "$2"
 }
 foreign_ids() { # MINOR VG: the setting that lets this node use the group, if it has a system ID
+	local owner
 	owner=$(on_device "$1" 'global { system_id_source = "uname" }' vgs --foreign --noheadings -o systemid "$2" 2>/dev/null | tr -d ' ')
 	[ -n "$owner" ] || return 0
 	if [ -n "$(own_id)" ]; then printf 'local { extra_system_ids = [ "%s" ] }' "$owner"
 	else printf 'global { system_id_source = "lvmlocal" } local { system_id = "%s" }' "$owner"; fi # without an ID, LVM allows no extra one
 }
 own_id() { lvm systemid 2>/dev/null | while read -r _ _ id; do printf '%s' "$id"; done; }
-change_group() { minor=$1 settings=$2; shift 2; on_device "$minor" "$settings" vgchange "$@"; } # MINOR SETTINGS ARGUMENT...
+change_group() { local minor="$1" settings="$2"; shift 2; on_device "$minor" "$settings" vgchange "$@"; } # MINOR SETTINGS ARGUMENT...
 
 on_device() { # MINOR SETTINGS TOOL ARGUMENT...: LVM sees only DRBD's device, and never the same group on the disk below it
+	local drbd settings tool code only
 	drbd=/dev/drbd$1 settings=$2 tool=$3
 	shift 3
 	if [ -n "$settings" ]; then "$tool" --devices "$drbd" --config "$settings" "$@"; else "$tool" --devices "$drbd" "$@"; fi 2>/run/orchestrate.$$.lvm
@@ -67,6 +72,7 @@ mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmount
 
 # If the arbiter has a guard, that arms the watchdog only on a Primary, and has its pid in $UNARMED_FILE until then.
 await_watchdog() {
+	local guard
 	{ [ -e $UNARMED_FILE ] && read -r guard <$UNARMED_FILE && kill -s URG "$guard"; } 2>/dev/null || return 0
 	await 10 test ! -e $UNARMED_FILE >/dev/null && return
 	systemctl kill -s KILL orchestrate-guard # it is stuck, and systemd starts it again
@@ -74,6 +80,7 @@ await_watchdog() {
 }
 
 start_units() { # DEVICE MOUNT UNIT...: each has started before the next one begins
+	local unit
 	[ "$2" = - ] || { real_place "$2"; mounted_at "$place" && [ "$source" = "$1" ]; } || { printf '%s is not mounted on %s\n' "$1" "$2"; return 76; }
 	# systemd makes /run/nologin early in a shutdown, so that a start needs no further question otherwise
 	[ ! -e /run/nologin ] || [ "$(timeout -k 1 10 systemctl is-system-running)" != stopping ] || { printf 'this node is shutting down\n'; return 76; }
@@ -82,11 +89,13 @@ start_units() { # DEVICE MOUNT UNIT...: each has started before the next one beg
 	for unit; do service start "$unit" || return; done
 }
 stop_units() { # MOUNT UNIT...: the last one first. Whoever else uses MOUNT keeps them running
+	local unit
 	flush_service "$1" && nobody_in "$@" || return
 	shift
 	for unit in $(reversed "$@"); do service stop "$unit" || return; done
 }
 force_units() { # UNIT...: as stop_units, but a mount unit that is busy loses its users
+	local unit busy
 	for unit in $(reversed "$@"); do
 		service stop "$unit" && continue
 		case $unit in *.mount) busy=$(systemctl show -p Where --value -- "$unit") && [ "${busy:-/}" != / ] || return ;; *) return 1 ;; esac
@@ -94,10 +103,10 @@ force_units() { # UNIT...: as stop_units, but a mount unit that is busy loses it
 		await 5 systemctl stop "$unit" || return
 	done
 }
-reversed() { order=''; for word; do order="$word $order"; done; printf '%s' "$order"; }
+reversed() { local order='' word; for word; do order="$word $order"; done; printf '%s' "$order"; }
 
 add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
-	address=$1 device=$2
+	local address="$1" device="$2" unit added
 	shift 2
 	for unit; do unit_runs "${unit%.service}" || systemctl -q is-active "$unit" || { printf '%s does not run\n' "$unit"; return 76; }; done
 	set -- "$address"
@@ -120,7 +129,7 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 is_settled() { case $(ip -o addr show to "$1") in *tentative*) return 1 ;; esac; }
 
 remove_address() { # ADDRESS MOUNT UNIT...: whoever else uses MOUNT keeps it here
-	leaving=$1
+	local leaving="$1"
 	shift
 	flush_service "$1" && nobody_in "$@" || return
 	ip -o addr show to "$leaving" | while read -r _ interface _ prefix _; do
@@ -133,6 +142,7 @@ remove_address() { # ADDRESS MOUNT UNIT...: whoever else uses MOUNT keeps it her
 # ADDRESS INTERFACE: whoever knows the address is told where it is now. `arping` sends what is meant for that. Without it a question from the
 # address does: everybody hears a question about a neighbour that is not known, and takes over where the one who asks is (RFC 826).
 tell_neighbours() {
+	local from last neighbour
 	if have arping; then
 		case $(arping -V 2>&1) in *iputils*) from=-s ;; *) from=-S ;; esac # Debian's package `arping` is another program
 		arping -q -U -c 3 -I "$2" $from "$1" "$1" >/dev/null 2>&1 </dev/null &

@@ -2,7 +2,9 @@
 # Only /proc is read for that, and no file of the mount, which may be frozen.
 # shellcheck disable=SC2086,SC2030,SC2031,SC2016 # lists are to be split; a pipeline calls functions; another shell reads its variables
 
+# The loop devices go into $loops.
 places_of() { # DEVICE, into $places: its mounts and all that is mounted below them, the last one first. Also mounts of loop devices in them
+	local what where loop
 	places='' loops=''
 	while read -r what where _; do
 		case $what in
@@ -15,10 +17,11 @@ places_of() { # DEVICE, into $places: its mounts and all that is mounted below t
 	for loop in /sys/block/loop*; do ! is_loop_in_places "${loop##*/}" || loops="$loops /dev/${loop##*/}"; done
 }
 is_in_places() { # PATH
+	local top
 	for top in $places; do case $1/ in "$top"/*) return 0 ;; esac; done
 	return 1
 }
-is_loop_in_places() { [ -r "/sys/block/$1/loop/backing_file" ] && read -r backing <"/sys/block/$1/loop/backing_file" && is_in_places "$backing"; }
+is_loop_in_places() { local backing; [ -r "/sys/block/$1/loop/backing_file" ] && read -r backing <"/sys/block/$1/loop/backing_file" && is_in_places "$backing"; }
 unescaped() { case $1 in *\\*) printf '%b' "$(printf '%s' "$1" | sed 's/\\0*/\\0/g')" ;; *) printf '%s' "$1" ;; esac; } # of /proc/mounts
 
 processes_in() { # PLACE...: "PID FILE" for each file that a process has open or mapped there
@@ -34,6 +37,7 @@ processes_in() { # PLACE...: "PID FILE" for each file that a process has open or
 
 # DEVICE: "PID WORDS" for each process whose mount namespace keeps the device open when it is unmounted here. Units with PrivateTmp have
 # a copy, too, but theirs is of the same peer group and place, so it goes with ours (mount_namespaces(7)).
+# `keeps_copy` reads the mounts of this shell from $ours.
 processes_with_copy() {
 	find /proc/$$/ns/mnt /proc/[0-9]*/ns/mnt -printf '%l %p\n' 2>/dev/null | {
 		read -r without _ && ours=$(copies_in "/proc/$$" "$1") || exit 0
@@ -55,6 +59,7 @@ copies_in() { # /proc/PID DEVICE: PLACE:PEER-GROUP: of each mount of the device 
 	done
 }
 keeps_copy() { # /proc/PID DEVICE
+	local copy
 	for copy in $(copies_in "$1" "$2"); do
 		case $copy in *:private:) return 0 ;; esac
 		case $ours in *"$copy"*) ;; *) return 0 ;; esac
@@ -63,6 +68,7 @@ keeps_copy() { # /proc/PID DEVICE
 }
 
 say_users() { # FILTER: of the lines "PID FILE", each process once for which this function succeeds
+	local told process file called
 	told=' '
 	while read -r process file; do
 		case $told in *" $process "*) continue ;; esac
@@ -75,7 +81,9 @@ users_in() { processes_in "$@" | say_users true; } # PLACE...
 
 # -- the veto ------------------------------------------------------------------------------------------------------------
 
+# Remembers a yes in $nobody.
 nobody_in() { # MOUNT UNIT...: nothing uses the file system that would outlast these units. Asked once a call, before anything is stopped
+	local asked_about words
 	case $1 in - | "${nobody:-}") return 0 ;; esac
 	real_place "$1"
 	mounted_at "$place" || return 0
@@ -87,7 +95,9 @@ nobody_in() { # MOUNT UNIT...: nothing uses the file system that would outlast t
 	nobody=$asked_about
 }
 
+# `is_stranger` and `is_related` read $own_units.
 strangers() { # UNIT...: what uses $source, mounted on $place, and does not belong to these units
+	local own_units related other
 	own_units=$* related=''
 	places_of "$source"
 	{ processes_in $places; processes_with_copy "$source"; } | say_users is_stranger
@@ -99,6 +109,7 @@ strangers() { # UNIT...: what uses $source, mounted on $place, and does not belo
 }
 
 is_stranger() { # PID: cgroup v1 (RHEL 8) has a line for each controller, and not all of them know the unit
+	local group unit
 	group=$(cat "/proc/$1/cgroup" 2>/dev/null) || return 1
 	for unit in $own_units; do case $group in *"/$unit"*) return 1 ;; esac; done
 	case $group in
@@ -111,6 +122,7 @@ is_stranger() { # PID: cgroup v1 (RHEL 8) has a line for each controller, and no
 	esac
 }
 
+# Asks systemd once, and keeps the answer in $related.
 is_related() { # WORD: it occurs in what the service's units are called, run, need, or stop with them
 	[ -n "$own_units" ] && [ -n "$1" ] || return 1
 	[ -n "$related" ] || related="$own_units $(timeout -k 1 10 systemctl show \
@@ -119,15 +131,16 @@ is_related() { # WORD: it occurs in what the service's units are called, run, ne
 	case $related in *"$1"*) ;; *) return 1 ;; esac
 }
 GUEST_KEEPERS='docker containerd podman virsh libvirt virtqemud virtlogd lxc nspawn machinectl'
-is_guest_keeper() { for keeper in $GUEST_KEEPERS; do case $1 in *"$keeper"*) return 0 ;; esac; done; return 1; } # NAME
+is_guest_keeper() { local keeper; for keeper in $GUEST_KEEPERS; do case $1 in *"$keeper"*) return 0 ;; esac; done; return 1; } # NAME
 runs_guests() { # containers and virtual machines run outside the unit that starts them, so they may be the service's own
+	local keeper
 	for keeper in $GUEST_KEEPERS; do ! is_related "$keeper" || return 0; done
 	return 1
 }
 
 # -- unmounting ----------------------------------------------------------------------------------------------------------
 
-flush_service() { # MOUNT: once a call, before anything is stopped
+flush_service() { # MOUNT: once a call, before anything is stopped. Remembers that in $was_flushed
 	case $1 in - | "${was_flushed:-}") return 0 ;; esac
 	was_flushed=$1
 	is_much_dirty && real_place "$1" && mounted_at "$place" || return 0
@@ -136,6 +149,7 @@ flush_service() { # MOUNT: once a call, before anything is stopped
 }
 
 unmount_service() { # MOUNT [DEVICE]: what was just stopped may need a moment to let go
+	local words
 	real_place "$1"
 	[ $# = 2 ] || set -- "$1" "$(device_at "$place")"
 	await 5 unmounted "$place" "$2" >/dev/null && return
@@ -146,6 +160,7 @@ unmount_service() { # MOUNT [DEVICE]: what was just stopped may need a moment to
 unmounted() { (while_writing "$2" 200 umount "$1"); } # PLACE DEVICE, in a shell of its own: both it and its caller wait
 
 free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the way
+	local frozen words copies
 	places_of "$1"
 	frozen=${places% } # a file system that is unmounted while it is frozen keeps its device
 	[ -z "$frozen" ] || ! have fsfreeze || timeout -k 1 5 fsfreeze -u "${frozen##* }" 2>/dev/null
@@ -165,6 +180,7 @@ free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the wa
 }
 
 all_unmounted() { # DEVICE
+	local loop busy
 	places_of "$1"
 	for loop in $loops; do losetup -d "$loop"; done # one that is mounted goes with its mount
 	for busy in $places; do unmounted "$(unescaped "$busy")" "$1"; done
@@ -176,6 +192,7 @@ has_no_copy() { [ -z "$(processes_with_copy "$1")" ]; } # DEVICE
 killed_copies() { end_processes KILL "$(processes_with_copy "$1")"; has_no_copy "$1"; } # DEVICE
 
 end_processes() { # SIGNAL LINES: of "PID FILE". The node's log says why they ended
+	local victims words
 	victims=$(printf '%s\n' "$2" | while read -r process _; do case $process in '' | 1 | "$$") ;; *) printf '%s\n' "$process" ;; esac; done | sort -u)
 	[ -n "$victims" ] || return 0
 	words="SIG$1, because the service has to stop here$(printf '%s\n' "$2" | say_users true)"
@@ -185,6 +202,7 @@ end_processes() { # SIGNAL LINES: of "PID FILE". The node's log says why they en
 }
 
 unexport() { # of $places: an NFS server that is no unit of the service holds what it exports
+	local exports
 	[ -r /var/lib/nfs/etab ] && exports=$(cat /var/lib/nfs/etab) || return 0
 	printf '%s\n' "$exports" | while read -r path client; do
 		! is_in_places "$path" || timeout -k 1 10 exportfs -u "${client%%"("*}:$(unescaped "$path")"
@@ -195,6 +213,7 @@ unexport() { # of $places: an NFS server that is no unit of the service holds wh
 # -- the empty mount point -------------------------------------------------------------------------------------------------
 
 seal() { # MOUNT: nothing can be written there while it is not mounted. A node that cannot do that serves all the same, and `check` says so
+	local why
 	if why=$(mkdir -p "$1" 2>&1 && below_mount "$1" +i 2>&1); then record_seal "$1" yes; else record_seal "$1" "cannot $(printf '%s' "$why" | tr '\n' ' ')"; fi
 }
 unseal() { { [ ! -d "$1" ] || below_mount "$1" -i; } && record_seal "$1" ''; } # MOUNT
@@ -210,6 +229,7 @@ below_mount() { # MOUNT +i|-i: in mounts of its own, where it can take away what
 }
 
 record_seal() { # MOUNT STATE: while it is mounted, a look cannot see the folder below
+	local path state
 	mkdir -p "${SEALED_FILE%/*}" || return
 	{
 		[ ! -r $SEALED_FILE ] || while read -r path state; do [ "$path" = "$1" ] || printf '%s %s\n' "$path" "$state"; done <$SEALED_FILE

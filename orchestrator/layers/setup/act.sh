@@ -1,6 +1,6 @@
 # Writing the files of the layers.
 write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first takes its place; what was there is kept beside it
-	paths='' folders=''
+	local paths='' folders='' folder path words
 	while [ $# -ge 3 ]; do
 		paths="$paths $1"
 		case " $folders " in *" ${1%/*} "*) ;; *)
@@ -31,7 +31,7 @@ unwritten() { # PATH [PATH...]: dash's printf says "I/O error" for whatever it w
 	printf '%s could not be written; there: %s\n' "$1" "$(df -P "${1%/*}" | tail -n 1)"
 	forget_new "$@"
 }
-forget_new() { for path; do rm -f "$path.new"; done; }
+forget_new() { local path; for path; do rm -f "$path.new"; done; }
 
 accepted() { # PATH: the program that is to read PATH.new can read it; else its words. What is not there has no say
 	case $1 in
