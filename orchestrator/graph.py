@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.machines.all_tables import MACHINES
+from states.machines.all_tables import LISTS, MACHINES
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import Row
 
@@ -48,7 +48,8 @@ def machines_markdown_page() -> str:
         "from the state tables.\n"
     ]
     for name, table in MACHINES.items():
-        parts.append(f"\n## {name}\n\n```mermaid\n{as_mermaid(table)}```\n")
+        note = "This is a list of steps. A planner names the state, and nothing depends on where an arrow leads.\n\n"
+        parts.append(f"\n## {name}\n\n{note if name in LISTS else ''}```mermaid\n{as_mermaid(table)}```\n")
     return "".join(parts)
 
 

@@ -1,4 +1,4 @@
-"""The machine of a fact that a node has to write down, so that no later command needs this one's journal."""
+"""The list of the facts that a node has to write down, so that no later command needs this one's journal."""
 
 from __future__ import annotations
 

@@ -154,7 +154,7 @@ def build_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None)
             steps = (*answer.steps, *answer.later)
             draft.append_items(_plan_item_for_step(step, draft, goal, wanted) for step in steps)
             facts = facts_after_steps(facts, steps, wanted, goal.stack)
-            ledger = _ledger_after_steps(ledger, steps)
+            ledger = ledger_after_steps(ledger, steps)
 
 
 def _endless_loop_refusal(goal: Goal, answer: ReadySteps | Waiting) -> Refused:
@@ -210,7 +210,8 @@ def _refusal_instead_of_waiting(waiting: Waiting, facts: ClusterFacts, wanted: W
     return refusal_for_wait_timeout(waiting, facts, pair, resources.classify_pair(pair), 0.0)
 
 
-def _ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger:
+def ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger:
+    """What a run is expected to remember of these steps."""
     chosen = {step.resource: step.node for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
     archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.kind is SAVE}
     return evolve(

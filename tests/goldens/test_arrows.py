@@ -21,11 +21,8 @@ from states.abilities.preparation.steps import ServerFacts
 from states.machines.all_tables import MACHINES
 from states.model import state_table
 from states.planning.plan import build_plan
-from tests.support.golden_plans import planned
+from tests.support.golden_plans import ARROWS, planned
 
-ARROWS = {
-    f"{name}:{row.event}:{row.source.value}": row for name, table in MACHINES.items() for row in table if row.step
-}
 TESTS_OF_COMMANDS = {
     "resource:verify:Primary": "test_routine_alarms.py::test_overdue_while_the_nodes_are_apart_and_done_when_they_meet",
     "room:wipe:OldData": "test_as_found.py::test_used_disks_serve_after_the_wipe_that_the_refusal_names",

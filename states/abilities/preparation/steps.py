@@ -1,4 +1,4 @@
-"""What a blank server lacks: facts, kinds of steps, table and state."""
+"""What a blank server lacks: facts, kinds of steps, and their list."""
 
 from __future__ import annotations
 

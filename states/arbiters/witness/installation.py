@@ -57,10 +57,10 @@ TABLE = (
 
 def next_installation_row(goal: Goal, facts: ClusterFacts, node: NodeFacts, *, in_use: bool) -> Row | None:
     """What the node needs next. `in_use`: cluster.toml has a witness."""
-    return choose_row(TABLE, _enrolment_state(goal, facts, node, in_use=in_use))
+    return choose_row(TABLE, enrolment_state(goal, facts, node, in_use=in_use))
 
 
-def _enrolment_state(goal: Goal, facts: ClusterFacts, node: NodeFacts, *, in_use: bool) -> Enrolment | None:
+def enrolment_state(goal: Goal, facts: ClusterFacts, node: NodeFacts, *, in_use: bool) -> Enrolment | None:
     """None while the node's supervisor does not run."""
     installed, found = node.installation, node.witness
     if installed is None or (in_use and not installed.supervisor_runs):

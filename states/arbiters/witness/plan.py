@@ -19,7 +19,7 @@ def next_round_step(goal: Goal, facts: ClusterFacts, resource: str) -> Step | No
     first, second = sorted(map(facts.node, wanted.nodes), key=lambda one: one.side(resource).role is not Role.PRIMARY)
     if first.side(resource).role is not Role.PRIMARY or first.leaving or second.leaving:
         return None
-    row = choose_row(TABLE, _classify_rounds(goal, first, second), _can_decide(goal, first, second))
+    row = choose_row(TABLE, classify_rounds(goal, first, second), _can_decide(goal, first, second))
     if row is None:
         return None
     node, peer = (first, second) if row.on is PRIMARY else (second, first)
@@ -29,7 +29,8 @@ def next_round_step(goal: Goal, facts: ClusterFacts, resource: str) -> Step | No
     return Step.from_row(row, node.name, resource, words=words, args=Round(name, wait))
 
 
-def _classify_rounds(goal: Goal, primary: NodeFacts, standby: NodeFacts) -> Rounds:
+def classify_rounds(goal: Goal, primary: NodeFacts, standby: NodeFacts) -> Rounds:
+    """The state of the pair's round, by what both nodes have recorded."""
     own, theirs = primary.witness, standby.witness
     same = own.has_open_round and theirs.round == own.round
     if same and not theirs.has_open_round:
