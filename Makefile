@@ -57,7 +57,7 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test quick check lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
+.PHONY: help demo test test-all quick check lint lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
 
 SEEDS ?=
 STATE ?=
@@ -69,6 +69,8 @@ SEED ?=
 KIND ?=
 ONLY ?=
 JOBS ?=
+LABS ?=
+SHOW ?=
 PROGRAM ?=
 # The kernel of every lab that a target makes: unstable, release, a Debian package or a folder.
 KERNEL ?= $(ORCHESTRATE_KERNEL)
@@ -80,30 +82,17 @@ help: ## this list
 demo: $(INSTALLED) ## two real kernels (kept in ./lab), and a client that writes through a power cut; SERVICE=1: a move; GFS2=1: both serve
 	$(PY) -m orchestrator demo $(if $(GFS2),,$(if $(SERVICE),--service,--power-cut))
 
-# Each part of the tests collects only its own: all of them take half a minute of processor time.
-ON_KERNELS := tests/lab tests/conformance/test_lab.py
-SECOND := $(wildcard tests/lab/test_stack*.py) tests/lab/test_service.py tests/lab/test_page.py tests/lab/test_debian_12.py # the two lab parts take as long
-SIMULATED := tests/sim
-OFFICE := tests/lab/test_office.py # it runs last, because two stock servers need both cores
+LINT = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy
+CHECK = $(LINT) && $(PYTEST) -q tests/project/test_architecture.py tests/project/test_rooms.py tests/project/test_shell_scripts.py
+TIER_OPTIONS = $(if $(ONLY),--only '$(ONLY)') $(if $(JOBS),--jobs $(JOBS))
 
-CHECKS := tests/project/test_architecture.py tests/project/test_rooms.py tests/project/test_shell_scripts.py
-CHECK = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy && $(PYTEST) -q $(CHECKS)
+# tests/tiers.toml says which test is in which tier.
+test: $(TOOLS) ## check, the tests that tell most, and three stories on real kernels (a quarter of an hour): what CI runs
+	exec $(PY) -m tests.tiers test $(TIER_OPTIONS) -- $(PYTEST_ARGS)
 
-test: $(TOOLS) ## check, and every test, the lab's real kernels included (told at the end: they run beside the others)
-	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(SECOND) $(OFFICE)) $(ON_KERNELS) >.venv/pairs.txt 2>&1 & pairs=$$!
-	$(PYTEST) --durations=12 -m 'not long' $(SECOND) >.venv/stack.txt 2>&1 & stack=$$! # mostly waiting, as pairs do
-	$(PYTEST) --durations=12 -m 'not long' $(SIMULATED) >.venv/simulated.txt 2>&1 & simulated=$$!
-	trap 'kill $$pairs $$stack $$simulated' INT TERM
-	code=0
-	$(CHECK) || { code=$$?; wrong='make: the tests go on, but check failed: see above'; }
-	$(PYTEST) --durations=12 -m 'not long' $(addprefix --ignore=,$(ON_KERNELS) $(SIMULATED) $(CHECKS)) || code=$$?
-	for part in simulated pairs stack; do
-		wait $${!part} || code=$$?
-		cat .venv/$$part.txt
-	done
-	$(PYTEST) -m 'not long' $(OFFICE) || code=$$?
-	echo "$${wrong:-}"
-	exit $$code
+test-all: $(TOOLS) ## all other tests, and sim (hours); goes on where it was stopped; ONLY=no-kernels,sim,kernels; SHOW=1
+	exec $(PY) -m tests.tiers test-all $(TIER_OPTIONS) $(if $(LABS),--labs $(LABS)) $(if $(STATE),--state '$(STATE)') \
+		$(if $(SHOW),--show) -- $(PYTEST_ARGS)
 
 QUICK := tests/goldens tests/witness/test_decisions.py $(addprefix tests/states/test_,gate.py invariants.py on_nodes.py problems.py step_kinds.py)
 
@@ -118,6 +107,9 @@ quick: $(INSTALLED) ## check, the golden plans, each arrow reversed, and the saf
 
 check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which room may import which
 	$(CHECK)
+
+lint: $(INSTALLED) ## only ruff and mypy
+	$(LINT)
 
 lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (three hours); KERNEL=unstable
 	$(PYTEST) tests/lab
@@ -197,7 +189,7 @@ deb: $(INSTALLED) ## make dist/drbd-orchestrate_*.deb for Debian 12 and 13
 clean: ## take down the lab in ./lab, remove .venv and caches
 	@if [ -e lab/lab.json ] && [ -x $(PY) ]; then $(PY) -m orchestrator lab down; fi
 	rm -rf lab/simulated
-	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .test-runs
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 $(INSTALLED): pyproject.toml

@@ -8,7 +8,7 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -81,11 +81,6 @@ def drbd_9_spec() -> LabSpec:
         # no package has these modules, and the project may not carry or build another project's code
         pytest.skip(f"Debian has no DRBD 9: build its modules, and name their folder in {DRBD_9}")
     return lab_spec(three=True, modules=os.environ[DRBD_9])
-
-
-def first_of(values: Iterable[int], some: int) -> list[Any]:
-    """Parameters of a scenario that repeats: `make test` runs `some` of them, `make lab-test` all."""
-    return [pytest.param(value, marks=() if number < some else pytest.mark.long) for number, value in enumerate(values)]
 
 
 @frozen

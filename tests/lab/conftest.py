@@ -3,6 +3,7 @@ reason."""
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -10,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from fixtures.lab import Lab, LabSpec
+from fixtures.lab import Lab, LabSpec, kernel
 from tests.lab.cluster import Cluster, booted, drbd_9_spec
 from tests.lab.stack_cluster import SPEC, StackCluster
 
@@ -24,6 +25,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
                 item.add_marker(pytest.mark.full)
             if item.get_closest_marker("timeout") is None:
                 item.add_marker(pytest.mark.timeout(600))
+            if item.get_closest_marker("packet_filter") and os.environ.get(kernel.VARIABLE) == kernel.UNSTABLE:
+                item.add_marker(pytest.mark.skip(reason="the kernel of Debian unstable has no packet filter"))
 
 
 @pytest.fixture(scope="session")

@@ -23,7 +23,7 @@ from tests.lab.cluster import N1, N2, booted
 from tests.lab.killed import killed_and_again
 from tests.lab.resumed import keep, load
 from tests.lab.stack_cluster import SPEC, StackCluster
-from tests.lab.survivor import Cut, cut_cable
+from tests.lab.survivor import AGAIN, Cut, cut_cable
 
 
 @frozen
@@ -59,6 +59,7 @@ def one(nodes: StackCluster, kind: str, number: int, changes: dict[str, str]) ->
             nodes.up("-q")
             cut = cut_cable(nodes, (N2, N1)[number % 2])
             told = cut.line()
+            assert cut.again < AGAIN, told
     except AssertionError as error:
         failed = str(error)[-2000:] or repr(error)
     seconds = time.monotonic() - began

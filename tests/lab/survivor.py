@@ -180,7 +180,6 @@ def cut_cable(nodes: StackCluster, at: str) -> Cut:
         assert lab.is_on(survivor), "both were switched off"
         silent, again = writers[survivor].resumed(began)
         log = since(nodes.sh(survivor, "dmesg"), began - writers[survivor].ahead)
-        assert again - began < AGAIN
     acked = {node: writer.last for node, writer in writers.items()}
     lab.heal()
     nodes.power_on()

@@ -13,7 +13,7 @@ from tests.lab.drama_support import ONE_AGENT, UNFENCED, Files, recover
 from tests.lab.stack_cluster import NAME, SPEC, StackCluster
 from tests.lab.survivor import until, writing
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.packet_filter, pytest.mark.timeout(1800)]
 
 CHECK = """
 drbdadm up r0 && drbdadm disconnect r0 && drbdadm primary r0 &&

@@ -9,7 +9,7 @@ import pytest
 
 from fixtures.handshake import live
 from fixtures.handshake.cases import load
-from tests.lab.cluster import N1, N2, Cluster, first_of
+from tests.lab.cluster import N1, N2, Cluster
 
 CASES = load("cases-8.4.toml")
 BATCH = 8
@@ -20,7 +20,7 @@ TRIES = 3
 and a kernel that is taken down a hundred times may die of it (seen: idr_get_next below conn_try_outdate_peer)."""
 
 
-@pytest.mark.parametrize("first", first_of(range(0, len(CASES), BATCH), 1))
+@pytest.mark.parametrize("first", range(0, len(CASES), BATCH))
 @pytest.mark.timeout(1200)
 def test_the_kernels_decide_as_predicted(cluster: Cluster, first: int) -> None:
     """A batch of cases; together all of them."""

@@ -45,8 +45,8 @@ def torn(pair: Cluster) -> Cluster:
 def nothing_left(cluster: Cluster) -> None:
     """Locks are files that stay, a supervisor's ("watching") as well."""
     script = (
-        "dmsetup ls; losetup -a; ls /run/orchestrate 2>/dev/null | grep -vE 'lock|^watching'; iptables-legacy -S | "
-        "grep flush"
+        "dmsetup ls; losetup -a; ls /run/orchestrate 2>/dev/null | grep -vE 'lock|^watching'; "
+        "iptables-legacy -S 2>&1 | grep flush; ip rule | grep dport"
     )
     for said in cluster.both(script).values():
         words = [

@@ -1,104 +1,23 @@
-"""The tutorial for Debian, typed at a terminal for two blank servers whose sudo asks for a password. Only addresses, the
-disk and the BMCs are those of the lab."""
+"""The whole tutorial for Debian, also with 15 TB, and what its reader may do next."""
 
 from __future__ import annotations
 
-import re
-import subprocess
-import time
-from contextlib import contextmanager
-
 import pytest
 
-from fixtures.lab import LabSpec
-from fixtures.lab.layout import CLIENT, parse_size
-from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted, write_ssh_config
-from tests.lab.office import Writer, keep_logs, reboot, until
-from tests.lab.task_pages import DOCS, type_at_terminal, type_here, type_well
+from fixtures.lab.layout import CLIENT
+from tests.lab.cluster import DISK, N1, N2
+from tests.lab.office import Writer, reboot, until
+from tests.lab.task_pages import type_well
+from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 
-PAGE = "tutorial-debian.md"
-IN_THE_LAB = {
-    "192.0.2.21": "10.99.0.1:6231",
-    "192.0.2.22": "10.99.0.1:6232",
-    "192.0.2.": "10.99.0.",
-    "198.51.100.": "10.98.0.",
-    "/dev/sdb": DISK,
-    ": secret": ": lab",
-    "orchestrate user add": "echo her-word | orchestrate user add --password-stdin",
-    "user=anna": "user=anna,password=her-word",
-}
-SUDO_WORD = "his-word"
-SOMETHING_TO_DO = 10
-LINK_MBIT = 300
-"""With more, the copy takes all of a node's one processor."""
 HELD_MBIT = 50
 EAGER_CLIENT = (
     "until ping -c 1 -W 3 10.99.0.50 && mount --mkdir -t cifs -o user=anna,password=her-word "
     "//10.99.0.50/files /eager; do sleep 1; done; "
     "dd if=/etc/os-release of=/eager/first conv=fsync && touch /run/written; umount /eager"
 )
-
-
-def in_the_lab(text):
-    for ours, theirs in IN_THE_LAB.items():
-        text = text.replace(ours, theirs)
-    return text
-
-
-def type_as_user(lab, machine, line):
-    done = subprocess.run([*lab.ssh_argv(machine), line], input="", capture_output=True, text=True, timeout=400)
-    return Said(done.returncode, done.stdout, done.stderr)
-
-
-def type_line(pair, place, line, answers):
-    if place:
-        return type_as_user(pair.lab, place, line)
-    sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "10.99.0.11", "10.99.0.12")}
-    return type_at_terminal(pair, line, answers | sudo)
-
-
-def type_step(pair, text, *, patiently):
-    """Returns the time at which each line was typed.
-
-    `patiently`: the pair is at work by itself, so a command is repeated until it shows the page's words."""
-    typed_at = {}
-    for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text), re.MULTILINE | re.DOTALL):
-        for place, line, shown in re.findall(r"^(\w*)\$ (.*)\n((?:(?!\w*\$).*\n)*)", block, re.MULTILINE):
-            start, good = time.time(), (0, SOMETHING_TO_DO)
-            *dialogue, last = shown.splitlines() or [""]
-            answers = {one.rpartition(": ")[0] + ": ": one.rpartition(": ")[2] for one in dialogue}
-            while True:
-                said = type_line(pair, place, line, answers)
-                if last in said.out + said.err if last else said.code in good:
-                    break
-                assert patiently, (line, said)
-                assert time.time() < start + 400, (line, said)
-                time.sleep(10)
-            typed_at[line] = start
-            print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said.out}")
-    return typed_at
-
-
-def steps():
-    return re.split(r"^## ", (DOCS / PAGE).read_text(), flags=re.MULTILINE)[1:]
-
-
-@contextmanager
-def blank_office(folder, disk):
-    with booted(folder / "lab", LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True)) as lab:
-        made = Cluster(lab, folder, at=folder / "cluster.toml")
-        write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
-        lab.run(
-            CLIENT, "apt-get update && apt-get install -y --no-install-recommends cifs-utils", timeout=600, check=True
-        )
-        made.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner")
-        lab.limit(LINK_MBIT)
-        try:
-            yield made
-        finally:
-            keep_logs(made)
 
 
 def test_with_15_tb_the_client_is_served_during_the_first_copy(tmp_path):
@@ -137,10 +56,6 @@ def pair(tmp_path_factory):
     with blank_office(tmp_path_factory.mktemp("tutorial"), "256M") as made:
         type_step(made, "".join(steps()[:4]), patiently=False)
         yield made
-
-
-def until_status_says(pair, words):
-    until(lambda: words in type_here(pair, "orchestrate status").out, words, pause_seconds=10)
 
 
 def test_from_two_blank_servers_to_a_take_over(pair):

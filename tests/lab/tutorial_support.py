@@ -1,0 +1,95 @@
+"""Types the tutorial for Debian at a terminal, for two blank servers whose sudo asks for a password. Only addresses,
+the disk and the BMCs are those of the lab."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import time
+from contextlib import contextmanager
+
+from fixtures.lab import LabSpec
+from fixtures.lab.layout import CLIENT, parse_size
+from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted, write_ssh_config
+from tests.lab.office import keep_logs, until
+from tests.lab.task_pages import DOCS, type_at_terminal, type_here
+
+PAGE = "tutorial-debian.md"
+IN_THE_LAB = {
+    "192.0.2.21": "10.99.0.1:6231",
+    "192.0.2.22": "10.99.0.1:6232",
+    "192.0.2.": "10.99.0.",
+    "198.51.100.": "10.98.0.",
+    "/dev/sdb": DISK,
+    ": secret": ": lab",
+    "orchestrate user add": "echo her-word | orchestrate user add --password-stdin",
+    "user=anna": "user=anna,password=her-word",
+}
+SUDO_WORD = "his-word"
+SOMETHING_TO_DO = 10
+LINK_MBIT = 300
+"""With more, the copy takes all of a node's one processor."""
+
+
+def in_the_lab(text):
+    for ours, theirs in IN_THE_LAB.items():
+        text = text.replace(ours, theirs)
+    return text
+
+
+def type_as_user(lab, machine, line):
+    done = subprocess.run([*lab.ssh_argv(machine), line], input="", capture_output=True, text=True, timeout=400)
+    return Said(done.returncode, done.stdout, done.stderr)
+
+
+def type_line(pair, place, line, answers):
+    if place:
+        return type_as_user(pair.lab, place, line)
+    sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "10.99.0.11", "10.99.0.12")}
+    return type_at_terminal(pair, line, answers | sudo)
+
+
+def type_step(pair, text, *, patiently):
+    """Returns the time at which each line was typed.
+
+    `patiently`: the pair is at work by itself, so a command is repeated until it shows the page's words."""
+    typed_at = {}
+    for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text), re.MULTILINE | re.DOTALL):
+        for place, line, shown in re.findall(r"^(\w*)\$ (.*)\n((?:(?!\w*\$).*\n)*)", block, re.MULTILINE):
+            start, good = time.time(), (0, SOMETHING_TO_DO)
+            *dialogue, last = shown.splitlines() or [""]
+            answers = {one.rpartition(": ")[0] + ": ": one.rpartition(": ")[2] for one in dialogue}
+            while True:
+                said = type_line(pair, place, line, answers)
+                if last in said.out + said.err if last else said.code in good:
+                    break
+                assert patiently, (line, said)
+                assert time.time() < start + 400, (line, said)
+                time.sleep(10)
+            typed_at[line] = start
+            print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said.out}")
+    return typed_at
+
+
+def steps():
+    return re.split(r"^## ", (DOCS / PAGE).read_text(), flags=re.MULTILINE)[1:]
+
+
+@contextmanager
+def blank_office(folder, disk):
+    with booted(folder / "lab", LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True)) as lab:
+        made = Cluster(lab, folder, at=folder / "cluster.toml")
+        write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
+        lab.run(
+            CLIENT, "apt-get update && apt-get install -y --no-install-recommends cifs-utils", timeout=600, check=True
+        )
+        made.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner")
+        lab.limit(LINK_MBIT)
+        try:
+            yield made
+        finally:
+            keep_logs(made)
+
+
+def until_status_says(pair, words):
+    until(lambda: words in type_here(pair, "orchestrate status").out, words, pause_seconds=10)

@@ -1,0 +1,145 @@
+"""`make test` and `make test-all`. Exit 0: all has passed. 1: something has failed. 130: stopped."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import click
+
+from fixtures.lab import kernel
+from tests.tiers import fast_kernel
+from tests.tiers.choice import ROOT, TEST, TEST_ALL
+from tests.tiers.jobs import (
+    KERNELS,
+    LINT,
+    NO_KERNELS,
+    PARTS,
+    SEEDS,
+    SIM,
+    CollectionError,
+    Job,
+    collect,
+    is_chosen,
+    jobs_of,
+)
+from tests.tiers.record import Record, fingerprint
+from tests.tiers.runner import Runner
+
+RUNS = Path(".test-runs")
+CORES = len(os.sched_getaffinity(0))
+MOST_PROCESSES = 8
+"""Some tests start containers and browsers, which take memory."""
+FAILED, STOPPED = 1, 130
+
+only_option = click.option("--only", default="", metavar="WORD,...", help=f"{', '.join(PARTS)}, folders or files.")
+jobs_option = click.option(
+    "--jobs", "at_once", type=click.IntRange(1), default=min(CORES, MOST_PROCESSES), help="Processes without kernels."
+)
+pytest_arguments = click.argument("arguments", nargs=-1)
+
+
+@click.group()
+def main() -> None:
+    """Run a tier of tests. Arguments after -- go to pytest."""
+    os.chdir(ROOT)
+
+
+@main.command(TEST)
+@only_option
+@jobs_option
+@pytest_arguments
+def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
+    """The checks, and the tests that tell most."""
+    began, runner = time.monotonic(), _stoppable(Runner(RUNS / TEST))
+    with ThreadPoolExecutor(at_once) as pool:
+        running = [pool.submit(runner.run, LINT)] if is_chosen(LINT, _words(only)) else []
+        jobs = _chosen([LINT, *_collected(TEST, arguments)], only)
+        if _part(jobs, KERNELS) and not os.environ.get(kernel.VARIABLE):
+            os.environ[kernel.VARIABLE], reason = fast_kernel.choose()
+            click.echo(reason)
+        running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job != LINT]
+        for one in running:
+            one.result()
+    runner.run_all(_part(jobs, KERNELS), 1)
+    click.echo(f"\nmake test took {(time.monotonic() - began) / 60:.1f} min.")
+    sys.exit(report(runner, jobs))
+
+
+@main.command(TEST_ALL)
+@only_option
+@jobs_option
+@click.option("--labs", type=click.IntRange(1), default=1, help="Labs side by side. Each needs two cores.")
+@click.option("--state", type=click.Path(path_type=Path), default=RUNS / "test-all.jsonl", help="Keeps the results.")
+@click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
+@pytest_arguments
+def long_tier(only: str, at_once: int, labs: int, state: Path, show: bool, arguments: tuple[str, ...]) -> None:
+    """All other tests, and the simulator's seeds. It goes on where the last run with the same files has ended."""
+    state.parent.mkdir(parents=True, exist_ok=True)
+    record = Record(state, fingerprint(ROOT, arguments))
+    if record.is_of_other_trees():
+        click.echo(f"The results in {state} do not count, because the project's files or PYTEST_ARGS have changed.")
+    every_job = [*_collected(TEST_ALL, arguments), SEEDS]
+    jobs = _chosen(every_job, only)
+    runner = _stoppable(Runner(RUNS / TEST_ALL, record, record.results()))
+    if not show:
+        click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(every_job)} jobs will run.")
+        for part, count in ((NO_KERNELS, at_once), (SIM, 1), (KERNELS, labs)):
+            runner.run_all(_part(jobs, part), count)
+    code = report(runner, jobs, every_job)
+    if not all(map(runner.has_passed, every_job)):
+        click.echo("To run the jobs that have failed or are left: make test-all")
+    sys.exit(code)
+
+
+def report(runner: Runner, chosen: Sequence[Job], every_job: Sequence[Job] = ()) -> int:
+    """Print what has passed, has failed, and is left. Returns the exit code, for which only `chosen` counts."""
+    jobs = every_job or chosen
+    failed = [job for job in jobs if job.name in runner.results and not runner.has_passed(job)]
+    for part in PARTS:
+        if mine := _part(jobs, part):
+            left = sum(job.name not in runner.results for job in mine)
+            passed = sum(map(runner.has_passed, mine))
+            click.echo(f"{part}: {passed} passed, {len(_part(failed, part))} failed, {left} left")
+    for job in failed:
+        click.echo(f"FAILED {job.name}: {runner.results[job.name].summary}. Its output: {runner.log_of(job)}")
+    if all(map(runner.has_passed, chosen)):
+        return 0
+    return STOPPED if runner.stopped.is_set() else FAILED
+
+
+def _stoppable(runner: Runner) -> Runner:
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, runner.stop)
+    return runner
+
+
+def _collected(tier: str, arguments: Sequence[str]) -> list[Job]:
+    try:
+        return jobs_of(tier, collect(tier, arguments), arguments)
+    except CollectionError as error:
+        raise click.ClickException(f"pytest could not list the tests:\n{error}") from error
+
+
+def _chosen(jobs: Sequence[Job], only: str) -> list[Job]:
+    for word in _words(only):
+        if not any(is_chosen(job, [word]) for job in jobs):
+            raise click.UsageError(f"no job is or lies in {word}. The parts are {', '.join(PARTS)}")
+    return [job for job in jobs if is_chosen(job, _words(only))]
+
+
+def _words(only: str) -> list[str]:
+    return only.replace(",", " ").split()
+
+
+def _part(jobs: Sequence[Job], part: str) -> list[Job]:
+    return [job for job in jobs if job.part == part]
+
+
+if __name__ == "__main__":
+    main()

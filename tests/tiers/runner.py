@@ -1,0 +1,77 @@
+"""Runs jobs, keeps the output of each in a file, and prints one line for each that has ended."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from attrs import define, field
+
+from fixtures.lab import kernel
+from tests.tiers.jobs import Job
+from tests.tiers.record import Record, Result
+
+
+@define
+class Runner:
+    """`results` may start with those of an earlier run. A job that has passed is not run again."""
+
+    logs: Path
+    record: Record | None = None
+    results: dict[str, Result] = field(factory=dict)
+    stopped: threading.Event = field(factory=threading.Event)
+    _running: set[subprocess.Popen[bytes]] = field(factory=set, init=False)
+    _printing: threading.Lock = field(factory=threading.Lock, init=False)
+
+    def run_all(self, jobs: Iterable[Job], at_once: int) -> None:
+        """Returns when all have ended."""
+        with ThreadPoolExecutor(at_once) as pool:
+            list(pool.map(self.run, jobs))
+
+    def run(self, job: Job) -> None:
+        """A job that was interrupted has no result."""
+        if self.stopped.is_set() or self.has_passed(job):
+            return
+        self.logs.mkdir(parents=True, exist_ok=True)
+        began, environment = time.monotonic(), os.environ | ({kernel.VARIABLE: job.kernel} if job.kernel else {})
+        with (
+            self.log_of(job).open("w") as log,
+            subprocess.Popen(job.argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment) as process,
+        ):
+            self._running.add(process)
+            passed = process.wait() == 0
+            self._running.remove(process)
+        if passed or not self.stopped.is_set():
+            self._note(job, passed, time.monotonic() - began)
+
+    def stop(self, number: int, _frame: object = None) -> None:
+        """A signal handler. Ctrl-C reaches the jobs by itself, and a second one would keep their labs from ending."""
+        self.stopped.set()
+        if number != signal.SIGINT:
+            for process in tuple(self._running):
+                process.terminate()
+
+    def has_passed(self, job: Job) -> bool:
+        """In this run or an earlier one."""
+        return job.name in self.results and self.results[job.name].passed
+
+    def log_of(self, job: Job) -> Path:
+        """The file with all that the job printed."""
+        return self.logs / f"{job.name.removeprefix('tests/').replace('/', '-').replace(' ', '-')}.txt"
+
+    def _note(self, job: Job, passed: bool, seconds: float) -> None:
+        lines = self.log_of(job).read_text(errors="replace").strip().splitlines() or [""]
+        result = Result(job.name, passed, round(seconds, 1), lines[-1])
+        shown = [line for line in lines if line.startswith("SKIPPED")] if passed else lines
+        with self._printing:
+            self.results[job.name] = result
+            if self.record is not None:
+                self.record.add(result)
+            head = f"{'passed' if passed else 'FAILED'} {seconds:5.0f} s  {job.name}: {result.summary}"
+            print(head, *(f"    {line}" for line in shown), sep="\n", flush=True)
