@@ -43,7 +43,7 @@ class Advice:
     `reason`: what the command is for ("to serve without nas01"). `command`: its words, without `-c FILE`, which whoever
     prints it adds. `machine`: the node to type it on; "" for the machine that has cluster.toml. `cost`: a sentence
     about what may be lost or interrupted, "" if nothing can. `first`: what a person has to do before the command, or in
-    place of one.
+    place of one. `repeats`: the command is the one that was refused, and only whoever prints the advice knows it.
     """
 
     reason: str = ""
@@ -51,6 +51,7 @@ class Advice:
     machine: str = ""
     cost: str = ""
     first: ManualTask | None = None
+    repeats: bool = False
 
     @property
     def is_actionable(self) -> bool:
@@ -116,23 +117,15 @@ RUN_AGAIN_TEXT = "run the same command again"
 
 def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:
     """Advice of `task_then_retry_advice` with the command that is to be repeated. Any other advice stays as it is."""
-    return (
-        evolve(advice, reason="", command=command)
-        if command and advice.reason == f"then {RUN_AGAIN_TEXT}" and not advice.command
-        else advice
-    )
+    return evolve(advice, reason="", command=command, repeats=False) if command and advice.repeats else advice
 
 
 def reword_advice_for_status(remedy: str | Advice) -> Advice:
     """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
     advice = with_command_to_repeat(as_advice(remedy), UP)
-    return (
-        evolve(advice, reason=advice.reason.replace(RUN_AGAIN_TEXT, shlex.join(UP)))
-        if RUN_AGAIN_TEXT in advice.reason
-        else advice
-    )
+    return evolve(advice, reason=advice.reason.replace(RUN_AGAIN_TEXT, shlex.join(UP)))
 
 
 def task_then_retry_advice(task: ManualTask, cost: str = "") -> Advice:
     """Work for a person, after which the command that was refused can be repeated."""
-    return Advice(f"then {RUN_AGAIN_TEXT}", cost=cost, first=task)
+    return Advice(f"then {RUN_AGAIN_TEXT}", cost=cost, first=task, repeats=True)

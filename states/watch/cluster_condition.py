@@ -102,7 +102,8 @@ def wait_for_silent_peer(
     began = min(
         (at for _, at in snapshot.silent if 0 < ended - at <= MAX_BACKDATE_SECONDS), default=ended - link_timeout
     )
-    return evolve(before, at=max(began, after), served=Served.NO, nodes=(), why=WRITES_WAITED), ended
+    waiting = evolve(before, served=Served.NO, nodes=(), why=WRITES_WAITED, writes_waited=True)
+    return evolve(waiting, at=max(began, after)), ended
 
 
 def pauses_of(snapshot: ClusterSnapshot, link_timeout: float, *, now: float, steady: float) -> Iterator[Pause]:
@@ -117,7 +118,8 @@ def pauses_of(snapshot: ClusterSnapshot, link_timeout: float, *, now: float, ste
 
 def is_same_condition(one: Condition, other: Condition) -> bool:
     """True if they differ in no more than time and wording."""
-    return evolve(one, at=other.at, watch=other.watch, number=other.number, why=other.why) == other
+    same_cause = evolve(one, why=other.why, writes_waited=other.writes_waited)
+    return evolve(same_cause, at=other.at, watch=other.watch, number=other.number) == other
 
 
 def when_condition_began(

@@ -347,3 +347,9 @@ def test_a_split_brain_is_named_before_the_wait_that_began_it():
     records = watch("b", 500, (10, WELL), (104, WELL | {"copies": CopiesState.DIFFER}), (160, WELL))
     (incident,) = told(*records, Pause(100, 103, "a", PauseCause.FREEZE, WRITES_WAITED, "froze")).incidents
     assert describe_cause(incident) == "Each node went on with its own data."
+
+
+def test_a_wait_that_an_earlier_release_recorded_only_in_words_is_known_as_one():
+    stored = {"kind": "condition", "at": 1, "watch": "w", "number": 1, "served": "no"}
+    assert record_from_json(stored | {"why": "Writes waited until DRBD gave up its silent peer."}).writes_waited
+    assert not record_from_json(stored | {"why": "smbd does not run."}).writes_waited

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from states.abilities.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
 from states.abilities.history.periods import Period, Service
-from states.abilities.history.records import WRITES_WAITED, Condition, Deed, DeedKind
+from states.abilities.history.records import Condition, Deed, DeedKind
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
 
@@ -103,7 +103,7 @@ def describe_cause(incident: Incident) -> str:
             if first.command or not first.marked
             else f"{list_names(first.marked)}: maintenance."
         )
-    noticed = incident.periods[0].end if first.why == WRITES_WAITED else began
+    noticed = incident.periods[0].end if first.writes_waited else began
     lost = {name: None for at, one in seen if at <= noticed + CAUSE_SECONDS for name in one.lost}
     if lost:
         gone = incident.outages or any(one.off for _, one in seen)

@@ -57,11 +57,12 @@ def _split_at(periods: list[Period], at: float) -> int:
 
 def _apply(periods: list[Period], pause: Pause, serving: Condition) -> None:
     first, after = _split_at(periods, pause.at), _split_at(periods, pause.until)
-    unserved = evolve(serving, served=Served.NO, nodes=(), why=pause.why)
+    waited = pause.cause is PauseCause.FREEZE
+    unserved = evolve(serving, served=Served.NO, nodes=(), why=pause.why, writes_waited=waited)
     for place in range(first, after):
         one = periods[place]
         if one.service is Service.SERVED and one.condition is not None:
-            condition = evolve(one.condition, served=Served.NO, nodes=(), why=pause.why)
+            condition = evolve(one.condition, served=Served.NO, nodes=(), why=pause.why, writes_waited=waited)
             periods[place] = evolve(one, condition=condition, service=Service.OUTAGE)
         elif one.service is not Service.PLANNED:
             periods[place] = evolve(one, condition=one.condition or evolve(unserved, number=0), service=Service.OUTAGE)

@@ -117,7 +117,7 @@ def _conclude_watch(found: list[Condition], last_sign: float, wait: float, follo
     if not (whole and went_on and 0 < wait < following.at - died <= BRIDGE_SECONDS):
         return died
     alone = evolve(following, at=died + wait, watch=last.watch, number=0)
-    found += [evolve(alone, at=died, served=Served.NO, nodes=(), why=WRITES_WAITED), alone]
+    found += [evolve(alone, at=died, served=Served.NO, nodes=(), why=WRITES_WAITED, writes_waited=True), alone]
     return following.at
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Any
 
-from attrs import fields, frozen
+from attrs import evolve, fields, frozen
 
 from states.abilities.history.recorded_step import RecordedStep, read_step_key
 from states.health.data_safety import CopiesState
@@ -22,6 +22,8 @@ LATEST_SECONDS = 1e11
 SIGN_ON_NODE_SECONDS = 2.0
 """Between two signs of life of a supervisor on a node. If both die together, the last one dates the outage."""
 WRITES_WAITED = "Writes waited until DRBD gave up its silent peer."
+_WAIT_IN_OLD_RECORDS = "Writes waited until DRBD gave up its silent peer."
+"""The `why` of a condition that was stored before there was `writes_waited`. It stays if WRITES_WAITED is reworded."""
 
 
 class Served(Enum):
@@ -61,6 +63,7 @@ class Condition:
     waited_until: float = 0.0
     shut_out: bool = False  # `off` cannot write, but may have power
     diskless: tuple[str, ...] = ()  # connected nodes that have lost their disk
+    writes_waited: bool = False  # clients were not served only because DRBD waited for its silent peer
 
 
 @frozen
@@ -168,6 +171,8 @@ def record_from_json(found: Mapping[str, Any], clean: Callable[[str], str] = str
         )
     except (KeyError, TypeError, ValueError):
         return None
+    if isinstance(record, Condition) and record.why == _WAIT_IN_OLD_RECORDS:
+        return evolve(record, writes_waited=True)
     return record
 
 
