@@ -33,18 +33,17 @@ service() { # start|stop UNIT
 at_primary() { is_primary "$1" || { printf 'drbd%s is not Primary here any more\n' "$1"; return 76; }; }
 
 # DEVICE SECONDS COMMAND...: waits for the command, until nothing has been written to the device for so long. The command may hang in the
-# kernel, so it gets no file of ours but its own. Reads do not count, because each look reads.
+# kernel, so it gets no file of ours but its own. Reads do not count, because each look reads. Into $hung_for: SECONDS if it hangs, else nothing.
 while_writing() {
 	local written_to="$1" limit="$2" words code nap written_before written_now done_code; shift 2
 	words=/run/orchestrate.$$.$1.words code=/run/orchestrate.$$.$1.code
 	[ ! -e "$code" ] || rm -f "$code"
 	("$@" >"$words" 2>&1 </dev/null; echo $? >"$code") >/dev/null 2>&1 </dev/null &
 	for nap in ${first_naps:-}; do [ -s "$code" ] || sleep "$nap"; done
-	written_before=''
+	written_before='' hung_for=''
 	until [ -s "$code" ]; do
 		written_now=$(sectors_written "$written_to")
-		[ "$written_now" != "$written_before" ] ||
-			{ printf '%s has not ended, and has written nothing for %s s: something below it hangs\n' "$*" "$limit"; return 1; }
+		[ "$written_now" != "$written_before" ] || { hung_for=$limit; say_hung "$*"; return 1; }
 		written_before=$written_now
 		await "$limit" test -s "$code" >/dev/null
 	done
@@ -53,6 +52,7 @@ while_writing() {
 	rm -f "$words" "$code"
 	return "$done_code"
 }
+say_hung() { printf '%s has not ended, and has written nothing for %s s: something below it hangs\n' "$1" "$hung_for"; } # COMMAND
 sectors_written() { # DEVICE
 	local count
 	resolve "$1"

@@ -31,7 +31,7 @@ USUAL_ERRORS = {
     r"status=21[67]/": "create the unit's user and group, with the numbers that they have on the other node",
     r"status=203/EXEC": "install the program that the unit starts, or make it executable",
     r"start-limit-hit": "correct what the unit's log complains of, and type `systemctl reset-failed`",
-    r"target is busy|held open by someone": "end what uses the device. `fuser -vm` and `lsblk` show it",
+    r"target is busy|is still in use:|held open by someone": "end what uses the device. `fuser -vm` and `lsblk` show it",
 }
 """The first one that fits counts, so causes precede their effects."""
 READ_THE_LOG = "correct what the quoted message complains of. `journalctl -e` there has what came before it"

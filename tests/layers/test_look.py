@@ -267,6 +267,14 @@ def test_how_full_it_is(tmp_path: Path, config: Config, free: int, percent: int)
     assert (room.used_percent, room.free_kib, room.size_kib) == (percent, 4 * free, 160000)
 
 
+@pytest.mark.parametrize(("record", "notes"), [("cannot chattr: Operation not supported", 1), ("yes", 0)])
+def test_a_mount_point_that_could_not_be_protected_is_a_note(tmp_path: Path, config: Config, record, notes) -> None:
+    world, _ = seen(tmp_path, config, "up")
+    world.write("/var/lib/orchestrate/sealed", f"/elsewhere cannot\n{config.filesystem['opt'].mount} {record}\n")
+    world.tool("stat", "echo blocks 40000 4096 20000")
+    assert len(volume_layer_fact("mount opt", world.sections(expected(config)), expected(config)).notes) == notes
+
+
 @pytest.mark.parametrize("spoil", ["hangs", "stopped", "inactive"])
 def test_a_size_that_cannot_be_read_is_unknown(tmp_path: Path, spoil: str) -> None:
     config = loaded(tmp_path, SIZED)

@@ -33,7 +33,7 @@ ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|recovery/(backup|files|sav
 LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, name)]
 """Any of these may be sent together."""
 REPLACED_FOR_RHCS = {"running", "look_stack", "pv_rows", "lv_rows", "pvs_of", "service", "create_vg", "create_lv"}
-REPLACED_FOR_RHCS |= {"start_active", "stop_active", "start_samba", "stop_samba"}
+REPLACED_FOR_RHCS |= {"start_active", "stop_active", "start_samba", "stop_samba", "below_mount"}
 ONLY_READ = (
     r"look|survey|/follow/|answers|held_addresses|health_checks|open_files|hidden_files|/disk_(counters|progress)"
 )

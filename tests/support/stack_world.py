@@ -23,6 +23,7 @@ TOOLS = {
 }
 """What the script calls, and the captured output of it."""
 MOVED = (
+    "/var/lib/orchestrate/sealed",
     "/sys/",
     "/proc/",
     "/run/corosync",

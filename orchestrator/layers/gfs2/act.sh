@@ -80,7 +80,7 @@ start_mount() {
 	local there
 	forget_prepared "$3"
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
-	! have chattr || seal_mount_point "$3" || echo "$3 can be written to while nothing is mounted there"
+	! have chattr || seal "$3" # after an umount by hand, smbd would confirm writes onto the root disk
 	there=$(journals "/dev/$1/$2")
 	if [ "$there" -ge "$6" ] || [ "$there" -eq 0 ]; then # 0: it cannot be counted; mount says what is wrong
 		mount_gfs2 "$@"
@@ -94,15 +94,11 @@ start_mount() {
 	[ "$there" -ge "$6" ] || while_writing "/dev/$1/$2" 100 gfs2_jadd -j $(($6 - there)) -J "$7" "$3"
 }
 
-# MOUNT: after an umount by hand, smbd would confirm writes onto the root disk. A mount that ends just now does not change
-# where `.` is, so the shared file system itself is never made immutable.
-seal_mount_point() { (cd "$1" && [ "$(stat -c %d .)" = "$(stat -c %d ..)" ] && chattr +i .); }
-
-mount_gfs2() { (while_writing "/dev/$1/$2" 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"); } # a shell of its own: both it and its caller wait
+mount_gfs2() { while_writing "/dev/$1/$2" 50 mount -t gfs2 -o "$4" "/dev/$1/$2" "$3"; }
 
 journals() { gfs2_edit -p journals "$1" 2>/dev/null | grep -c '^journal[0-9]'; } # DEVICE: read from the disk, without a lock
 
-stop_mount() { while_writing "$(device_at "$1")" 200 umount "$1"; } # MOUNT: gigabytes may still have to be written to both disks
+stop_mount() { unmount "$1" "$(device_at "$1")"; } # MOUNT
 
 # VG LV SIZE BYTES MINOR: -L is the whole size, and never a smaller one. lvextend takes a shared lock as it is; the other nodes'
 # kernels keep the old size until a refresh (seen: LVM 2.03.16), so who comes second only reads the new one.

@@ -14,6 +14,7 @@ look_volume() { # NAME VG LV MOUNT MINOR DISK
 		for below in "$dm"/slaves/*; do [ -e "$below" ] && printf 'active on %s\n' "${below##*/}"; done
 	done
 	if [ $mounted = yes ]; then # what is mounted need not be read, and must not be where its locks are stopped
+		[ ! -r $SEALED_FILE ] || while read -r where line; do [ "$where" != "$4" ] || printf 'sealed %s\n' "$line"; done <$SEALED_FILE
 		[ $stopped = yes ] || is_suspended "$5" || filled "$4"
 		return 0
 	fi

@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 from orchestrator.layers.cluster.parse import stopped_lockspaces
 from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
 from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.layers.mount_point_files import parse_mount_point_files, unprotected_mount_point_notes
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.growth.facts import ActiveVolume
@@ -108,7 +108,8 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
     fact = LayerFact(name, *VOLUME_READERS[kind](seen, one))
     if kind == "mount":
         room = seen.room if fact.state is UP else None
-        return evolve(fact, room=room, would_hide=parse_mount_point_files(sections, one.mount))
+        notes = unprotected_mount_point_notes(seen.text, one.mount, expected.node)
+        return evolve(fact, room=room, notes=notes, would_hide=parse_mount_point_files(sections, one.mount))
     if kind == "gfs2" and fact.state is FAILED and "TYPE=gfs2" not in seen.text.splitlines():
         volume = f"/dev/{one.vg}/{one.lv}"  # a new volume on a used disk has the old bytes
         return evolve(fact, commands=(f"wipefs -a {volume}", f"dd if=/dev/zero of={volume} bs=1M count=1 conv=fsync"))

@@ -82,6 +82,9 @@ create_lv() { # VG LV SIZE MINOR; LVM of that time knows no -an here, and activa
 start_active() { at_primary "$3" && lvchange -aly "$1/$2"; } # VG LV MINOR; -ay would do it on every node
 stop_active() { lvchange -aln "$1/$2"; } # VG LV
 
+# MOUNT +i|-i: this `unshare` cannot keep an umount to itself, so a folder that a mount covers is left alone
+below_mount() { (cd "$1" && [ "$(stat -c %d .)" = "$(stat -c %d ..)" ] && chattr "$2" .); }
+
 start_rgmanager() { service start rgmanager; await 30 runs rgmanager; }
 stop_rgmanager() { service stop rgmanager; }
 start_samba() { include_shares "$1" && service start smb; await 20 runs smbd; } # SMB_CONF

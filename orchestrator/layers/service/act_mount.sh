@@ -1,6 +1,6 @@
-# A service's mount point: who uses it, how they are ended, and how it is kept from being written to while it is empty.
+# A service's mount point: who else uses it, and how they are ended. After layers/mount_point.sh.
 # Only /proc is read for that, and no file of the mount, which may be frozen.
-# shellcheck disable=SC2086,SC2030,SC2031,SC2016 # lists are to be split; a pipeline calls functions; another shell reads its variables
+# shellcheck disable=SC2086,SC2030,SC2031 # lists are to be split; a pipeline calls functions
 
 # The loop devices go into $loops.
 places_of() { # DEVICE, into $places: its mounts and all that is mounted below them, the last one first. Also mounts of loop devices in them
@@ -22,18 +22,6 @@ is_in_places() { # PATH
 	return 1
 }
 is_loop_in_places() { local backing; [ -r "/sys/block/$1/loop/backing_file" ] && read -r backing <"/sys/block/$1/loop/backing_file" && is_in_places "$backing"; }
-unescaped() { case $1 in *\\*) printf '%b' "$(printf '%s' "$1" | sed 's/\\0*/\\0/g')" ;; *) printf '%s' "$1" ;; esac; } # of /proc/mounts
-
-processes_in() { # PLACE...: "PID FILE" for each file that a process has open or mapped there
-	for top; do
-		top=$(unescaped "$top")
-		find /proc/[0-9]*/cwd /proc/[0-9]*/root /proc/[0-9]*/exe /proc/[0-9]*/fd -maxdepth 1 \( -lname "$top" -o -lname "$top/*" \) -printf '%p %l\n'
-		grep -sF "  $top/" /proc/[0-9]*/maps /dev/null | while read -r link _ _ _ _ file; do printf '%s %s\n' "$link" "$file"; done
-	done 2>/dev/null | while read -r link file; do
-		process=${link#/proc/}
-		printf '%s %s\n' "${process%%/*}" "$file"
-	done
-}
 
 # DEVICE: "PID WORDS" for each process whose mount namespace keeps the device open when it is unmounted here. Units with PrivateTmp have
 # a copy, too, but theirs is of the same peer group and place, so it goes with ours (mount_namespaces(7)).
@@ -66,18 +54,6 @@ keeps_copy() { # /proc/PID DEVICE
 	done
 	return 1
 }
-
-say_users() { # FILTER: of the lines "PID FILE", each process once for which this function succeeds
-	local told process file called
-	told=' '
-	while read -r process file; do
-		case $told in *" $process "*) continue ;; esac
-		told="$told$process "
-		{ read -r called <"/proc/$process/comm"; } 2>/dev/null && "$1" "$process" || continue
-		printf '; process %s (%s) uses %s' "$process" "$called" "$file"
-	done
-}
-users_in() { processes_in "$@" | say_users true; } # PLACE...
 
 # -- the veto ------------------------------------------------------------------------------------------------------------
 
@@ -148,16 +124,11 @@ flush_service() { # MOUNT: once a call, before anything is stopped. Remembers th
 	flush_mount "$source" "$place" || { printf '%s could not be unmounted now, so nothing was stopped\n' "$1"; return 1; }
 }
 
-unmount_service() { # MOUNT [DEVICE]: what was just stopped may need a moment to let go
-	local words
+unmount_service() { # MOUNT [DEVICE]
 	real_place "$1"
 	[ $# = 2 ] || set -- "$1" "$(device_at "$place")"
-	await 5 unmounted "$place" "$2" >/dev/null && return
-	words=$(users_in "$place") words=${words#; }
-	printf '%s is still in use: %s\n' "$1" "${words:-the kernel uses it: an NFS export, a loop device or a mount below it}"
-	return 1
+	unmount "$place" "$2"
 }
-unmounted() { (while_writing "$2" 200 umount "$1"); } # PLACE DEVICE, in a shell of its own: both it and its caller wait
 
 free_device() { # DEVICE: unmounts it everywhere, and ends whatever is in the way
 	local frozen words copies
@@ -208,31 +179,4 @@ unexport() { # of $places: an NFS server that is no unit of the service holds wh
 		! is_in_places "$path" || timeout -k 1 10 exportfs -u "${client%%"("*}:$(unescaped "$path")"
 	done
 	timeout -k 1 10 exportfs -f
-}
-
-# -- the empty mount point -------------------------------------------------------------------------------------------------
-
-seal() { # MOUNT: nothing can be written there while it is not mounted. A node that cannot do that serves all the same, and `check` says so
-	local why
-	if why=$(mkdir -p "$1" 2>&1 && below_mount "$1" +i 2>&1); then record_seal "$1" yes; else record_seal "$1" "cannot $(printf '%s' "$why" | tr '\n' ' ')"; fi
-}
-unseal() { { [ ! -d "$1" ] || below_mount "$1" -i; } && record_seal "$1" ''; } # MOUNT
-
-below_mount() { # MOUNT +i|-i: in mounts of its own, where it can take away what covers the folder without anybody noticing
-	real_place "$1"
-	unshare -m --propagation private timeout -k 1 30 sh -c '
-		while covering=$(grep -E "^[^ ]+ $(printf %s "$1" | sed "s/[.]/[.]/g")[ /]" /proc/self/mounts); do
-			covering=$(printf "%s\n" "$covering" | tail -n 1 | cut -d " " -f 2)
-			umount -n -c -i -l "$covering" || exit
-		done
-		chattr "$2" "$1" && find "$1" -xdev -mindepth 1 \( -type d -o -type f \) -exec chattr "$2" {} +' sh "$place" "$2"
-}
-
-record_seal() { # MOUNT STATE: while it is mounted, a look cannot see the folder below
-	local path state
-	mkdir -p "${SEALED_FILE%/*}" || return
-	{
-		[ ! -r $SEALED_FILE ] || while read -r path state; do [ "$path" = "$1" ] || printf '%s %s\n' "$path" "$state"; done <$SEALED_FILE
-		[ -z "$2" ] || printf '%s %s\n' "$1" "$2"
-	} >$SEALED_FILE.$$ && mv $SEALED_FILE.$$ $SEALED_FILE
 }

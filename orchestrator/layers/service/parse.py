@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.layers.mount_point_files import parse_mount_point_files, unprotected_mount_point_notes
 from orchestrator.layers.own_files import OUR_SHARES
 from orchestrator.layers.setup.parse import missing_programs, packages_state
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, STARTING, UNKNOWN, UP, StateAndDetail
@@ -74,13 +74,8 @@ def _service_layer_warnings(kind: str, text: str, one: ExpectedService) -> Itera
         return Advice(first=ManualTask(ManualTaskKind.REPAIR_NODE, words, one.node))
 
     lines = text.splitlines()
-    if kind == "sealed" and _value_after_keyword(text, "sealed").startswith("cannot"):
-        yield (
-            f"{one.mount} can be written to while nothing is mounted there",
-            repair_node_advice(
-                f"make `chattr +i` work for it on {one.node}, and delete /var/lib/orchestrate/sealed there"
-            ),
-        )
+    if kind == "sealed":
+        yield from unprotected_mount_point_notes(text, one.mount, one.node)
     if kind != "address":
         return
     if "unannounced" in lines:

@@ -23,7 +23,7 @@ SETUP = Subject(
         "files": LayerDriver(with_leftover_exports(fact_reader(config_files_state)), _write_files_argv),
     },
     look_script=UNIT_NAMES_SCRIPT + read_scripts("layers/look.sh", "layers/setup/look.sh"),
-    act_script=read_scripts("layers/act.sh", "layers/setup/act.sh"),
+    act_script=read_scripts("layers/act.sh", "layers/mount_point.sh", "layers/setup/act.sh"),
     look_calls=lambda expected: [
         ("look_files", *(file.path for file in expected.files)),
         ("look_stack", " ".join(expected.programs), " ".join(expected.services)),

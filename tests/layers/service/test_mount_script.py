@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from states.model.state_enums import Layer
@@ -64,6 +66,31 @@ def test_a_mount_point_that_cannot_be_sealed_is_a_note(node):
     assert (fact.state, "cannot be protected" in fact.detail, len(fact.notes)) == (Layer.UP, True, 1)
 
 
+@pytest.mark.parametrize("mounted", [False, True])
+def test_the_mount_of_a_gfs2_protects_the_folder_and_never_what_is_mounted_on_it(node, tmp_path, mounted):
+    (tmp_path / "at").mkdir()
+    (tmp_path / "link").symlink_to(tmp_path)
+    start = "in_fstab() { :; }; journals() { echo 2; }; mount_gfs2() { :; }; start_mount vg lv $T/link/at noatime 0 2 8"
+    tried = "touch $M/a 2>/dev/null && echo written"
+    assert node.call(f"{start}; {tried}", mounted=mounted) == ("written\n" if mounted else "")
+    assert node.call(tried, mounted=False) == ""
+
+
+@pytest.mark.parametrize("stop", ["unmount_service", "stop_mount"])
+def test_a_busy_mount_names_its_user_in_both_layouts(node, stop):
+    said = node.call(f"cd $M; sleep 60 & cd /; {stop} $M || echo failed")
+    assert re.fullmatch(rf"{node.where} is still in use: process \d+ \(sleep\) uses {node.where}\nfailed\n", said)
+
+
+@pytest.mark.parametrize("stop", ["unmount_service", "stop_mount"])
+def test_an_umount_that_hangs_is_reported_as_that_and_not_repeated(node, stop):
+    impatient = 'unmounted() { while_writing "$2" 1 umount "$1"; }; sectors_written() { echo 1; }'
+    said = node.call(f"{impatient}; umount() {{ echo tried >>$T/tries; sleep 60; }}; {stop} $M || cat $T/tries")
+    assert (
+        said == f"umount {node.where} has not ended, and has written nothing for 1 s: something below it hangs\ntried\n"
+    )
+
+
 READY = "await 10 test -e $T/ready"
 MAPS = (
     "import ctypes, os, time; file = os.open('$M/f', 0); ctypes.CDLL(None).mmap(None, 1, 1, 1, file, 0); "
@@ -103,7 +130,7 @@ def test_a_forced_stop_frees_the_device_of_a_frozen_file_system(node):
 def test_a_copy_that_goes_with_the_mount_is_nobody(node):
     """Each unit with PrivateTmp has one."""
     said = node.call(
-        f'unshare -m --propagation slave sh -c "touch $T/ready; exec sleep 60" & {READY}\n'
-        "nobody_in $M && free_device $D && kill -0 $! && echo spared"
+        f'unshare -m --propagation slave sh -c "touch $T/ready; exec sleep 60" & unit=$!; {READY}\n'
+        "nobody_in $M && free_device $D && kill -0 $unit && echo spared"
     )
     assert said == "spared\n"

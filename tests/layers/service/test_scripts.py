@@ -185,7 +185,9 @@ def test_a_file_system_is_made_once_mounted_and_let_go_by_whoever_uses_it(tmp_pa
         assert "is not mounted" in call(f"start_units /dev/drbd{minor} {where} web", code=76)
         mounted = f"mount_service {minor} {where} noatime /dev/drbd{minor} && "
         assert f"mounted ext4 {device}" in call(f"{mounted}{look}")
-        busy = f"cd {where} && {{ sleep 20 & cd /; }}; unmount_service {where}; code=$?; kill $!; exit $code"
+        busy = (
+            f"cd {where} && {{ sleep 20 & user=$!; cd /; }}; unmount_service {where}; code=$?; kill $user; exit $code"
+        )
         assert f"(sleep) uses {where}" in call(f"{mounted}{busy}", code=1)
         assert "mounted" not in call(f"{mounted}unmount_service {where} && {look}")
     finally:
