@@ -24,6 +24,7 @@ class TransportFailure(Enum):
     HOST_KEY = "host key"
     AUTHENTICATION = "authentication"
     NO_SESSION = "no session"  # sshd refused another channel
+    SLOW_LOGIN = "no login in time"  # the node's kernel took the connection
     LOST = "connection lost"
     TIMEOUT = "no answer in time"
     TOO_LONG = "too much output"

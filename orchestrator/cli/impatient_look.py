@@ -1,4 +1,4 @@
-"""The look of `status`. It tells what it knows so far, and does not wait long for a node that is known to be off."""
+"""The look of `status`. It tells what it knows so far, and does not wait long for a node that was fenced."""
 
 from __future__ import annotations
 
@@ -13,18 +13,20 @@ from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
 from orchestrator.config import Config
 from orchestrator.node.run_health_checks import add_health_check_results
-from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, parse_node_reply
+from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.transport import CommandNotSent, Transport, TransportFailure
+from orchestrator.transport import Transport
 from states.abilities.preparation.plan import preparation_problems
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
+from states.model.state_enums import Node
 
 if TYPE_CHECKING:
     from rich.text import Text
 
 KNOWN_OFF_SECONDS = 3.0
-"""For which a node that its peer knows to be off is waited for, because it may have been switched on again."""
+"""For which a node that its peer has on record as off is waited for, because it may have been switched on again. A busy
+node needs longer, so the end of this time does not show that it is off."""
 SYMPTOMS_SHARE = 0.5
 """Of the limit for a look. Symptoms that take longer are left out, so that a plugin still has its result in time."""
 SKEW_SECONDS = 0.1
@@ -35,7 +37,7 @@ SILENCE_SECONDS = 1.0
 
 @define(eq=False)
 class ImpatientLook:
-    """One look at a cluster. `limit`: seconds after which a node without an answer counts as unreachable.
+    """One look at a cluster. `limit`: seconds after which a node without an answer is given up as late.
     `read_facts` also fills `symptoms`."""
 
     config: Config
@@ -79,15 +81,20 @@ class ImpatientLook:
     async def wait_until_hopeless(self, node: str, transport: Transport) -> str:
         """Returns why a look at this node is given up. For most nodes it never returns."""
         with anyio.move_on_at(math.inf if node in self.answers else self._began + self.limit):
-            while not any(node in one.off for one in self.answers.values() if one.reachable):
+            while not self._is_probably_off(node):
                 await self._answered.wait()
             with anyio.move_on_after(KNOWN_OFF_SECONDS) as silence:
                 # a node that runs may take long for a look, but not for this
                 await transport.run(Command(node, ("true",), CommandEffect.READ, KNOWN_OFF_SECONDS))
             if silence.cancelled_caught:
-                return f"it was switched off, and has not answered within {KNOWN_OFF_SECONDS:.0f} s"
+                return f"it was fenced earlier, and has not answered within {KNOWN_OFF_SECONDS:.0f} s"
             await anyio.sleep_forever()
         return f"no answer within {self.limit:.3g} s"
+
+    def _is_probably_off(self, node: str) -> bool:
+        """By the answers of the other nodes so far."""
+        others = (one for name, one in self.answers.items() if name != node)
+        return node in ClusterFacts((NodeFacts(node, Node.UNREACHABLE), *others)).nodes_known_off
 
 
 class _ImpatientRunner(NodeScriptRunner):
@@ -101,8 +108,8 @@ class _ImpatientRunner(NodeScriptRunner):
 
         async def give_up(scope: anyio.CancelScope) -> None:
             why = await self._look.wait_until_hopeless(node, self.transport)
-            outcome = CommandNotSent(TransportFailure.UNREACHABLE, why)
-            replies.append(parse_node_reply(node, outcome, (), anyio.current_time()))
+            facts = NodeFacts(node, Node.UNREACHABLE, anyio.current_time(), why, late=True, inconclusive=True)
+            replies.append(NodeReply(facts, sent=False))
             scope.cancel()
 
         async with anyio.create_task_group() as group:

@@ -41,7 +41,7 @@ from states.model.state_enums import Node
 SCRIPT = "\n".join(
     (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_records.sh", "node/look_supervisor_lock.sh"),
-        read_scripts("abilities/installation/look.sh"),
+        read_scripts("node/load.sh", "abilities/installation/look.sh"),
         all_arbiters.LOOK_SCRIPT,
         FIREWALL.look_script,
         DRBD_SCRIPT,

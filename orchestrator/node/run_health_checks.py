@@ -11,31 +11,41 @@ from attrs import evolve
 from orchestrator.layers.service import health_checks
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
 from states.model.service_checks import (
+    PATIENT,
     CheckHistory,
     CheckOutcome,
     CheckRound,
     CheckRoute,
     ServiceFault,
     choose_checker_and_server_nodes,
+    facts_with_answering_addresses,
     facts_with_failed_checks,
 )
-from states.model.state_enums import Direction
+from states.model.state_enums import Direction, Layer
 
 AGE_LIMIT_SECONDS = 10.0
+LONGEST_WAIT_SECONDS = 60
+"""For the check of a busy node, unless cluster.toml asks for more. SMB clients give up after this time."""
 
 
 async def run_health_check_round(
-    remote: NodeScriptRunner, facts: ClusterFacts, route: CheckRoute, *, patient: bool = False
+    remote: NodeScriptRunner, facts: ClusterFacts, route: CheckRoute, *, patience: int = 1
 ) -> CheckRound | None:
-    """One round. None if the asking node did not answer. `patient`: wait twice as long, because a busy server is not a
-    broken one."""
+    """One round. None if the asking node did not answer. `patience`: wait so many times as long, because a busy server
+    is not a broken one."""
     section = remote.config.service[route.service]
-    if patient:
-        section = evolve(section, check=evolve(section.check, timeout=2 * section.check.timeout))
+    section = evolve(
+        section,
+        check=evolve(
+            section.check,
+            timeout=min(patience * section.check.timeout, max(LONGEST_WAIT_SECONDS, PATIENT * section.check.timeout)),
+        ),
+    )
     said = await _run_script_for_stdout(
         remote,
         route.asker,
@@ -49,16 +59,14 @@ async def run_health_check_round(
         or all(one.heard in (CheckOutcome.PASSED, CheckOutcome.NOT_ASKED) for one in found.replies)
     ):
         return found
-    if not section.units or not facts.node(route.server).reachable:
+    found = evolve(found, patience=patience)
+    if not facts.node(route.server).reachable:
         return found
-    return evolve(
-        found,
-        age=health_checks.parse_unit_age_seconds(
-            await _run_script_for_stdout(
-                remote, route.server, health_checks.unit_age_script(section), AGE_LIMIT_SECONDS
-            )
-        ),
-    )
+    script = health_checks.unit_age_script(section)
+    said = await _run_script_for_stdout(remote, route.server, script, AGE_LIMIT_SECONDS)
+    # a node that cannot tell its load in that time is too busy even for that
+    busy = found.busy or not said or BUSY_LINE in said.splitlines()
+    return evolve(found, age=health_checks.parse_unit_age_seconds(said), busy=busy)
 
 
 async def _run_script_for_stdout(remote: NodeScriptRunner, node: str, script: str, limit: float) -> str:
@@ -69,20 +77,28 @@ async def _run_script_for_stdout(remote: NodeScriptRunner, node: str, script: st
 
 
 async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:
-    """The facts of a look, with the checks of every service. One that fails is asked a second time."""
+    """The facts of a look, with the checks of every service. One that fails is asked a second time. A command does not
+    wait until a busy node has answered, and so reports it as not checked."""
     config = remote.config
     if not config.service:
         return facts
-    goal, failing = config.build_goal(Direction.UP), list[ServiceFault]()
+    goal, failing, answering = config.build_goal(Direction.UP), list[ServiceFault](), set[str]()
 
     async def check_one_service(route: CheckRoute) -> None:
         grace, dark = config.service[route.service].check.grace, not facts.node(route.server).reachable
-        for patient in (False, True):
-            found = await run_health_check_round(remote, facts, route, patient=patient)
-            fault = None if found is None else CheckHistory().with_round(found, grace, 0.0, dark=dark).last
+        for patience in (1, PATIENT):
+            found = await run_health_check_round(remote, facts, route, patience=patience)
+            if found is None:
+                return
+            if found.address_answered:
+                answering.add(route.server)
+            fault = CheckHistory().with_round(found, grace, 0.0, dark=dark).last
             if fault is None:
                 return
-        failing.extend([] if fault is None else [fault])
+            if found.is_explained_by_load:
+                fault = ServiceFault(route, Layer.UNKNOWN, "it did not answer in time, and a node is very busy")
+            if patience == PATIENT:
+                failing.append(fault)
 
     async with anyio.create_task_group() as group:
         for name, section in config.service.items():
@@ -91,6 +107,7 @@ async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts
                 if health_checks.has_health_checks(section)
                 else None
             )
-            if route is not None:
+            # a dead address takes many seconds to ask, and the wait for such a node has used up the command's time
+            if route is not None and (not facts.node(route.server).inconclusive or facts.sign_of_life(route.server)):
                 group.start_soon(check_one_service, route)
-    return facts_with_failed_checks(goal, facts, failing)
+    return facts_with_failed_checks(goal, facts_with_answering_addresses(facts, answering), failing)

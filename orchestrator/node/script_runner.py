@@ -441,18 +441,20 @@ def parse_node_reply(
 ) -> NodeReply:
     """An outcome as facts, results and lease. Pure."""
     if isinstance(outcome, CommandNotSent):
-        return NodeReply(
-            evolve(_unreachable_node_facts(node, at, str(outcome)), answers=outcome.why in FAILURES_OF_RUNNING_NODE),
-            sent=False,
-        )
+        facts = evolve(_unreachable_node_facts(node, at, str(outcome)), answers=outcome.why in FAILURES_OF_RUNNING_NODE)
+        if outcome.why is TransportFailure.SLOW_LOGIN:
+            facts = evolve(facts, late=True, inconclusive=True)  # the kernel of a node that hangs takes it, too
+        return NodeReply(facts, sent=False)
     text = decode_and_sanitize(outcome.stdout)
     sections = OutputSections.parse(text)
     if isinstance(outcome, OutcomeUnknown | KilledBySignal):
-        facts = _unreachable_node_facts(node, at, str(outcome))
+        late = isinstance(outcome, OutcomeUnknown) and outcome.why is TransportFailure.TIMEOUT
+        facts = evolve(_unreachable_node_facts(node, at, str(outcome)), late=late)
     else:
         facts = look.node_facts_from_sections(node, sections, expected, at, stack, installation)
         if not facts.reachable:
-            facts = evolve(facts, why=_explain_incomplete_reply(outcome), look_hangs=outcome.code in TIMED_OUT_CODES)
+            late = outcome.code in TIMED_OUT_CODES
+            facts = evolve(facts, why=_explain_incomplete_reply(outcome), look_hangs=late, late=late)
     results = _parse_step_results(text)
     if isinstance(outcome, CommandExited) and outcome.span is not None and facts.reachable:
         facts = evolve(facts, uptime=outcome.span[0], ended=outcome.span[1])
@@ -474,7 +476,7 @@ def parse_node_reply(
 
 def _explain_incomplete_reply(outcome: CommandExited) -> str:
     if outcome.code in TIMED_OUT_CODES:
-        return "it answers, but its state could not be read in time: something hangs there"
+        return "it answers, but its state could not be read in time: it is very busy, or something hangs there"
     words = decode_and_sanitize(outcome.stderr).strip().splitlines()
     if words and "sudo: " in words[-1]:
         return f"it answers, and sudo there refuses ({words[-1]}). To find out why, log in there and type: sudo true"

@@ -36,4 +36,4 @@ printf '%s %s %s\\n' "$1" "${{uptime%.*}}" "$2" 1<>{RECORD_PATHS["WATCHING_FILE"
 def renew_lock_command(node: str, holder: str, digest: str) -> Command:
     """The command that renews a supervisor's lock on a node. It fails if another supervisor has the lock."""
     argv = ("sh", "-c", RENEW_SCRIPT, "sign", holder, digest)
-    return Command(node, argv, CommandEffect.IDEMPOTENT, RENEW_SECONDS, may_repeat=True)
+    return Command(node, argv, CommandEffect.IDEMPOTENT, LOCK_EXPIRES_SECONDS, may_repeat=True)

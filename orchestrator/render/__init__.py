@@ -186,7 +186,7 @@ def _print_problems(config: Config, goal: Goal, facts: ClusterFacts, out: Consol
         for fencing in node.fencing:
             print_wrapped(out, _pending_fence_message(goal, node, fencing), "bold red")
     for node in facts.nodes:
-        _print_node_problems(node, set() if why else _layers_without_own_fault(goal, facts, node), out, why=why)
+        _print_node_problems(facts, node, set() if why else _layers_without_own_fault(goal, facts, node), out, why=why)
 
 
 def _has_wrong_layer(stack: LayerStack, facts: ClusterFacts) -> bool:
@@ -362,11 +362,13 @@ def _format_since_time(node: NodeFacts, uptime: float) -> str:
     return f"since {dt.datetime.now(dt.UTC) - dt.timedelta(seconds=seconds):%H:%M:%S} UTC ({seconds:.0f} s)"
 
 
-def _print_node_problems(node: NodeFacts, skipped: set[str], out: Console, *, why: bool) -> None:
+def _print_node_problems(facts: ClusterFacts, node: NodeFacts, skipped: set[str], out: Console, *, why: bool) -> None:
     """What is wrong with one node. `skipped`: layers that get no line."""
     if not node.reachable:
         reason = why_unreachable(node) if why else PROXY_FAILURE.sub(r"the proxy says: \1", why_unreachable(node))
-        print_wrapped(out, f"{node.name} cannot be reached: {one_sentence_per_line(reason, INDENT)}", "bold red")
+        print_wrapped(
+            out, f"{node.name} {facts.describe_silence(node.name)}: {one_sentence_per_line(reason, INDENT)}", "bold red"
+        )
         return
     kept = refuse_node_in_maintenance(ClusterFacts((node,)), (node.name,))
     if kept is not None:

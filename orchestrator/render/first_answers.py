@@ -26,7 +26,7 @@ def first_answer_lines(config: Config, answers: Mapping[str, NodeFacts], seconds
 
 def _node_lines(config: Config, node: NodeFacts, serves: bool) -> Iterator[Text]:
     if not node.reachable:
-        yield Text(f"{node.name} cannot be reached", "bold red")
+        yield Text(f"{node.name} {'did not answer in time' if node.late else 'cannot be reached'}", "bold red")
         return
     yield Text(f"{node.name} answers{', and it serves' if serves else ''}", "bold")
     for fencing in node.fencing:

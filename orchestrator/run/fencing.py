@@ -14,10 +14,9 @@ from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, describe_drbd_connection_to
 from states.model.goal import RefusalKind, Refused
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.rules.node_reachability import describe_drbd_connection_to
 
 NO_ANSWER_EXIT_CODE = 255
 ALL_OFF_EXIT_CODE = 3

@@ -177,11 +177,11 @@ def _are_peers_up_to_date(side: ResourceOnNode) -> bool:
 
 
 def node_reachability_state(node: NodeFacts, facts: ClusterFacts) -> Node:
-    """The state of a node as the reachable nodes know it: one that cannot be reached is Fenced if another knows it to
-    be off."""
+    """The state of a node as the reachable nodes know it: one that cannot be reached is Fenced if another has it on
+    record as off."""
     if node.reachable:
         return Node.REACHABLE
-    if node.name in facts.nodes_known_off:
+    if node.name in facts.nodes_fenced:
         return Node.FENCED
     asked = {one.victim for other in facts.nodes if other.reachable for one in other.fencing}
     return Node.FENCING if node.name in asked else Node.UNREACHABLE

@@ -15,7 +15,13 @@ from orchestrator.ssh.hostkeys import KnownHosts, OfferedHostKey
 from orchestrator.ssh.open_socket import ProxyProcess, open_socket_to
 from orchestrator.ssh.openssh_config import SshRoute, resolve_hops
 from orchestrator.ssh.sudo import negotiate_sudo
-from orchestrator.ssh.translate_errors import FAILURES, explain_connect_error, was_dropped_before_login
+from orchestrator.ssh.translate_errors import (
+    FAILURES,
+    explain_connect_error,
+    explain_slow_login,
+    is_login_timeout,
+    was_dropped_before_login,
+)
 from orchestrator.transport import CommandNotSent, TransportFailure
 
 # SHA-1 is offered only to a node that is said to be legacy; asyncssh's own defaults would offer it to all.
@@ -168,6 +174,8 @@ class Connector:
                 return CommandNotSent(TransportFailure.HOST_KEY, known.explain_untrusted_key(target, None))
             return explain_connect_error(target, error)
         except FAILURES as error:
+            if is_login_timeout(error) and "sock" in way and not target.proxy_command:
+                return explain_slow_login(target, self._timing.login)
             return error if was_dropped_before_login(error) else explain_connect_error(target, error)
 
     async def _call_asyncssh_connect(self, target: Target, owner: _ClientCallbacks, **more: object) -> Connection:
@@ -203,7 +211,8 @@ def _add_route_to_failure(
     if isinstance(failure, Exception):
         return failure
     through = "" if route.target.name == target.name else f"{target.name}, through its jump host "
-    return evolve(failure, detail=through + "; ".join((failure.detail, *route.notes)))
+    why = TransportFailure.UNREACHABLE if through and failure.why is TransportFailure.SLOW_LOGIN else failure.why
+    return evolve(failure, why=why, detail=through + "; ".join((failure.detail, *route.notes)))
 
 
 def _failure_text(failure: CommandNotSent | Exception) -> str:

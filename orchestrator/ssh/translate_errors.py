@@ -47,7 +47,19 @@ def explain_connect_error(target: Target, error: Exception, more: str = "") -> C
     return CommandNotSent(TransportFailure.UNREACHABLE, f"{where}: {error}")
 
 
+def is_login_timeout(error: Exception) -> bool:
+    """Whether the limit for key exchange and authentication has run out, by asyncssh's timer or by ours."""
+    by_asyncssh = isinstance(error, asyncssh.ConnectionLost) and "timeout" in error.reason.lower()
+    return by_asyncssh or isinstance(error, TimeoutError)
+
+
+def explain_slow_login(target: Target, seconds: float) -> CommandNotSent:
+    """For a node that has taken the TCP connection itself. A proxy command takes one for a dead node, too."""
+    where = f"{target.name} ({format_user_host_port(target)})"
+    return CommandNotSent(TransportFailure.SLOW_LOGIN, f"{where}: sshd did not let us in within {seconds:g} s")
+
+
 def was_dropped_before_login(error: Exception) -> bool:
     """Whether sshd dropped us before authentication, which MaxStartups does at random to the innocent."""
-    early = isinstance(error, asyncssh.ConnectionLost) and "timeout" not in error.reason.lower()
+    early = isinstance(error, asyncssh.ConnectionLost) and not is_login_timeout(error)
     return early or isinstance(error, ConnectionResetError | BrokenPipeError)

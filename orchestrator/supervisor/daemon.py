@@ -419,6 +419,7 @@ class SupervisorDaemon:
                 replaces=turn.replaces,
                 write=lambda **record: journal.write({"run": "supervise", **record}, note=True),
                 turns=self._turns,
+                host=self.host,
             )
             shared = SharedAlertState(
                 transport, config.storage_nodes, self.journal(config).with_suffix(".alarms.json"), self.log

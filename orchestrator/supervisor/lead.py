@@ -10,6 +10,7 @@ from attrs import define, evolve, field, frozen
 
 from orchestrator.abilities.history.standby import StandbyHistory
 from orchestrator.config.digest import config_digest
+from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.observer import Observer
@@ -18,6 +19,7 @@ from states.abilities.history.records import HistoryRecord
 from states.abilities.installation.leadership import (
     LEAVING_UNSEEN,
     is_lead_free,
+    is_leader_only_late,
     leader_to_replace,
     leaders_seen,
     rank_of_host,
@@ -28,6 +30,8 @@ from states.watch.cluster_snapshot import ClusterSnapshot
 
 STEADY_SECONDS = 3.0
 """For which a supervisor has to be the better one before it takes the lead. A move passes through other roles."""
+LATE_LEADER_SECONDS = 20.0
+"""For which a leader that runs may be late with its lock, as long as nothing is wrong with the pair."""
 
 
 @frozen
@@ -37,7 +41,7 @@ class Turn:
     that it has seen while it stood by, which its journal lacks."""
 
     replaces: str = NO_HOLDER
-    silent: dict[str, str] = field(factory=dict)
+    silent: dict[str, StreamBroken] = field(factory=dict)
     seen_as_standby: tuple[HistoryRecord, ...] = ()
     newest: tuple[tuple[str, str, Identifiers], ...] = ()
 
@@ -56,7 +60,9 @@ class LeadWaiter:
 
     async def wait_for_turn(self) -> Turn:
         """Return when no supervisor leads, or when this one has a better place than the one that does."""
-        observer = Observer(self.remote, self.remote.config.build_goal(Direction.UP), self.clock, stands_by=True)
+        observer = Observer(
+            self.remote, self.remote.config.build_goal(Direction.UP), self.clock, stands_by=True, host=self.host
+        )
 
         def take(snapshot: ClusterSnapshot) -> None:
             self.snapshot = snapshot
@@ -73,7 +79,7 @@ class LeadWaiter:
         return evolve(turn, seen_as_standby=self.history.records_since_leader_was_lost(), newest=observer.ledger.newest)
 
     async def _wait_until_turn_lasts(self) -> Turn:
-        digest, before, due = config_digest(self.remote.config), None, math.inf
+        digest, before, since, due = config_digest(self.remote.config), None, math.inf, math.inf
         while True:
             with anyio.move_on_at(due):
                 await self._news.wait()
@@ -85,10 +91,20 @@ class LeadWaiter:
             other = None if busy else leader_to_replace(facts, self.host, digest)
             replaces = NO_HOLDER if is_lead_free(facts) else other.holder if other is not None else None
             if replaces != before:
-                at_once = other is None or rank_of_host(facts, self.host) == LEAVING_UNSEEN
-                before, due = (
-                    replaces,
-                    anyio.current_time() + (math.inf if replaces is None else 0.0 if at_once else STEADY_SECONDS),
-                )
+                before, since = replaces, anyio.current_time()
+            due = math.inf if replaces is None else since + self._seconds_to_wait(self.snapshot, other is None)
             if replaces is not None and anyio.current_time() >= due:
-                return Turn(replaces, {node.name: node.why for node in facts.nodes if not node.reachable})
+                unseen = (node for node in facts.nodes if not node.reachable)
+                return Turn(
+                    replaces,
+                    {
+                        one.name: StreamBroken(one.name, one.why, True, late=one.late, inconclusive=one.inconclusive)
+                        for one in unseen
+                    },
+                )
+
+    def _seconds_to_wait(self, snapshot: ClusterSnapshot, is_free: bool) -> float:
+        if not is_free:
+            return 0.0 if rank_of_host(snapshot.facts, self.host) == LEAVING_UNSEEN else STEADY_SECONDS
+        may_wait = is_leader_only_late(snapshot.facts, self.host) and not snapshot.health.problems
+        return LATE_LEADER_SECONDS if may_wait else 0.0

@@ -16,10 +16,8 @@ from orchestrator.supervisor.observe.address_silence import AddressSilenceDetect
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS
 from states.abilities.history.records import Pause
 from states.model.service_checks import (
-    FAILED_ROUNDS_LIMIT,
     CheckHistory,
     CheckRoute,
-    RepairAction,
     ServiceFault,
     choose_checker_and_server_nodes,
 )
@@ -49,6 +47,7 @@ class ServiceChecker:
     silences: deque[Pause] = field(factory=lambda: deque(maxlen=KEPT_STALLS))
     """The last times at which an address was silent and came back."""
     _first_failed: dict[str, float] = field(factory=dict)
+    _answering: dict[str, CheckRoute] = field(factory=dict)
     _began_at: float = -math.inf
     _repairs: int = 0
 
@@ -61,6 +60,18 @@ class ServiceChecker:
         """The faults that have lasted, of services that still run where they were asked."""
         found = (record.lasting_fault for record in self._records.values())
         return tuple(one for one in found if one is not None and one.route == self._current_route(one.route.service))
+
+    @property
+    def unseen_servers_that_answer(self) -> tuple[str, ...]:
+        """Nodes whose service's address has answered in the last round, although they had fallen silent before it."""
+        return tuple(one.server for one in self._answering.values() if one == self._current_route(one.service))
+
+    def _note_answer(self, service: str, route: CheckRoute | None) -> None:
+        before = self._answering.pop(service, None)
+        if route is not None:
+            self._answering[service] = route
+        if route != before:
+            self.changed()
 
     @property
     def failing_since(self) -> float | None:
@@ -118,17 +129,17 @@ class ServiceChecker:
     ) -> CheckHistory:
         snapshot, route, at = self.snapshot(), self._current_route(service), self.clock()
         if snapshot is None or route is None:
+            self._note_answer(service, None)
             silence.forget()
             return record.with_failures_reset()
-        decisive = (
-            record.failures == FAILED_ROUNDS_LIMIT - 1
-            and record.last is not None
-            and record.last.cure is not RepairAction.MOVE
-        )
         repairs = self._repairs
         found = (
-            None if self.busy() else await run_health_check_round(self.remote, snapshot.facts, route, patient=decisive)
+            None
+            if self.busy()
+            else await run_health_check_round(self.remote, snapshot.facts, route, patience=record.next_patience)
         )
+        silent = route.server in dict(snapshot.silent) or not snapshot.facts.node(route.server).reachable
+        self._note_answer(service, route if silent and found is not None and found.address_answered else None)
         outdated = self.busy() or (repairs != self._repairs and snapshot.facts.node(route.server).reachable)
         if found is None or outdated:  # a fault that has lasted stays until a round shows that it is gone
             silence.forget()

@@ -53,7 +53,7 @@ from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
-from states.model.service_checks import facts_with_failed_checks
+from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
@@ -244,7 +244,9 @@ class Supervisor:
     def _decide_repair_and_alarms(self, snapshot: ClusterSnapshot) -> None:
         now = self._steady_epoch_seconds()
         self._track_other_lease_holders(snapshot, now)
-        facts = facts_with_maintenance(snapshot)
+        facts = facts_with_answering_addresses(
+            facts_with_maintenance(snapshot), self._checker.unseen_servers_that_answer
+        )
         decision = self._decision = decide_alarms_and_repair(
             self._policies,
             snapshot.goal,
@@ -497,7 +499,7 @@ class Supervisor:
 def unreachable_nodes_to_skip(snapshot: ClusterSnapshot, repair: PlannedRepair, now: float) -> tuple[NodeFacts, ...]:
     """The nodes that neither a look nor a follower can reach, and that need not be asked again. One that the repair may
     switch off is asked once more, unless it was tried just now. `now`: seconds, monotonic."""
-    nodes, off = snapshot.facts.nodes, snapshot.facts.nodes_known_off
+    nodes, off = snapshot.facts.nodes, snapshot.facts.nodes_fenced
     silent = [node for node in nodes if not node.reachable and node.name not in snapshot.followed]
     return tuple(
         node

@@ -7,6 +7,8 @@ import re
 from attrs import field, frozen
 
 END = re.compile(r"end \d+\.\d\d")
+BUSY_LINE = "==busy"
+"""What `say_if_busy` of node/load.sh prints on a node whose processors are saturated."""
 
 
 @frozen

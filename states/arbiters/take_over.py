@@ -106,7 +106,7 @@ def take_over_from_lost_node(run: RunState, wanted: WantedResource) -> Decision 
             # if this node could not serve, the lost one may still come back by itself
             unfit = refuse_failed_prerequisite(run, wanted, node, f"take {wanted.name} over on {node}")
             return unfit or _fence(run, wanted, state, node, victim)
-        in_doubt = not facts.nodes_known_off and not evidence_node_is_running(facts, victim)
+        in_doubt = not facts.nodes_fenced and not evidence_node_is_running(facts, victim)
         if in_doubt and isinstance(answer := _leave_state(run, wanted, state, node, victim), ReadySteps):
             return answer
     return None

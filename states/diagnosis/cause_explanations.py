@@ -55,7 +55,12 @@ from states.model.resync_estimate import estimate_resync
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, Layer, MetadataState, ReplicationState, Role
 from states.rules.backing_disk_repair import advise_recording_disk_use, is_disk_use_unrecorded, untrusted_disk_advice
-from states.rules.node_reachability import advice_for_frozen_io, describe_device_mismatch, refuse_wrong_machine
+from states.rules.node_reachability import (
+    advice_for_frozen_io,
+    describe_device_mismatch,
+    refuse_wrong_machine,
+    task_for_silent_node,
+)
 
 SummaryAndAdvice = tuple[str, Advice]
 """The sentence, and the next step."""
@@ -226,6 +231,10 @@ def _explain_unreachable_node(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     reach = Advice(
         command=STATUS, first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {names} reachable", gone[0].name)
     )
+    if all(case.facts.is_only_slow(node.name) or node.inconclusive for node in gone):
+        return f"{names} did not answer in time", Advice(
+            command=STATUS, first=task_for_silent_node(case.facts, gone[0].name)
+        )
     if not rest:
         return "neither node can be reached", reach
     side = rest[0]

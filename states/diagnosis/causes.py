@@ -503,7 +503,7 @@ def first_matching_cause(case: PairUnderDiagnosis) -> Cause:
 
 def reasons_cause_is_unknown(case: PairUnderDiagnosis) -> tuple[str, ...]:
     """What could not be read, or does not fit together, in words: why the cause is UNKNOWN."""
-    said = [f"{node.name} cannot be reached: {node.why}" for node in case.unreachable_nodes]
+    said = [f"{node.name} {case.facts.describe_silence(node.name)}: {node.why}" for node in case.unreachable_nodes]
     for side in case.sides:
         unread = [
             word

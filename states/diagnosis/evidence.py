@@ -68,7 +68,7 @@ def _side_state_lines(case: PairUnderDiagnosis) -> Iterator[str]:
                 if node.name in case.facts.nodes_known_off
                 else ""
             )
-            yield f"{node.name}: cannot be reached: {node.why}{off}"
+            yield f"{node.name}: {case.facts.describe_silence(node.name)}: {node.why}{off}"
         elif side.configured is None:
             yield f"{node.name}: the state of DRBD could not be read"
         elif not side.configured:

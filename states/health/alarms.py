@@ -33,6 +33,7 @@ from states.health.problem_kinds import (
     LAYER_UNSEEN,
     NO_TIE_BREAKER,
     NODE_OFF,
+    NODE_SLOW,
     NODE_UNREACHABLE,
     NOT_SERVED,
     NOT_WHOLE,
@@ -63,7 +64,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
 from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
-from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node
+from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
 
 S, L = Resource, Layer
 
@@ -99,7 +100,7 @@ def cluster_alarms(
     run: RunState, serving: ServingSummary, kept: frozenset[str], off: frozenset[str]
 ) -> tuple[Problem, ...]:
     """What is wrong with nodes, resources and layers. `kept`: nodes in maintenance. `off`: machines without alarms."""
-    goal, facts = evolve(run.goal, degraded=bool(run.facts.nodes_known_off)), run.facts
+    goal, facts = evolve(run.goal, degraded=bool(run.facts.nodes_fenced)), run.facts
     pairs = [(wanted, worst_pair(facts, wanted, run.ledger)) for wanted in goal.resources if wanted.name not in off]
     outages = {one.key: one for one in outage_alarms(goal, facts, serving, kept, off)}
     # One key has one alarm. That of a service names its clients, and that of a cluster file system its resource.
@@ -174,6 +175,8 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
             node.why,
             Advice(first=task),
         )
+    elif facts.is_only_slow(name):
+        yield slow_node_problem(facts, name)
     elif heard := evidence_node_is_running(facts, name):
         task = ManualTask(
             ManualTaskKind.MAKE_REACHABLE,
@@ -187,24 +190,39 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
             f"{node.why}; {heard}",
             Advice(first=task),
         )
-    elif (serving.services and serving.answer is ServingState.YES) or _resources_survive_node_loss(goal, facts, name):
-        task = ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {name} on, or repair the network to it", name)
+    elif (
+        name in facts.nodes_fenced
+        or (serving.services and serving.answer is ServingState.YES)
+        or _resources_survive_node_loss(goal, facts, name)
+    ):
         yield Problem(
             NODE_UNREACHABLE,
             name,
-            f"{name} cannot be reached, and the others continue without it",
+            f"{name} {facts.describe_silence(name)}, and the others continue without it",
             node.why,
-            Advice(first=task),
+            Advice(first=task_for_silent_node(facts, name)),
         )
     else:
         yield Problem(
             NODE_UNREACHABLE,
             name,
-            f"{name} cannot be reached, and it is not known whether it is off",
+            f"{name} {facts.describe_silence(name)}, and it is not known whether it is off",
             node.why,
             how_to_fence_node(goal, name),
             CRITICAL,
         )
+
+
+def slow_node_problem(facts: ClusterFacts, name: str) -> Problem:
+    """The problem of a node that `is_only_slow`."""
+    heard = evidence_node_is_running(facts, name)
+    return Problem(
+        NODE_SLOW,
+        name,
+        f"{name} did not answer in time{', but it is running' if heard else ''}",
+        "; ".join(filter(None, (facts.node(name).why, heard))),
+        Advice(first=task_for_silent_node(facts, name)),
+    )
 
 
 def _resources_survive_node_loss(goal: Goal, facts: ClusterFacts, lost: str) -> bool:

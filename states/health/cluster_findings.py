@@ -15,6 +15,7 @@ from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.cause_explanations import open_port_advice
 from states.diagnosis.formatting import join_with_and
 from states.diagnosis.stuck_refusals import evidence_and_advice_for_state
+from states.health.alarms import slow_node_problem
 from states.health.boot_facts import BootFacts
 from states.health.boot_order import boot_link_findings, boot_order_findings
 from states.health.client_access import client_access_findings
@@ -203,7 +204,9 @@ def _warn_of_boots(goal: Goal, facts: ClusterFacts, boots: tuple[BootFacts, ...]
 def _warn_of_unreachable_nodes(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
     voters = goal.stack.voters if goal.stack is not None else ()
     for node in facts.nodes:
-        if not node.reachable:
+        if facts.is_only_slow(node.name):
+            yield slow_node_problem(facts, node.name)
+        elif not node.reachable:
             until = (
                 "the cluster loses quorum if one more node is lost"
                 if node.name in voters

@@ -116,7 +116,7 @@ def _safety_with_unseen_side(pair: Pair, facts: ClusterFacts) -> DataSafety:
         return DataSafety(
             CopiesState.EQUAL, f"Both copies of the data are the same, as far as {seen.node} knows.", (seen.node, dark)
         )
-    if dark in facts.nodes_known_off and seen.disk is DiskState.UP_TO_DATE:
+    if dark in facts.nodes_fenced and seen.disk is DiskState.UP_TO_DATE:
         return _safety_with_one_good_copy(seen.node)
     return DataSafety(CopiesState.UNKNOWN, f"Whether {dark} has newer or other data than {seen.node} is not known.")
 

@@ -50,7 +50,7 @@ def machines_with_unknown_health(run: RunState, kept: frozenset[str], off: froze
     stack = stack_with_services_placed(goal, facts)
     drbd = [(name, one.nodes, one.name, ()) for one in goal.resources if one.name not in off for name in one.layers]
     above = [(placed.name, placed.nodes, placed.resource, stack.layers_below(placed.name)) for placed in stack.layers]
-    found, gone = set(resources), kept | facts.nodes_known_off
+    found, gone = set(resources), kept | facts.nodes_fenced
     for name, places, resource, needs in (*drbd, *above):
         for place in places:
             if place in gone:
@@ -72,7 +72,7 @@ def machines_with_unknown_health(run: RunState, kept: frozenset[str], off: froze
 def _is_resource_state_uncertain(facts: ClusterFacts, ledger: RunLedger, wanted: WantedResource) -> bool:
     """A side cannot be seen, or something has happened since it was; the one that is connected to it may still be
     seen."""
-    nodes = [facts.node(name) for name in wanted.nodes if name not in facts.nodes_known_off]
+    nodes = [facts.node(name) for name in wanted.nodes if name not in facts.nodes_fenced]
     pair = worst_pair(facts, wanted, ledger)
     cut = pair.has_unobserved_side and any(side.connected for side in pair.sides)
     old = any(node.reachable and not node.fresh for node in nodes)

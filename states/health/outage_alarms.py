@@ -38,17 +38,17 @@ def outage_alarms(
         node = facts.node(
             node_to_run_service(goal, facts, next(one for one in goal.resources if one.name == service.resource))
         )
-        how, why = _describe_service_outage(goal, facts, service, node)
+        what, why = _describe_service_outage(goal, facts, service, node)
         if why and node.name not in kept:
-            yield Problem(
-                NOT_SERVED, ClientsOf(service.resource), f"clients of {service.name} are {how}", why, STATUS_ADVICE
-            )
+            yield Problem(NOT_SERVED, ClientsOf(service.resource), what, why, STATUS_ADVICE)
 
 
 def _describe_service_outage(
     goal: Goal, facts: ClusterFacts, service: ServiceStatus, node: NodeFacts
 ) -> tuple[str, str]:
-    """How sure it is that clients are not served, and why; empty if nothing speaks against their being served."""
+    """The sentence that clients are not served, as sure as that is, and why; empty if nothing speaks against their
+    being served."""
+    not_served = f"clients of {service.name} are not served"
     layers = [
         node.layer(placed.name)
         for placed in (goal.stack or NO_STACK).layers_on_resource(service.resource)
@@ -57,10 +57,13 @@ def _describe_service_outage(
     broken = next((fact for fact in layers if fact.state not in (Layer.UP, Layer.UNKNOWN)), None)
     if broken is not None:
         return (
-            "not served",
+            not_served,
             f"{broken.name} on {node.name} is {broken.state.value}{f' ({broken.detail})' if broken.detail else ''}",
         )
     if service.runs is False:
-        return "not served", service.why
-    lost = not node.reachable and not evidence_node_is_running(facts, node.name)
-    return ("not served by any node that can be reached", service.why) if lost else ("", "")
+        return not_served, service.why
+    if node.reachable or evidence_node_is_running(facts, node.name) or facts.is_only_slow(node.name):
+        return "", ""
+    if node.inconclusive:
+        return f"it is not known whether clients of {service.name} are served", service.why
+    return f"{not_served} by any node that can be reached", service.why

@@ -17,6 +17,7 @@ NODE_UNREACHABLE = ProblemKind(
     take_over_ends=True,
     implied_in_history=True,
 )
+NODE_SLOW = ProblemKind("node-slow", WARNING, reboot_explains=Scope.NODE, implied_in_history=True)
 NODE_OFF = ProblemKind("node-off", WARNING, immediate=True, reboot_explains=Scope.NODE, implied_in_history=True)
 FENCING = ProblemKind("fencing", CRITICAL, immediate=True, take_over_ends=True, implied_in_history=True)
 NO_SUPERVISOR = ProblemKind("no-supervisor", WARNING, reboot_explains=Scope.NODE)

@@ -47,15 +47,13 @@ def service_statuses(goal: Goal, facts: ClusterFacts) -> tuple[ServiceStatus, ..
 def _status_of_service(goal: Goal, facts: ClusterFacts, name: str, resource: str) -> ServiceStatus:
     node = facts.node(node_to_run_service(goal, facts, next(one for one in goal.resources if one.name == resource)))
     if silent := why_lost_node_serves_nobody(facts, node.name, name):
-        return ServiceStatus(name, resource, node.name, False, f"{node.name} cannot be reached, and {silent}")
-    if not node.reachable:
-        off = node.name in facts.nodes_known_off
         return ServiceStatus(
-            name,
-            resource,
-            node.name,
-            False if off else None,
-            f"{node.name} {facts.describe_off() if off else 'cannot be reached'}",
+            name, resource, node.name, False, f"{node.name} {facts.describe_silence(node.name)}, and {silent}"
+        )
+    if not node.reachable:
+        runs = False if node.name in facts.nodes_fenced else None
+        return ServiceStatus(
+            name, resource, node.name, runs, f"{node.name} {why_unseen_node_may_not_serve(facts, node.name)}"
         )
     layers = (goal.stack or NO_STACK).layers_on_resource(resource)
     primaries = [one for one in facts.nodes if one.side(resource).role is Role.PRIMARY]
@@ -72,6 +70,13 @@ def _status_of_service(goal: Goal, facts: ClusterFacts, name: str, resource: str
         False if obstacle.certain else None,
         _describe_obstacle(obstacle, node.name, resource),
     )
+
+
+def why_unseen_node_may_not_serve(facts: ClusterFacts, name: str) -> str:
+    """The words that follow its name. A fenced node serves nothing until it has been taken back, even if it runs."""
+    if name in facts.nodes_fenced - facts.nodes_known_off:
+        return f"{facts.describe_silence(name)}, and has not been taken back since it was fenced"
+    return facts.describe_absence(name)
 
 
 def _describe_obstacle(obstacle: Obstacle, node: str, resource: str) -> str:

@@ -11,7 +11,7 @@ from enum import Enum
 from attrs import frozen
 
 from states.arbiters.quorum.voting import tie_breaker_is_primary
-from states.health.service_status import ServiceStatus, service_statuses
+from states.health.service_status import ServiceStatus, service_statuses, why_unseen_node_may_not_serve
 from states.health.usability import FROZEN, Obstacle, is_given_up_by_frozen_peer, obstacle_in_drbd, obstacle_in_layers
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
@@ -146,7 +146,7 @@ def _answer_and_sentences(
 def why_unreachable(node: NodeFacts) -> str:
     """The reason, to stand behind "NODE cannot be reached": without the word and the name that this has said
     already."""
-    return node.why.removeprefix("unreachable: ").removeprefix(f"{node.name}: ")
+    return node.why.removeprefix("unreachable: ").removeprefix("no answer in time: ").removeprefix(f"{node.name}: ")
 
 
 def _summarize_services(goal: Goal, found: tuple[ServiceStatus, ...]) -> ServingSummary:
@@ -234,10 +234,8 @@ def _usability(
 ) -> UsabilityOnNode:
     """`obstacle`: what the node's own facts show."""
     if not node.reachable:
-        usable, why = (
-            (False, facts.describe_off()) if node.name in facts.nodes_known_off else (None, "cannot be reached")
-        )
-        return UsabilityOnNode(part, node.name, usable, why, away=True)
+        usable = False if node.name in facts.nodes_fenced else None
+        return UsabilityOnNode(part, node.name, usable, why_unseen_node_may_not_serve(facts, node.name), away=True)
     if obstacle := obstacle or (FROZEN if is_given_up_by_frozen_peer(facts, node, resource) else None):
         return UsabilityOnNode(part, node.name, False if obstacle.certain else None, obstacle.why)
     return UsabilityOnNode(part, node.name, True)

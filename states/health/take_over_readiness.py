@@ -8,7 +8,7 @@ from attrs import frozen
 
 from states.abilities.drift.problems import why_takeover_is_disabled
 from states.abilities.installation.problems import why_settings_differ
-from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over
+from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over, is_still_checking
 from states.abilities.repair.plan import RepairPolicies
 from states.health.data_safety import CopiesState, resource_data_safety
 from states.health.service_status import service_statuses
@@ -65,7 +65,8 @@ def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicie
         return TakeOverReadiness(TakeOver.NOT_READY, disabled)
     doubts = (why_settings_differ(facts), *(doubt_about_take_over(facts.node(name)) for name, _ in spares))
     if doubt := next(filter(None, doubts), ""):
-        return TakeOverReadiness(TakeOver.NOT_READY, f"A take-over may fail: {doubt}.")
+        pending = not why_settings_differ(facts) and all(is_still_checking(facts.node(name)) for name, _ in spares)
+        return TakeOverReadiness(TakeOver.NOT_READY, f"{doubt}." if pending else f"A take-over may fail: {doubt}.")
     one_spare = len(servers) == len(ready) == 1
     words = f"If {min(servers)} is lost, {ready[0]}" if one_spare else "If a node is lost, the other one"
     condition = _what_take_over_waits_for(goal, facts, policies, servers)
@@ -83,7 +84,7 @@ def describe_deciding_device(goal: Goal, facts: ClusterFacts) -> str:
 
 def _why_not_ready(goal: Goal, facts: ClusterFacts, wanted: WantedResource, name: str) -> str:
     if not facts.node(name).reachable:
-        return f"it {facts.describe_off()}" if name in facts.nodes_known_off else "it cannot be reached"
+        return f"it {facts.describe_absence(name)}"
     if facts.node(name).maintenance:
         return "it is in maintenance, or was taken down"
     data = resource_data_safety(facts, wanted)

@@ -11,7 +11,7 @@ from states.abilities.drill.facts import DrillResult
 from states.abilities.drill.last import last_drill
 from states.abilities.installation.leadership import leaders_seen
 from states.abilities.installation.problems import why_settings_differ
-from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over
+from states.abilities.rehearsal.problems import doubt_about_going_on, doubt_about_take_over, is_still_checking
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies, decide_repair
 from states.diagnosis.causes import has_lost_disk
@@ -37,13 +37,14 @@ STEP_SECONDS, SILENT_ADDRESS_SECONDS = 0.5, 20.0
 class Forecast:
     """`serving`: the nodes that serve afterwards; none if a person has to act first. `seconds`: about how long clients
     wait, None until then. `note`: why a person is needed, or what else to know. `doubted`: the plan needs no
-    person, but `note` names something that may make it fail."""
+    person, but `note` names something that may make it fail. `pending`: that is only a rehearsal which has not ended."""
 
     fault: str
     serving: tuple[str, ...]
     seconds: float | None
     note: str = ""
     doubted: bool = False
+    pending: bool = False
 
     @property
     def needs_person(self) -> bool:
@@ -53,6 +54,8 @@ class Forecast:
     @property
     def sentence(self) -> str:
         """The forecast in one line."""
+        if self.pending:
+            return f"{self.note}. That can take minutes on a busy node. To see the result: `orchestrate status`"
         if self.doubted:
             return f"If {self.fault} now, clients may have no server: {self.note}."
         if self.seconds is None:
@@ -198,7 +201,10 @@ class Forecaster:
             return Forecast(fault, (), None, "no supervisor with this cluster.toml would take over")
         doubts = (why_settings_differ(self.facts), *(doubt_about_take_over(self.facts.node(one)) for one in serving))
         if doubt := next(filter(None, doubts), ""):
-            return Forecast(fault, (), None, doubt, doubted=True)
+            pending = not why_settings_differ(self.facts) and all(
+                is_still_checking(self.facts.node(one)) for one in serving
+            )
+            return Forecast(fault, (), None, doubt, doubted=True, pending=pending)
         seconds += sum(arbiter.seconds_to_answer if step.kind.excludes_peer else STEP_SECONDS for step in steps)
         seconds += max(map(arbiter.winners_wait_seconds, askers), default=0.0)
         fate = f"{lost} is {'shut out' if arbiter.shuts_out else 'switched off'}" if askers else ""

@@ -24,6 +24,7 @@ from states.model.remedy import Advice
 from states.model.resource_on_node import ResourceOnNode, Settings
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import (
+    ConnectionState,
     Layer,
     Node,
 )
@@ -178,6 +179,9 @@ class NodeFacts:
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
     watcher_logged_in: bool = False  # a supervisor has a process there, even if it is late with renewing its lock
     look_hangs: bool = False  # it ran a look, which did not end in time
+    late: bool = False  # it could not be looked at because a time limit ran out, and not because something failed
+    inconclusive: bool = False  # it is late, and may not be lost: its SSH port answers, or the wait was too short
+    heard: str = ""  # it could not be looked at, and this shows that it runs, such as an answer of the clients' address
     unwatched: tuple[str, ...] = ()  # resources that DRBD runs here, and that cluster.toml does not name
     tickets: Settings = ()  # a resource, and the words of its ticket
     leaving: bool = False  # it is shutting down, and stops its own layers
@@ -268,10 +272,41 @@ class ClusterFacts:
         raise KeyError(name)
 
     @property
-    def nodes_known_off(self) -> frozenset[str]:
-        """Nodes that cannot be seen and that a node that can be seen knows to be off."""
+    def nodes_fenced(self) -> frozenset[str]:
+        """Nodes that cannot be seen, and that a node that can be seen has on record as off. They have not used the data
+        since, so plans go by this. One may have been switched on again: what people are told goes by
+        `nodes_known_off`."""
         dark = [node.name for node in self.nodes if not node.reachable]
         return frozenset(name for name in dark if any(name in node.off for node in self.nodes if node.reachable))
+
+    @property
+    def nodes_known_off(self) -> frozenset[str]:
+        """Those of `nodes_fenced` that were waited for in vain, and show no sign of life."""
+        return frozenset(
+            name for name in self.nodes_fenced if not self.node(name).inconclusive and not self.sign_of_life(name)
+        )
+
+    def sign_of_life(self, name: str) -> str:
+        """What shows that a node runs which could not be looked at; "" if nothing does."""
+        node = self.node(name)
+        return (
+            "it answers" if node.answers or node.look_hangs else node.heard or describe_drbd_connection_to(self, name)
+        )
+
+    def is_only_slow(self, name: str) -> bool:
+        """The node has not answered in time, and either it runs, or no other node could tell that it is lost."""
+        node = self.node(name)
+        blind = node.inconclusive and not any(one.reachable for one in self.nodes)
+        return node.late and (blind or bool(self.sign_of_life(name)))
+
+    def describe_silence(self, name: str) -> str:
+        """What follows the name of a node that could not be looked at, unless it is said to be off."""
+        slow = self.node(name).inconclusive or self.is_only_slow(name)
+        return "did not answer in time" if slow else "cannot be reached"
+
+    def describe_absence(self, name: str) -> str:
+        """What follows the name of any node that could not be looked at."""
+        return self.describe_off() if name in self.nodes_known_off else self.describe_silence(name)
 
     def describe_off(self, words: str = "is off") -> str:
         """What is said of one of `nodes_known_off`. With a witness, that node cannot write, but may have power."""
@@ -286,3 +321,16 @@ class ClusterFacts:
     def with_node(self, node: NodeFacts) -> ClusterFacts:
         """The same cluster with a newer look at one node."""
         return ClusterFacts(tuple([node if old.name == node.name else old for old in self.nodes]))
+
+
+def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:
+    """Which DRBD is connected to this node, in words; "" if none is. That two others are connected says nothing about
+    it."""
+    for other in [node for node in facts.nodes if node.name != name]:
+        for resource, side in other.sides:
+            named = [link for link in (*side.several_peers, side.tie) if link is not None and link.peer == name]
+            peers = [one.name for one in facts.nodes if one is not other and resource in one.sides.index_by_name]
+            only = side.connected and not side.several_peers and not named and name in (peers or [name])
+            if only or any(link.state is ConnectionState.CONNECTED for link in named):
+                return f"{resource} on {other.name} is connected to it"
+    return ""

@@ -185,7 +185,7 @@ class Goal:
 
     def skipped_off_nodes(self, facts: ClusterFacts) -> frozenset[str]:
         """Nodes this run does without: confirmed to be off, and that was allowed."""
-        return facts.nodes_known_off if self.degraded else frozenset()
+        return facts.nodes_fenced if self.degraded else frozenset()
 
 
 @frozen

@@ -2,6 +2,7 @@
 
 One answer proves little. The node that asks may be cut off itself, the service may be starting, and a check may be
 wrong. So a fault is acted on only if it lasts, the asking node hears a third machine, and the check is known to work.
+While the processors of either node are saturated, an answer may take much longer before it counts as missing.
 """
 
 from __future__ import annotations
@@ -20,6 +21,8 @@ from states.model.state_enums import Layer, Role
 
 FAILED_ROUNDS_LIMIT = 3
 """Rounds in a row that have to fail before a supervisor believes them."""
+PATIENT, VERY_PATIENT = 2, 12
+"""The time limit of the round that decides is so many times that of the others. The second: if a node is busy."""
 ADDRESS_CHECK = "address"
 """Stands among the checks that have passed, once anything has answered at the address."""
 
@@ -38,12 +41,13 @@ class CheckOutcome(Enum):
 @frozen
 class CheckReply:
     """`check`: its name for people. `said`: what is wrong, as the rest of a sentence. `automatic`: cluster.toml does
-    not name it."""
+    not name it. `late`: its time limit ran out."""
 
     check: str
     heard: CheckOutcome
     said: str = ""
     automatic: bool = False
+    late: bool = False
 
 
 @frozen
@@ -60,7 +64,8 @@ class CheckRoute:
 class CheckRound:
     """All checks of a service, asked once. `pinged`: the address answered a ping. `unresolved`: no machine claims it on
     the link, which no firewall explains. `neighbour_answered`: a third machine answered on the same interface. `age`: seconds
-    since the youngest unit started."""
+    since the youngest unit started. `busy`: the processors of the asking or the serving node were saturated.
+    `patience`: by which the time limit of cluster.toml was multiplied."""
 
     route: CheckRoute
     address: str
@@ -69,6 +74,15 @@ class CheckRound:
     unresolved: bool = False
     neighbour_answered: bool = False
     age: float = math.inf
+    busy: bool = False
+    patience: int = 1
+
+    @property
+    def is_explained_by_load(self) -> bool:
+        """The address answers, no check has failed except by its time limit, and a busy node may need longer."""
+        bad = [one for one in self.replies if one.heard not in (CheckOutcome.PASSED, CheckOutcome.NOT_ASKED)]
+        only_late = bool(bad) and all(one.late for one in bad)
+        return self.busy and self.patience < VERY_PATIENT and self.address_answered and only_late
 
     @property
     def address_answered(self) -> bool:
@@ -109,13 +123,14 @@ def choose_checker_and_server_nodes(
     goal: Goal, facts: ClusterFacts, service: str, wanted: WantedResource
 ) -> CheckRoute | None:
     """Who asks whom. None unless one node runs all of the service, or cannot be looked at and is the Primary of the
-    other one's DRBD."""
+    other one's DRBD, or is late and may serve."""
     for server, asker in (wanted.nodes[:2], wanted.nodes[1::-1]):
         there, here = facts.node(server), facts.node(asker)
         side = here.side(wanted.name)
         runs = all(there.layer(one.name).state is Layer.UP for one in layers_moving_with_service(goal, wanted.name))
         behind = not there.reachable and side.connected and side.peer_role is Role.PRIMARY
-        if here.reachable and side.role is not Role.PRIMARY and (runs or behind):
+        may_serve = there.late and not side.connected and server not in facts.nodes_fenced
+        if here.reachable and side.role is not Role.PRIMARY and (runs or behind or may_serve):
             return CheckRoute(service, wanted.name, server, asker)
     return None
 
@@ -123,12 +138,22 @@ def choose_checker_and_server_nodes(
 @frozen
 class CheckHistory:
     """The rounds of one service so far. `passed`: each check that has worked, with the node that asked. `well_at`: when
-    all of them last passed. `failures`: rounds in a row that failed."""
+    all of them last passed. `failures`: rounds in a row that failed. `slow`: the last one of those may have failed only
+    because a node was busy."""
 
     passed: frozenset[tuple[str, str]] = frozenset()
     well_at: float = -math.inf
     failures: int = 0
     last: ServiceFault | None = None
+    slow: bool = False
+
+    @property
+    def next_patience(self) -> int:
+        """For the next round. Waiting longer does not help an address that is silent."""
+        if self.slow and self.failures >= FAILED_ROUNDS_LIMIT - 1:
+            return VERY_PATIENT
+        decides = self.failures == FAILED_ROUNDS_LIMIT - 1
+        return PATIENT if decides and self.last is not None and self.last.cure is not RepairAction.MOVE else 1
 
     @property
     def lasting_fault(self) -> ServiceFault | None:
@@ -137,7 +162,7 @@ class CheckHistory:
 
     def with_failures_reset(self) -> CheckHistory:
         """The service does not run, or somebody works on it: the rounds before do not count any more."""
-        return evolve(self, failures=0, last=None)
+        return evolve(self, failures=0, last=None, slow=False)
 
     def with_round(self, found: CheckRound, grace: float, at: float, *, dark: bool) -> CheckHistory:
         """With one more round, which began at `at`. `dark`: the server cannot be looked at."""
@@ -160,7 +185,10 @@ class CheckHistory:
             and last.route == found.route
             and (last.state is Layer.UNKNOWN) is (fault.state is Layer.UNKNOWN)
         )
-        return evolve(known, failures=self.failures + 1 if same else 1, last=evolve(fault, at=at))
+        if same and found.is_explained_by_load and self.failures >= FAILED_ROUNDS_LIMIT - 1:
+            return evolve(known, slow=True)  # it decides nothing, and is no ground for another repair
+        slow = found.is_explained_by_load or (found.busy and found.patience == VERY_PATIENT)
+        return evolve(known, failures=self.failures + 1 if same else 1, last=evolve(fault, at=at), slow=slow)
 
     def _fault_from_replies(self, found: CheckRound, *, starting: bool) -> ServiceFault | None:
         route = found.route
@@ -249,6 +277,14 @@ def facts_with_failed_checks(goal: Goal, facts: ClusterFacts, failing: Iterable[
             facts = facts.with_node(node.with_layer(LayerWithFailedCheck(name, one.state, one.words, advice=advice)))
         elif node.reachable:
             facts = facts.with_node(node.with_layer(evolve(fact, detail=f"{fact.detail}; not checked: {one.words}")))
+    return facts
+
+
+def facts_with_answering_addresses(facts: ClusterFacts, servers: Iterable[str]) -> ClusterFacts:
+    """`servers`: nodes that could not be looked at, while the other node got an answer from their service's address."""
+    for node in map(facts.node, servers):
+        if not node.reachable and not node.heard:
+            facts = facts.with_node(evolve(node, heard="the clients' address answers"))
     return facts
 
 

@@ -16,7 +16,7 @@ from states.model.state_enums import Layer, Role
 from states.model.step_kinds import Action
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_plan_purpose
-from states.rules.node_reachability import evidence_node_is_running
+from states.rules.node_reachability import evidence_node_is_running, task_for_silent_node
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.stale_copy import RULE as UNSURE
 from states.rules.stale_copy import advise_manual_promotion
@@ -27,7 +27,9 @@ def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     storage = list(dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes))
     dark = [name for name in storage if not facts.node(name).reachable]
     lost = dark[0]
-    heard = evidence_node_is_running(facts, lost)
+    if facts.is_only_slow(lost) and lost not in facts.nodes_fenced:
+        return Advice(command=STATUS, first=task_for_silent_node(facts, lost))
+    heard = "" if facts.is_only_slow(lost) else evidence_node_is_running(facts, lost)
     if heard:
         return Advice(
             command=STATUS,
@@ -38,7 +40,7 @@ def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     now = build_plan(goal, facts, ledger)
     if _plan_has_steps(now):
         return Advice(describe_plan_purpose(now), UP)
-    if lost in facts.nodes_known_off:
+    if lost in facts.nodes_fenced:
         alone = build_plan(evolve(goal, degraded=True), facts, ledger)
         if _plan_has_steps(alone) and _asks_arbiter_in_vain(goal, facts, alone):
             alone = _plan_as_if_fenced(goal, facts, lost, ledger)
@@ -181,7 +183,7 @@ def _advise_restoring_lost_node(facts: ClusterFacts, lost: str, alone: Plan | No
             ManualTaskKind.SWITCH_ON, f"switch {lost} on. If it is on already, repair the network to it", lost
         )
     else:
-        task = ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {lost} on, or repair the network to it", lost)
+        task = task_for_silent_node(facts, lost)
     serves = any(side.role is Role.PRIMARY for node in facts.nodes for _, side in node.sides)
     if alone is not None and alone.refused is not None and not serves:
         task = evolve(task, words=f"{task.words}. The other node cannot serve alone: {alone.refused.evidence}")

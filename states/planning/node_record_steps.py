@@ -88,7 +88,7 @@ def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterato
                     identifiers=str(side.identifiers or ""),
                 )
             if _is_lone_primary_unrecorded(side) and (
-                peer.node in facts.nodes_known_off or _peer_cannot_be_promoted(run, wanted, side)
+                peer.node in facts.nodes_fenced or _peer_cannot_be_promoted(run, wanted, side)
             ):
                 yield from steps_to_record(NodeRecord.SERVES_ALONE, side.node, wanted.name, words={"other": peer.node})
     for side, peer in permutations(facts.resource_sides(wanted.name, wanted.nodes)) if wanted.needs_ticket else ():

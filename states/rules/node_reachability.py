@@ -9,7 +9,7 @@ from states.model.goal import Goal, RefusalKind, Refused, WantedResource
 from states.model.per_volume_facts import facts_per_volume
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, advise_edit
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import ConnectionState, DiskState
+from states.model.state_enums import DiskState
 from states.rules.stale_copy import first_manual_promote_advice
 
 
@@ -21,7 +21,7 @@ def refuse_unreachable_node(goal: Goal, facts: ClusterFacts, wanted: WantedResou
             return Refused(
                 "unknown-is-not-down",
                 f"{goal.direction.value} {wanted.name}",
-                f"{name} cannot be reached: {node.why}",
+                f"{name} {facts.describe_silence(name)}: {node.why}",
                 f"make {name} reachable. Until then `orchestrate` assumes that {name} uses the data. "
                 f"{advice_for_unreachable_node(goal, facts, name)}",
                 RefusalKind.UNREACHABLE,
@@ -36,6 +36,8 @@ def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> s
     heard = evidence_node_is_running(facts, name)
     if heard:
         return f"{name} is running: {heard}"
+    if name in facts.nodes_fenced - facts.nodes_known_off:
+        return f"{name} may have been switched on again. If it is still off, to continue without it: `{again}`"
     if name in facts.nodes_known_off:
         return f"{name} {facts.describe_off('is known to be off')}. To continue without it: `{again}`"
     promote = first_manual_promote_advice(goal, facts, name)
@@ -48,20 +50,18 @@ def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> s
 
 def evidence_node_is_running(facts: ClusterFacts, name: str) -> str:
     """What shows that a node runs which could not be looked at; "" if nothing does."""
-    return "it answers" if facts.node(name).answers else describe_drbd_connection_to(facts, name)
+    return facts.sign_of_life(name)
 
 
-def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:
-    """Which DRBD is connected to this node, in words; "" if none is. That two others are connected says nothing about
-    it."""
-    for other in [node for node in facts.nodes if node.name != name]:
-        for resource, side in other.sides:
-            named = [link for link in (*side.several_peers, side.tie) if link is not None and link.peer == name]
-            peers = [one.name for one in facts.nodes if one is not other and resource in one.sides.index_by_name]
-            only = side.connected and not side.several_peers and not named and name in (peers or [name])
-            if only or any(link.state is ConnectionState.CONNECTED for link in named):
-                return f"{resource} on {other.name} is connected to it"
-    return ""
+def task_for_silent_node(facts: ClusterFacts, name: str) -> ManualTask:
+    """What a person does about a node that could not be looked at, and is not known to be off."""
+    if facts.is_only_slow(name) and evidence_node_is_running(facts, name):
+        words = f"wait until {name} answers. If that takes minutes, type `top` and `dmesg` there to see what slows it"
+        return ManualTask(ManualTaskKind.WAIT, words, name)
+    if facts.node(name).inconclusive:
+        words = f"if {name} is running, wait until it answers. If it is not, switch it on"
+        return ManualTask(ManualTaskKind.MAKE_REACHABLE, words, name)
+    return ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {name} on, or repair the network to it", name)
 
 
 def how_to_fence_node(goal: Goal, node: str) -> str:

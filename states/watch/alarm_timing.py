@@ -14,7 +14,7 @@ from states.abilities.installation.planned_reboot import (
 )
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
-from states.health.problem_kinds import NOT_SERVED, SUSPECT
+from states.health.problem_kinds import NODE_SLOW, NOT_SERVED, SUSPECT
 from states.health.serving_summary import ServingState
 from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
 from states.machines.resource import worst_pair
@@ -29,6 +29,8 @@ MAX_ALARM_HOLD_SECONDS = 300.0
 OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
 """For which clients are not served before that is an alarm. The second one: while a command such as `move` is at
 work, or a node that reboots hands over."""
+SLOW_NODE_SECONDS = 60.0
+"""For which a node that runs does not answer before that is an alarm."""
 GROWING_SECONDS = 20.0
 """For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0
@@ -99,6 +101,8 @@ class AlarmTimer:
         if alarm.is_outage:
             planned = moment.command or may_hand_over(facts, alarm.about)
             return age >= (TYPED_OUTAGE_SECONDS if planned else OUTAGE_SECONDS)
+        if alarm.kind is NODE_SLOW:
+            return age >= SLOW_NODE_SECONDS
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
         if suspect is not None and not current_uuids_differ(worst_pair(facts, suspect, RunLedger())):
             return age >= GROWING_SECONDS

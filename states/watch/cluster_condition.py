@@ -63,13 +63,14 @@ def whether_served(snapshot: ClusterSnapshot) -> tuple[Served, tuple[str, ...], 
         return Served.YES, found.nodes, ""
     if not found.services and found.answer is not ServingState.PARTLY and (frozen := _frozen_nodes(snapshot)):
         return Served.NO, (), f"IO is frozen on {' and '.join(frozen)}."
-    dark = [node.name for node in facts.nodes if not node.reachable and node.name not in facts.nodes_known_off]
+    dark = [node.name for node in facts.nodes if not node.reachable and node.name not in facts.nodes_fenced]
     if found.answer is ServingState.NO or any(one.runs is False for one in found.services):
         served = Served.PARTLY if found.answer is ServingState.PARTLY else Served.NO
     elif found.answer is ServingState.PARTLY and not found.services and (not dark or _frozen_nodes(snapshot)):
         served = Served.PARTLY
     else:
-        served = Served.LOST if any(not evidence_node_is_running(facts, name) for name in dark) else Served.UNKNOWN
+        lost = any(not evidence_node_is_running(facts, name) and not facts.is_only_slow(name) for name in dark)
+        served = Served.LOST if lost else Served.UNKNOWN
     return served, (), found.summary
 
 

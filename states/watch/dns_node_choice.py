@@ -1,6 +1,7 @@
 """Whose addresses a name is to have: the nodes that serve, without those that are too loaded, and never nobody.
 
-What cannot be seen is not served from, but a supervisor that sees no node at all is blind: then nothing is changed.
+What cannot be seen is not served from, but a supervisor that sees no node at all is blind: then nothing is changed. A
+node that is only slow to answer stays in the name.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ def choose_nodes_to_publish(
     able = [
         node
         for node, trouble in found.items()
-        if not trouble or (node in here and _is_waiting_for_fence(snapshot.facts, node))
+        if not trouble
+        or (node in here and (_is_waiting_for_fence(snapshot.facts, node) or _may_serve_unseen(snapshot.facts, node)))
     ]
     spared = {node: _why_no_new_clients(node, snapshot, heavy) for node in able}
     best = [node for node in able if not spared[node]]
@@ -105,6 +107,12 @@ def _is_waiting_for_fence(facts: ClusterFacts, name: str) -> bool:
             for resource, side in node.sides
         )
     )
+
+
+def _may_serve_unseen(facts: ClusterFacts, name: str) -> bool:
+    """The node runs, and is late. If a look hangs there, clients may hang on the same disk."""
+    slow = facts.is_only_slow(name) and bool(facts.sign_of_life(name))
+    return slow and not facts.node(name).look_hangs and name not in facts.nodes_fenced
 
 
 def _why_no_new_clients(node: str, snapshot: ClusterSnapshot, heavy: frozenset[str]) -> str:

@@ -51,8 +51,11 @@ def decide_alarms_and_repair(
         resources_and_layers_by_policy(policies, goal, OFF),
     )
     health = Assessment(goal, run.facts, ledger, off)
+    # that a slow node is not switched off is no problem
+    waiting = {one.name for one in goal.resources if any(map(facts.is_only_slow, one.nodes))}
+    refused = {machine: no for machine, no in decision.refused.items() if machine not in waiting}
     alarms = (
-        *_add_refusals_to_alarms(health.problems, decision.refused),
+        *_add_refusals_to_alarms(health.problems, refused),
         *decision.alarms,
         *_service_check_alarms(run, failing, health.excused, off),
     )

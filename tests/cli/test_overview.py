@@ -211,4 +211,4 @@ def test_a_node_that_dies_silently(tmp_path, typed):
         assert (code, "nodes=1;" in text) == (2, True), text
         assert exit_code_of(pair.path, "fence-ack", "linux-nas01", "--yes") == 0
         code, text = typed(pair.path, "status")
-        assert (code, "cannot be reached: it was switched off, and has not answered" in text) == (6, True), text
+        assert (code, "did not answer in time: it was fenced earlier" in text) == (6, True), text

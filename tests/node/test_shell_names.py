@@ -27,7 +27,7 @@ PROGRAMS = {
     "follower": node_follower.SCRIPT,
     "backup": backup.SCRIPT,
     "save": node_commands_for_saving.FUNCTIONS,
-    "health checks": FILES["layers/service/health_checks.sh"],
+    "health checks": FILES["node/load.sh"] + FILES["layers/service/health_checks.sh"],
 }
 ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|recovery/(backup|files|save)|health_checks"
 LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, name)]

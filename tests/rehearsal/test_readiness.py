@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import io
+from types import SimpleNamespace
 
+import anyio
 import pytest
 from attrs import evolve
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
+from orchestrator.abilities.rehearsal.node_calls import TrialRunner
 from orchestrator.abilities.rehearsal.record import format_record, parse_record, write_record
+from orchestrator.abilities.rehearsal.trials import Trial
 from orchestrator.render import print_cluster_state
+from orchestrator.transport import CommandExited
 from states.abilities.drill.facts import DrillRecord, DrillResult
 from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.abilities.repair.plan import RepairPolicies
@@ -57,6 +62,25 @@ def test_any_other_standby_is_not_and_is_tried_all_the_same(rehearsal, alarms):
     facts = having(OTHER, rehearsal=rehearsal)
     assert told(facts) == ((), TakeOver.NOT_READY, HealthLevel.WARNING, alarms)
     assert repaired(lost(facts, ONE))[0] == repaired(lost(WHOLE, ONE))[0] != []
+
+
+def test_a_standby_that_is_still_checking_frightens_nobody_and_has_a_next_step():
+    assert forecast(having(OTHER, rehearsal=Rehearsal(5, False))).sentence == (
+        f"{OTHER} is still checking that it can take over. That can take minutes on a busy node. To see the result: "
+        "`orchestrate status`"
+    )
+    assert "clients may have no server" in forecast(having(OTHER, rehearsal=Rehearsal(5, False, (NO_UNIT,)))).sentence
+
+
+@pytest.mark.parametrize(("load", "said"), [(b"==busy\n", ""), (b"", "its trial has not ended within 60 s")])
+def test_a_trial_gets_more_time_on_a_busy_node(load, said):
+    async def run(command):
+        if command.argv[-1].endswith("\nsay_if_busy"):
+            return CommandExited(0, load, b"")
+        return CommandExited(0, b"==trial 0\n==code 0 0\n", b"") if command.limit > 90 else CommandExited(124, b"", b"")
+
+    runner, trial = TrialRunner(on_nodes_config(witness=False), SimpleNamespace(run=run)), Trial(("try_tools",), "", "")
+    assert anyio.run(runner.run_trials, OTHER, [trial]) == {trial: said}
 
 
 def test_an_old_copy_is_not_moved_to_and_does_not_take_over():

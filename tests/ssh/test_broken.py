@@ -108,7 +108,7 @@ async def test_no_such_name(sshd: Sshd) -> None:
 async def test_a_listener_that_says_nothing(sshd: Sshd) -> None:
     with socket.create_server((LOCALHOST, 0)) as silent:
         async with transport(sshd, evolve(QUICK, login=0.3), port=silent.getsockname()[1]) as nodes:
-            not_sent(await nodes.run(sh("true")), TransportFailure.UNREACHABLE, "imeout")
+            not_sent(await nodes.run(sh("true")), TransportFailure.SLOW_LOGIN, "did not let us in within 0.3 s")
 
 
 @pytest.mark.parametrize("most", [1, 2, 3])

@@ -17,12 +17,13 @@ from orchestrator.node import look
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.output_sections import BUSY_LINE, OutputSections
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Transport
 
-LIMIT_SECONDS = 60.0
+LIMIT_SECONDS, BUSY_LIMIT_SECONDS = 60.0, 300.0
+"""The second one is for another attempt, if the time ran out on a node whose processors are saturated."""
 MOST_SAID_CHARACTERS = 300
 RESULT = re.compile(r"^==trial (\d+)\n(.*?)^==code \1 (\d+)$", re.MULTILINE | re.DOTALL)
 
@@ -47,7 +48,11 @@ class TrialRunner:
     async def run_trials(self, node: str, trials: Sequence[Trial]) -> dict[Trial, str] | None:
         """Why each one has failed; "" if it has passed. Those behind one that hangs are missing. None if a command or
         a repair has come in between."""
-        outcome = await self._run(node, (("trial", str(at), *one.call) for at, one in enumerate(trials)))
+        calls, limit = [("trial", str(at), *one.call) for at, one in enumerate(trials)], LIMIT_SECONDS
+        outcome = await self._run(node, calls)
+        if _has_timed_out(outcome) and BUSY_LINE in _printed(await self._run(node, [("say_if_busy",)])).splitlines():
+            limit = BUSY_LIMIT_SECONDS
+            outcome = await self._run(node, calls, limit)
         text = _printed(outcome)
         if "\n==interrupted\n" in text:
             return None
@@ -55,8 +60,8 @@ class TrialRunner:
             trials[int(at)]: "" if code == "0" else self._last_words(said) or f"its trial has ended with {code}"
             for at, said, code in RESULT.findall(text)
         }
-        hangs = isinstance(outcome, CommandExited) and outcome.code in (124, 137)
-        why = f"its trial has not ended within {LIMIT_SECONDS:.0f} s" if hangs else self._last_words(str(outcome))
+        hangs = _has_timed_out(outcome)
+        why = f"its trial has not ended within {limit:.0f} s" if hangs else self._last_words(str(outcome))
         return found | dict.fromkeys(trials[len(found) :][:1], why)
 
     async def read_system_stamp(self, node: str) -> str:
@@ -72,15 +77,19 @@ class TrialRunner:
         digests = {name: hashlib.sha256(repr(lines).encode()).hexdigest()[:16] for name, lines in found.items()}
         return digests if text.endswith("\n==printed\n") else None
 
-    async def _run(self, node: str, calls: Iterable[Call]) -> Outcome:
+    async def _run(self, node: str, calls: Iterable[Call], limit: float = LIMIT_SECONDS) -> Outcome:
         mounts = "\n".join(one.mount for one in self.config.service.values() if one.mount)
         lines = (_functions(), f"replicated={shlex.quote(mounts)}", "which_generation", *map(shlex.join, calls))
         argv = ("sh", "-c", "\n".join(lines))
-        return await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, LIMIT_SECONDS))
+        return await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, limit))
 
     def _last_words(self, said: str) -> str:
         lines = [" ".join(line.split()).rstrip(".") for line in said.splitlines() if line.strip()]
         return SecretRedactor.from_config(self.config).redact_text("; ".join(lines[-3:]))[:MOST_SAID_CHARACTERS]
+
+
+def _has_timed_out(outcome: Outcome) -> bool:
+    return isinstance(outcome, CommandExited) and outcome.code in (124, 137)
 
 
 def _printed(outcome: Outcome) -> str:

@@ -6,13 +6,13 @@ look_ctdb() { # SMB_CONF
 	[ ! -r $CTDB_NAME_FILE ] || { say ctdb-name; first $CTDB_NAME_FILE; }
 	[ ! -e $CTDB_MERGE_FILE ] || say ctdb-merging
 	say ctdb
-	timeout -k 1 5 ctdb nodestatus 2>&1 # `status` was seen to take 9 s
+	patiently 5 ctdb nodestatus 2>&1 # `status` was seen to take 9 s
 	node_flags=$?
 	printf 'code %s\n' $node_flags
 	[ -e "$EVENT_SCRIPT" ] || return 0
 	case $node_flags in 2 | 4 | 6) # UNHEALTHY, DISABLED, or both
-		say ctdb-runstate; timeout -k 1 5 ctdb runstate 2>&1
-		say ctdb-monitor; timeout -k 1 5 ctdb event status legacy monitor 2>&1 ;;
+		say ctdb-runstate; patiently 5 ctdb runstate 2>&1
+		say ctdb-monitor; patiently 5 ctdb event status legacy monitor 2>&1 ;;
 	esac
 }
 

@@ -2,12 +2,12 @@
 look_cluster() { # right after `look_stack`, whose list of daemons it continues
 	has_older_conf && printf 'older corosync\n'
 	if running dlm; then # it knows of quorum, too
-		say dlm; members=$(timeout -k 1 2 dlm_tool status 2>&1); code=$?
+		say dlm; members=$(patiently 2 dlm_tool status 2>&1); code=$?
 		printf '%s\ncode %s\n' "$members" $code
 	fi
 	case ${members:-} in
 	*quorate*) ;;
-	*) if running corosync; then say quorum; timeout -k 1 2 corosync-quorumtool -s 2>&1; printf 'code %s\n' $?; fi ;;
+	*) if running corosync; then say quorum; patiently 2 corosync-quorumtool -s 2>&1; printf 'code %s\n' $?; fi ;;
 	esac
 	say_off # at once, because it removes marks that $members contradicts
 	say_fencing
@@ -42,7 +42,7 @@ fence "*) ;; # nobody starts them again before somebody is off
 		read -r line <"$table/withdraw" && [ "$line" != 0 ] && withdrawn=yes && printf 'withdrawn %s\n' "${table##*/}"
 		read -r line <"$table/lock_module/block" && [ "$line" != 0 ] && printf 'blocked %s\n' "${table##*/}"
 	done
-	if [ $stopped = yes ]; then say lockspaces; timeout -k 1 2 dlm_tool ls 2>&1; fi # its words say what it waits for
+	if [ $stopped = yes ]; then say lockspaces; patiently 2 dlm_tool ls 2>&1; fi # its words say what it waits for
 }
 
 spaces() { # into $spaces, a line for each lockspace of the kernel; $stopped: is one of them stopped

@@ -14,7 +14,7 @@ def write_authkey_argv(to: LayerStep) -> Call:
 
 def start_corosync_argv(to: LayerStep) -> Call:
     """Start corosync, which must not wait for nodes that are off."""
-    return "start_corosync", *_node_ids(to.config, set(to.context.facts.nodes_known_off))
+    return "start_corosync", *_node_ids(to.config, set(to.context.facts.nodes_fenced))
 
 
 def start_dlm_argv(to: LayerStep) -> Call:
@@ -22,7 +22,7 @@ def start_dlm_argv(to: LayerStep) -> Call:
     only vote, or are in maintenance without a lock manager."""
     facts = to.context.facts
     kept = {node.name for node in facts.nodes if node.maintenance and node.layer("dlm").state is Layer.DOWN}
-    return "start_dlm", *_node_ids(to.config, {*facts.nodes_known_off, *kept, *to.config.quorum_only_nodes})
+    return "start_dlm", *_node_ids(to.config, {*facts.nodes_fenced, *kept, *to.config.quorum_only_nodes})
 
 
 def _node_ids(config: Config, nodes: set[str]) -> list[str]:

@@ -43,7 +43,7 @@ def edit_lvm_conf_argv(to: LayerStep) -> Call:
 
 def start_cman_argv(to: LayerStep) -> Call:
     """Start cman, which must not wait for nodes that are off."""
-    return "start_cman", *(name for name in to.config.node_names if name in to.context.facts.nodes_known_off)
+    return "start_cman", *(name for name in to.config.node_names if name in to.context.facts.nodes_fenced)
 
 
 def next_config_version(facts: ClusterFacts) -> int:

@@ -11,10 +11,11 @@ from attrs import frozen
 
 from orchestrator.config.health_check_section import URL
 from orchestrator.config.service import ServiceSection, full_systemd_unit_name
+from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
 
-SCRIPT = read_scripts("layers/service/health_checks.sh")
+SCRIPT = read_scripts("node/load.sh", "layers/service/health_checks.sh")
 SMB_PORT, NFS_PORT = 445, 2049
 PORT_OF_UNIT = {
     "smbd.service": SMB_PORT,
@@ -122,7 +123,12 @@ def parse_health_check_round(text: str, section: ServiceSection, route: CheckRou
     if "==asking" not in head or not text.endswith("==asked\n") or not set(range(len(checks))) <= set(ends):
         return None
     replies = (
-        CheckReply(one.name, *_classify_check_output(one, *ends[at], section.check.timeout), one.automatic)
+        CheckReply(
+            one.name,
+            *_classify_check_output(one, *ends[at], section.check.timeout),
+            one.automatic,
+            late=ends[at][1] in TIMED_OUT,
+        )
         for at, one in enumerate(checks)
     )
     return CheckRound(
@@ -132,6 +138,7 @@ def parse_health_check_round(text: str, section: ServiceSection, route: CheckRou
         "==pinged" in head,
         "==unresolved" in head,
         "==neighbour" in head,
+        busy=BUSY_LINE in head,
     )
 
 

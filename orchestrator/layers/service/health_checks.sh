@@ -1,4 +1,5 @@
 # Asks a service at its address, as a client does. Runs on the node that does not serve it, and changes nothing. Every question has a limit.
+# After node/load.sh.
 is_there() { command -v "$1" >/dev/null 2>&1; }
 pings() { ping -q -c 1 -W 1 "$@" >/dev/null 2>&1; }
 
@@ -6,6 +7,7 @@ begin() { # ADDRESS SECONDS
 	address=$1 limit=$2
 	[ -z "$(ip -o addr show to "$address" 2>/dev/null)" ] || exit 0 # the service has just moved here
 	printf '==asking\n'
+	say_if_busy
 	if pings "$address"; then printf '==pinged\n'; else find_neighbour; fi
 }
 
@@ -69,7 +71,8 @@ ask_command() { # NUMBER COMMAND
 }
 
 ages() { # UNIT...: on the node that serves. When each was started, and now, since the boot
-	timeout -k 1 5 systemctl show -p ActiveEnterTimestampMonotonic -- "$@" 2>/dev/null
+	say_if_busy
+	[ $# = 0 ] || timeout -k 1 5 systemctl show -p ActiveEnterTimestampMonotonic -- "$@" 2>/dev/null
 	read -r uptime _ </proc/uptime
 	printf 'uptime=%s\n' "$uptime"
 }

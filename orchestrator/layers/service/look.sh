@@ -32,7 +32,7 @@ look_service() { # NAME MINOR DISK MOUNT ADDRESS INTERFACE UNIT...: "-" for what
 }
 
 look_units() { # UNIT...
-	shown=$(timeout -k 1 10 systemctl show -p Id,LoadState,ActiveState,SubState,NRestarts,InactiveExitTimestampMonotonic,TimeoutStartUSec -- "$@" 2>&1)
+	shown=$(patiently 10 systemctl show -p Id,LoadState,ActiveState,SubState,NRestarts,InactiveExitTimestampMonotonic,TimeoutStartUSec -- "$@" 2>&1)
 	code=$?
 	printf 'uptime %s\n\n%s\n\n' "${uptime:-0}" "$shown"
 	case $shown in *NRestarts=[3-9]* | *NRestarts=[12][0-9]*) # that number counts since the last start, which may be a year ago
@@ -96,7 +96,7 @@ look_seal() { # MOUNT, after `mounted_at`: what a mount covers cannot be changed
 	sealed=no
 	[ ! -r $SEALED_FILE ] || while read -r path state; do [ "$path" != "$1" ] || sealed=$state; done <$SEALED_FILE
 	if [ -z "$source" ] && [ "$sealed" = yes ]; then
-		flags=$(timeout -k 1 5 lsattr -d "$place" 2>/dev/null)
+		flags=$(patiently 5 lsattr -d "$place" 2>/dev/null)
 		case ${flags%% *} in *i*) ;; *) sealed=no ;; esac
 	fi
 	printf 'sealed %s\n' "$sealed"

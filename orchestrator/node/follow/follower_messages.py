@@ -95,12 +95,14 @@ class KernelTroubleLogged:
 @frozen
 class StreamBroken:
     """The connection to a follower broke, so events were missed. `unreachable`: the node certainly cannot be reached
-    now."""
+    now. `late`, `inconclusive`: as in `NodeFacts`."""
 
     node: str
     why: str
     unreachable: bool = False
     overflow: bool = False
+    late: bool = False
+    inconclusive: bool = False
 
 
 @frozen

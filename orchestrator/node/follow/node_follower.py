@@ -162,15 +162,18 @@ class NodeFollower:
                 silent = anyio.current_time() - self._heard_at
                 paused = anyio.current_time() - patience.deadline > PAUSED_SECONDS
                 cause = "this process was paused" if paused else f"it has said nothing for {silent:.0f} s"
-                self.intake.put_line(StreamBroken(self.node, cause, unreachable=not paused))
+                self.intake.put_line(StreamBroken(self.node, cause, unreachable=not paused, late=not paused))
                 return
             why = lines.why_ended
             words = "its follower ended" if why is None else str(why)
+            slow = why is not None and why.why is TransportFailure.SLOW_LOGIN
             self.intake.put_line(
                 StreamBroken(
                     self.node,
                     words,
                     unreachable=isinstance(why, CommandNotSent) and why.why is not TransportFailure.NO_SESSION,
+                    late=slow,
+                    inconclusive=slow,
                 )
             )
 

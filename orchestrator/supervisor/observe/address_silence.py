@@ -27,9 +27,10 @@ class AddressSilenceDetector:
 
     def add(self, found: CheckRound, *, began: float, ended: float, failing_since: float) -> Pause | None:
         """The silence that this round ends. `failing_since`: when a fault began that this round is the first to see."""
+        only_slow = found.busy and found.address_answered  # one lost ping, in a round that took long anyway
         if found.route != self._pinged:
             self.forget()
-        elif self._since is None and not found.pinged and found.neighbour_answered:
+        elif self._since is None and not found.pinged and found.neighbour_answered and not only_slow:
             self._since, self._heard_at = failing_since, began
         if found.pinged:
             self._pinged = found.route

@@ -57,6 +57,7 @@ from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_ahead_store import LookAheadStore
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
 from orchestrator.supervisor.observe.recent_log import RecentLogLines
+from orchestrator.supervisor.observe.signs_of_life import SignsOfLife
 from orchestrator.supervisor.observe.stalls import StallDetector
 from orchestrator.supervisor.observe.state_change_history import MoveHistory
 from states.machines.resource import classify_pair, worst_pair
@@ -116,12 +117,15 @@ class Observer:
     """Shared by all observers of this process."""
     watchers: dict[str, str] = field(factory=dict)
     """Nodes that another supervisor watches, and the holder name of that one."""
-    silent: dict[str, str] = field(factory=dict)
+    silent: dict[str, StreamBroken] = field(factory=dict)
     """Nodes that are known not to answer when the watch begins, and why."""
     replaces: str = NO_HOLDER
     """The supervisor that has to give its lock to this one."""
     stands_by: bool = False
     """Another supervisor leads. Its probes are enough, and its repairs are not made slower by looks."""
+    host: str = ""
+    """The name of the machine that this process runs on."""
+    _signs: SignsOfLife = field(factory=SignsOfLife)
     _unsure_since: float = math.inf
     _queues: NodeMessageQueues = field(factory=NodeMessageQueues)
     _recent_log: RecentLogLines = field(factory=RecentLogLines)
@@ -222,7 +226,7 @@ class Observer:
             )
             group.start_soon(follower.run)
             if node in self.silent:
-                self._queues.put_line(StreamBroken(node, self.silent[node], unreachable=True))
+                self._queues.put_line(self.silent[node])
             elif self.holder != NO_HOLDER:
                 with anyio.move_on_after(TURN_SECONDS):
                     await follower.first.wait()
@@ -271,6 +275,8 @@ class Observer:
                     )
                     if known is not None:
                         self._handle_message(known)
+                for unseen in self._signs.add_to_unseen_nodes(self.facts, self.host, self._followed):
+                    self._store.record_node(unseen)
                 self._whole = self._whole or self._looked >= set(self.remote.config.node_names)
                 if self._whole and self._is_active_supervisor() and not self._is_routine(batch):
                     self._update_state_machines(group)
@@ -357,6 +363,7 @@ class Observer:
         else:
             self.counts[counter_names.LINES] += 1
             self._heard_at[message.node] = self.clock()
+            self._signs.note_line(message.node, self.facts)
             if isinstance(message, FollowerStarted | MaintenanceMarkChanged | NeedsLook):
                 self._ahead.drop(message.node)
             if isinstance(message, FollowerStarted):
@@ -434,7 +441,8 @@ class Observer:
             was_seen = self.facts.node(gap.node).reachable
             self._leases.pop(gap.node, None)  # nobody knows who acts there
             self._loads.pop(gap.node, None)
-            self._store.record_node(evolve(unreachable_node_facts(gap.node, gap.why), seen_at=anyio.current_time()))
+            unseen = evolve(unreachable_node_facts(gap.node, gap.why), late=gap.late, inconclusive=gap.inconclusive)
+            self._store.record_node(evolve(unseen, seen_at=anyio.current_time()))
             self._looked.add(gap.node)
             self._looks.cancel_looks(gap.node)
             others = [node for node in self.remote.config.node_names if node != gap.node and was_seen]

@@ -58,7 +58,7 @@ def nodes_lacking_quorum_or_fencing(facts: ClusterFacts, wanted: WantedResource)
     """Each node that runs without a guard that is wished, with the difference in words. For a node that cannot be seen,
     the records of the other nodes count, until it is known to be off."""
     found = []
-    for name in (name for name in wanted.nodes if name not in facts.nodes_known_off):
+    for name in (name for name in wanted.nodes if name not in facts.nodes_fenced):
         node = facts.node(name)
         notes = (recorded_quorum_fencing_drift(facts.node(other), wanted.name, name) for other in wanted.nodes)
         words = (

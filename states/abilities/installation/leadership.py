@@ -39,6 +39,17 @@ def is_lead_free(facts: ClusterFacts) -> bool:
     return any(node.reachable for node in facts.nodes) and not leaders_seen(facts)
 
 
+def is_leader_only_late(facts: ClusterFacts, host: str) -> bool:
+    """The lock has run out, but its holder is still logged in, and the other node's supervisor runs. On a busy node,
+    that one may just be late with renewing the lock."""
+    others = (node.installation for node in facts.nodes if node.name != host)
+    return (
+        all(node.reachable and not node.leaving for node in facts.nodes)
+        and any(node.watcher_logged_in for node in facts.nodes)
+        and any(one is not None and one.supervisor_runs for one in others)
+    )
+
+
 def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> SupervisorIdentity | None:
     """The leader that a supervisor on `host` should take the lead from; None if there is none. One with another
     cluster.toml only observes, and none interrupts a repair or a command."""

@@ -39,8 +39,13 @@ def doubt_about_take_over(node: NodeFacts) -> str:
     """Why this node may fail to take over; "" if it has rehearsed that, or is not asked to."""
     if failures := failed_trials(node):
         return f"{node.name} {failures[0].what}: {failures[0].said}"
+    return f"{node.name} is still checking that it can take over" if is_still_checking(node) else ""
+
+
+def is_still_checking(node: NodeFacts) -> bool:
+    """Its first rehearsal has not ended, and nothing has failed so far."""
     found = rehearsal_of(node)
-    return f"{node.name} is still checking that it can take over" if found is not None and not found.complete else ""
+    return found is not None and not found.complete and not failed_trials(node)
 
 
 def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:

@@ -184,13 +184,13 @@ class _AutoRepairPlanner:
         self._stack = goal.stack or NO_STACK
         self.refused: dict[str, Refused] = {}
         self.given_up: list[Problem] = []
-        standing = {node.name for node in facts.nodes if node.maintenance} - facts.nodes_known_off
+        standing = {node.name for node in facts.nodes if node.maintenance} - facts.nodes_fenced
         leave = set(resources_and_layers_by_policy(policies, goal, OBSERVE, OFF))
         for wanted in goal.resources:
             if standing & set(wanted.nodes):
                 leave.add(wanted.name)
         for node in facts.nodes:
-            if node.name in standing or node.leaving or (not node.reachable and node.name not in facts.nodes_known_off):
+            if node.name in standing or node.leaving or (not node.reachable and node.name not in facts.nodes_fenced):
                 leave |= {f"{placed.name} on {node.name}" for placed in self._stack.layers if node.name in placed.nodes}
         consents = tuple(
             one
@@ -202,7 +202,7 @@ class _AutoRepairPlanner:
         self.goal = evolve(
             goal,
             unasked=True,
-            degraded=bool(facts.nodes_known_off) or fences,
+            degraded=bool(facts.nodes_fenced) or fences,
             fences=fences,
             left_alone=frozenset(leave),
             consents=consents,

@@ -133,7 +133,7 @@ class ServiceRepairPlanner:
 
     def _standby_is_seen_or_off(self) -> bool:
         """A file system is mounted anew only if the other node is seen, or known to be off."""
-        return self.run.facts.node(self.standby_node).reachable or self.standby_node in self.run.facts.nodes_known_off
+        return self.run.facts.node(self.standby_node).reachable or self.standby_node in self.run.facts.nodes_fenced
 
     def _is_excluded_from_repair(self, node: str) -> bool:
         return any(self.run.goal.leaves_layer_alone(one.name, node) for one in self.movable_layers)

@@ -31,7 +31,7 @@ class _Witness(FencingArbiter):
         goal, side = run.goal, node.side(wanted.name)
         if goal.degraded and all(has_served_alone(node.side(one.name)) for one in goal.resources if one.needs_ticket):
             yield Failover.UNSEEN
-        if peer in run.facts.nodes_known_off:
+        if peer in run.facts.nodes_fenced:
             standby = side.role is Role.SECONDARY and has_ticket(node, wanted.name)
             asks = standby and node.witness.has_open_round and not goal.risks_old_data
         else:
