@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Mapping
 
-import anyio
 from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
 from orchestrator.file_server.domain import settings
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import ask_each, call_node
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -50,9 +49,8 @@ class DomainNodes:
         config, wanted = self.config, self.wanted
         places = settings.membership_path(config), config.samba.smb_conf
         calls = (("use_domain", *places, wanted.realm, wanted.server, wanted.dns_name), *calls)
-        argv = ("sh", "-c", "\n".join((SCRIPT, *map(shlex.join, calls))))
-        stdin = f"{password}\n".encode() if password else None
-        outcome = await self.transport.run(Command(node, argv, effect, LIMIT_SECONDS, stdin=stdin))
+        stdin = f"{password}\n" if password else None
+        outcome = await call_node(self.transport, node, SCRIPT, *calls, effect=effect, limit=LIMIT_SECONDS, stdin=stdin)
         if not isinstance(outcome, CommandExited):
             raise StepFailedError(str(outcome))
         said = decode_and_sanitize(outcome.stdout)
@@ -65,21 +63,17 @@ class DomainNodes:
 
     async def look(self) -> tuple[list[DomainOnNode], list[Problem]]:
         """What the nodes see, and a problem for each one that does not tell."""
-        seen: dict[str, DomainOnNode] = {}
-        unread: list[Problem] = []
+        answers = (await ask_each(self.serving, self._look_at)).values()
+        seen = [one for one in answers if isinstance(one, DomainOnNode)]
+        return seen, [one for one in answers if isinstance(one, Problem)]
 
-        async def ask(node: str) -> None:
-            words = "look_domain", "yes" if self.serving[node] else "no"
-            try:
-                seen[node] = _parse_look(node, await self.call(node, words, effect=CommandEffect.READ))
-            except StepFailedError as error:
-                advice = advise_repair(node, f"on {node}, {way_on(str(error))}")
-                unread.append(Problem(DOMAIN_UNREAD, node, "it cannot be asked about the domain", str(error), advice))
-
-        async with anyio.create_task_group() as group:
-            for node in self.serving:
-                group.start_soon(ask, node)
-        return [seen[node] for node in self.serving if node in seen], unread
+    async def _look_at(self, node: str) -> DomainOnNode | Problem:
+        words = "look_domain", "yes" if self.serving[node] else "no"
+        try:
+            return _parse_look(node, await self.call(node, words, effect=CommandEffect.READ))
+        except StepFailedError as error:
+            advice = advise_repair(node, f"on {node}, {way_on(str(error))}")
+            return Problem(DOMAIN_UNREAD, node, "it cannot be asked about the domain", str(error), advice)
 
 
 def last_line(text: str | None) -> str:

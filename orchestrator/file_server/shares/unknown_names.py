@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER
-from orchestrator.remote_command import Command
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.node_call import call_node, output_of
+from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_edit
@@ -27,18 +26,15 @@ async def unknown_name_findings(config: Config, transport: Transport, facts: Clu
     )
     if not _listed_names(config) or (node := next(serving, None)) is None:
         return []
-    outcome = await transport.run(Command(node, ("sh", "-c", unknown_names_script(config))))
-    said = outcome.stdout.decode(errors="replace") if isinstance(outcome, CommandExited) else ""
-    return list(parse_unknown_names(config, node, said))
+    outcome = await call_node(transport, node, ASK, *calls_for_names(config))
+    return list(parse_unknown_names(config, node, output_of(outcome) or ""))
 
 
-def unknown_names_script(config: Config) -> str:
-    """Reads only."""
-    lines = [ASK]
+def calls_for_names(config: Config) -> Iterator[tuple[str, ...]]:
+    """One call of ASK for each name."""
     for number, name in enumerate(_listed_names(config)):
         words = ("group", name[1:], name[1:]) if name.startswith("@") else ("passwd", name, name.lower())
-        lines.append(shlex.join(("ask", str(number), *words)))
-    return "\n".join(lines)
+        yield "ask", str(number), *words
 
 
 def parse_unknown_names(config: Config, node: str, said: str) -> Iterator[Problem]:

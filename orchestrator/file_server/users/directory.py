@@ -11,10 +11,10 @@ from orchestrator.file_server.users.node_calls import (
     AccountCall,
     AccountNodes,
     as_whole_file,
-    output_of,
     require_success,
 )
 from orchestrator.file_server.users.spread import send_list
+from orchestrator.node_call import output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.transport import CommandExited

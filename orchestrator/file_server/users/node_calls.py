@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable
 
-import anyio
 from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
 from orchestrator.file_server.users import settings
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Outcome, Transport
+from orchestrator.transport import Outcome, Transport
 from states.model.usual_errors import way_on
 
 SCRIPT = strip_shell_comments(read_scripts(*settings.SCRIPTS, "file_server/users/users.sh"))
@@ -43,32 +41,19 @@ class AccountNodes:
 
     async def run(self, node: str, call: AccountCall) -> Outcome:
         """Never raises for what a node or the network does."""
-        script = f'{SCRIPT}\nuse_identity {shlex.join(settings.identity_arguments(self.config))}\n"$@"'
-        stdin = None if call.stdin is None else call.stdin.encode()
-        argv = ("sh", "-c", script, "sh", *call.words)
-        return await self.transport.run(Command(node, argv, call.effect, call.limit, stdin=stdin))
+        calls = ("use_identity", *settings.identity_arguments(self.config)), call.words
+        return await call_node(
+            self.transport, node, SCRIPT, *calls, effect=call.effect, limit=call.limit, stdin=call.stdin
+        )
 
     async def run_on_each(self, nodes: Iterable[str], call: AccountCall) -> dict[str, Outcome]:
         """On all of them at once."""
-        names, outcomes = list(nodes), {}
-
-        async def run_on(node: str) -> None:
-            outcomes[node] = await self.run(node, call)
-
-        async with anyio.create_task_group() as group:
-            for name in names:
-                group.start_soon(run_on, name)
-        return {name: outcomes[name] for name in names}
+        return await ask_each(nodes, lambda node: self.run(node, call))
 
 
 def as_whole_file(text: str) -> str:
     """For `with_stdin_as_file`, which takes no text without this last line."""
     return f"{text.rstrip()}\nend\n"
-
-
-def output_of(outcome: Outcome) -> str | None:
-    """None unless the function has succeeded."""
-    return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) and outcome.code == 0 else None
 
 
 def require_success(node: str, what: str, outcome: Outcome) -> OutputSections:

@@ -9,8 +9,8 @@ from orchestrator.file_server.users.node_calls import (
     AccountCall,
     AccountNodes,
     as_whole_file,
-    output_of,
 )
+from orchestrator.node_call import output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
-
 from orchestrator.config import Config
 from orchestrator.layers.connections.steps import TICKLE_SCRIPT, tickle_arguments
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, output_of
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice
@@ -23,9 +22,11 @@ async def record_connections(config: Config, transport: Transport, facts: Cluste
         for node in facts.nodes:
             if not (node.layer(f"address {name}").unrecorded and (words := tickle_arguments(section))):
                 continue
-            script = f"{read_scripts(TICKLE_SCRIPT)}\n{shlex.join(('keep_tickles', *words))}"
-            outcome = await transport.run(Command(node.name, ("sh", "-c", script), CommandEffect.IDEMPOTENT))
-            if not isinstance(outcome, CommandExited) or outcome.code:
+            functions, call = read_scripts(TICKLE_SCRIPT), ("keep_tickles", *words)
+            if (
+                output_of(await call_node(transport, node.name, functions, call, effect=CommandEffect.IDEMPOTENT))
+                is None
+            ):
                 what = f"waiting clients of {name} would not be told of a take-over"
                 seen = f"orchestrate-connections-{words[0]}.service does not start on {node.name}"
                 problems.append(Problem(CONNECTIONS_UNRECORDED, node.name, what, seen, Advice("to try again", UP)))

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 import pytest
 
 from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.share import ShareSection as Share
-from orchestrator.file_server.shares.unknown_names import parse_unknown_names, unknown_names_script
+from orchestrator.file_server.shares.unknown_names import ASK, calls_for_names, parse_unknown_names
 from orchestrator.text.read_shell_scripts import PACKAGE
 from tests.layers.shares.samba_support import Samba
 from tests.support.containers import started
@@ -157,7 +158,7 @@ def test_a_changed_smb_conf_keeps_its_lines_and_none_of_its_shares_is_merged(sam
 def test_check_names_what_samba_skips_in_a_list(samba):
     share = Share(write=["Anna", "office", "o'neil"], read=["@Office", "@sales team"])
     config = file_server_config(typos=share)
-    found = parse_unknown_names(config, "nas", samba.sh(unknown_names_script(config)))
+    found = parse_unknown_names(config, "nas", samba.sh("\n".join((ASK, *map(shlex.join, calls_for_names(config))))))
     assert [one.evidence.split()[0] for one in found] == ["@Office", "@sales", "o'neil", "office"]
     samba.serve(typos=share)
     assert [samba.rights(user, "typos") for user in ("anna", "bob")] == ["rw", ""]

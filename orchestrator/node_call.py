@@ -1,0 +1,51 @@
+"""Calls shell functions on nodes outside a run: without lease, gate or journal. The file server's commands do so."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Awaitable, Callable, Iterable
+from typing import TypeVar
+
+import anyio
+
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, Outcome, Transport
+
+Answer = TypeVar("Answer")
+
+
+async def call_node(
+    transport: Transport,
+    node: str,
+    functions: str,
+    *calls: tuple[str, ...],
+    effect: CommandEffect = CommandEffect.READ,
+    limit: float = 30.0,
+    stdin: str | None = None,
+) -> Outcome:
+    """Makes the calls in one shell that has these `functions`. The exit code is that of the last call.
+
+    Every user of the node can see the calls, so secrets belong in `stdin`. Never raises for what a node or the network
+    does."""
+    script = "\n".join((functions, *map(shlex.join, calls)))
+    given = None if stdin is None else stdin.encode()
+    return await transport.run(Command(node, ("sh", "-c", script), effect, limit, stdin=given))
+
+
+async def ask_each(nodes: Iterable[str], ask: Callable[[str], Awaitable[Answer]]) -> dict[str, Answer]:
+    """Asks all nodes at once. The answers are in the order of `nodes`."""
+    names, answers = list(nodes), dict[str, Answer]()
+
+    async def ask_one(node: str) -> None:
+        answers[node] = await ask(node)
+
+    async with anyio.create_task_group() as group:
+        for name in names:
+            group.start_soon(ask_one, name)
+    return {name: answers[name] for name in names}
+
+
+def output_of(outcome: Outcome) -> str | None:
+    """None unless the last call has succeeded."""
+    return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) and outcome.code == 0 else None
