@@ -32,7 +32,6 @@ from orchestrator.config.stack_sections import (
     lvm_size_in_bytes,
 )
 from orchestrator.config.supervise import SuperviseSection
-from states.abilities.growth.facts import WantedSizes
 from states.arbiters.agents import AGENTS
 from states.arbiters.arbiter import Arbiter
 from states.arbiters.by_hand import BY_HAND, NO_ARBITER
@@ -55,6 +54,7 @@ from states.model.profiles import (
     with_file_server_rows,
 )
 from states.model.running_config import ServiceRecord
+from states.model.sizes import WantedSizes
 from states.model.state_enums import Direction
 
 DLM_PORT, CTDB_PORT = 21064, 4379

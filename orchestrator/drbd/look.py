@@ -9,8 +9,6 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.abilities.growth.device_growth import device_growth_from_log
-from orchestrator.abilities.growth.steps import parse_room
 from orchestrator.config.resource_on_node import VolumePlacement, volumes_with_drbdadm_names
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.connection_log import parse_connection_log
@@ -22,6 +20,7 @@ from orchestrator.drbd.definitions.compare_with_config import (
 )
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
 from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
+from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.events2 import (
     apply_drbd_event,
     as_unconfigured,
@@ -32,6 +31,7 @@ from orchestrator.drbd.events2 import (
 from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
+from orchestrator.drbd.room import parse_room
 from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
 from orchestrator.layers.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
@@ -45,8 +45,8 @@ SCRIPT = read_scripts(
     "drbd/look.sh",
     "drbd/look_definition.sh",
     "drbd/look_disk.sh",
-    "abilities/growth/look_growth.sh",
-    "abilities/growth/look_room.sh",
+    "drbd/look_growth.sh",
+    "drbd/look_room.sh",
 )
 
 

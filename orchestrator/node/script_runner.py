@@ -14,14 +14,13 @@ from typing import Protocol
 
 from attrs import field, frozen
 
-from orchestrator.abilities.growth.steps import sized_devices_variable
 from orchestrator.abilities.installation.parse import ExpectedInstallation
-from orchestrator.abilities.installation.steps import store_upload_command
 from orchestrator.config import Config
 from orchestrator.config.sections import service_records_from_config
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
+from orchestrator.drbd.room import sized_devices_variable
 from orchestrator.drbd.step_call import OutgoingStep
 from orchestrator.errors import StepFailedError
 from orchestrator.layers.layer_driver_types import ExpectedStack
@@ -48,7 +47,7 @@ from orchestrator.node.lease import (
     parse_unwritable_lease_disk,
     parse_user_denied_lease,
 )
-from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds
+from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds, store_upload_command
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.remote_command import Command, CommandEffect

@@ -17,6 +17,8 @@ from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
 from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.step_context import StepContext
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
@@ -30,6 +32,7 @@ CALLS: dict[StepKind, StepCall] = {
     for kind, call in one.CALLS.items()
 }
 """How each kind of step is carried out."""
+UPLOAD_SECONDS = 600.0
 
 
 def step_shell_command(step: Step, sender: StepContext, op_id: str) -> str:
@@ -43,6 +46,12 @@ def step_shell_command(step: Step, sender: StepContext, op_id: str) -> str:
 def step_argv(step: Step, sender: StepContext) -> list[str]:
     """The function on the node for one step, with its arguments."""
     return CALLS[step.kind].argv(OutgoingStep(step, sender))
+
+
+def store_upload_command(node: str, archive: bytes) -> Command:
+    """Puts an archive where the next step unpacks it."""
+    store = "umask 077; rm -f {UPLOAD_FILE}; cat >{UPLOAD_FILE}".format_map(RECORD_PATHS)
+    return Command(node, ("sh", "-c", store), CommandEffect.IDEMPOTENT, UPLOAD_SECONDS, stdin=archive)
 
 
 def step_timeout_seconds(step: Step, config: Config) -> float:

@@ -11,7 +11,6 @@ from typing import Any, Self
 
 from attrs import field, frozen
 
-from states.abilities.growth.facts import ActiveVolume
 from states.abilities.installation.facts import Installation
 from states.abilities.recovery.facts import RecoveryRecord
 from states.arbiters.witness.facts import NO_WITNESS, WitnessOnNode
@@ -23,6 +22,7 @@ from states.model.mount_point import MountPointFiles
 from states.model.remedy import Advice
 from states.model.resource_on_node import ResourceOnNode, Settings
 from states.model.running_config import RecordsOnNode
+from states.model.sizes import ActiveVolume
 from states.model.state_enums import (
     ConnectionState,
     Layer,

@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 
 from attrs import Factory, evolve, field, frozen
 
-from states.abilities.growth.facts import NO_SIZES, WantedSizes
 from states.abilities.recovery.facts import Consent
 from states.arbiters.arbiter import Arbiter
 from states.arbiters.by_hand import NO_ARBITER
@@ -21,6 +20,7 @@ from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.remedy import Advice, as_advice
 from states.model.resource_on_node import Settings
 from states.model.running_config import ServiceRecord
+from states.model.sizes import NO_SIZES, WantedSizes
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.model.step_definition import StepKey, StepKind

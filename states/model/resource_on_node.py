@@ -8,11 +8,11 @@ from typing import Any
 
 from attrs import field, fields, frozen
 
-from states.abilities.growth.facts import NO_ROOM_SEEN, Room
 from states.model.connection_log import ConnectionLog, DisconnectReason
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers
 from states.model.running_config import DeviceGrowth, KernelSettings
+from states.model.sizes import NO_ROOM_SEEN, Room
 from states.model.state_enums import (
     ConnectionState,
     DiskContents,

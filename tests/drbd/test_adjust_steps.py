@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from fixtures.situations import situations
-from orchestrator.abilities.growth.device_growth import device_growth_from_log
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
+from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_service_record, parse_node_records

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from fixtures.sim.drbd.text import usable
-from orchestrator.abilities.growth.steps import parse_room
+from orchestrator.drbd.room import parse_room
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.abilities.growth.facts import Room, disk_kib_for_data, internal_metadata_kib, unused_disk_kib
+from states.model.sizes import Room, disk_kib_for_data, internal_metadata_kib, unused_disk_kib
 
 SIZES_KIB = (12 * 2**10, 2**20, 2**20 + 4, 20 * 2**30)
 SHOWN = """
@@ -78,6 +78,6 @@ def test_a_thin_volume_has_no_limit_and_a_size_that_was_not_read_is_unknown():
 def test_the_size_of_a_file_system_is_read_from_its_tool(tmp_path, kind, tool, printed, kib):
     (tmp_path / tool).write_text(f"#!/bin/sh\ncat <<'END'\n{printed}END\n")
     (tmp_path / tool).chmod(0o755)
-    script = f"{read_scripts('abilities/growth/look_room.sh')}\nfile_system_kib {kind} device place"
+    script = f"{read_scripts('drbd/look_room.sh')}\nfile_system_kib {kind} device place"
     env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     assert subprocess.run(["sh", "-c", script], env=env, capture_output=True, text=True, timeout=60).stdout == kib

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -44,6 +45,8 @@ WINGS = tuple(
     f"{top}.{wing}" for top in ("states", "orchestrator") for wing in ("abilities", "arbiters", "file_server")
 )
 """Each folder in these has a part for several rooms, such as its facts, its rules and its plan."""
+KNOWN_TO_CORE = Path(__file__).with_name("subjects_known_to_core.txt")
+"""Lines "MODULE SUBJECT". Delete a line when its import has gone. Do not add one: give the subject's folder the code."""
 STARTS = {"orchestrator.__main__", "orchestrator.graph"}
 """Modules that people start: they stand above everything."""
 
@@ -59,8 +62,13 @@ def room_of(module):
     return max((room for room in ROOMS if module == room or module.startswith(f"{room}.")), key=len)
 
 
+@cache
 def imports():
     """Pairs of modules: who imports whom."""
+    return tuple(_each_import())
+
+
+def _each_import():
     known = modules()
     for module, path in known.items():
         for name in named(path):
@@ -84,6 +92,23 @@ def test_imports_point_one_way():
     assert not wrong
 
 
+def subjects_known_to_core():
+    """The commands are not of the core: each one is about a subject."""
+    return {
+        f"{one} {'.'.join(other.split('.')[1:3])}"
+        for one, other in imports()
+        if other.startswith(WINGS) and not one.startswith(WINGS) and room_of(one) != "orchestrator.cli"
+    }
+
+
+def test_the_core_gets_to_know_no_further_subject():
+    assert not sorted(subjects_known_to_core() - set(KNOWN_TO_CORE.read_text().splitlines()))
+
+
+def test_an_import_that_has_gone_is_deleted_from_the_list():
+    assert not sorted(set(KNOWN_TO_CORE.read_text().splitlines()) - subjects_known_to_core())
+
+
 @pytest.mark.parametrize("top", ["states", "orchestrator"])
 def test_no_modules_import_each_other_in_a_circle(top):
     """Imports inside functions and for type checkers count, too. The error names the modules of a circle."""
@@ -102,6 +127,12 @@ def test_only_commands_import_the_lab_and_nothing_imports_a_test():
         if name.startswith("tests.") or (name.startswith("fixtures.") and room_of(module) != "orchestrator.cli")
     ]
     assert not wrong
+
+
+def test_the_file_server_calls_nodes_in_one_way():
+    """Through `orchestrator.node_call`, or as a step."""
+    own = (path for module, path in modules().items() if module.startswith("orchestrator.file_server."))
+    assert not [path for path in own if "orchestrator.remote_command.Command" in named(path)]
 
 
 def test_every_folder_is_a_room():

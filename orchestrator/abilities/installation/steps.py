@@ -9,13 +9,10 @@ from orchestrator.abilities.installation.hand_over import hand_over_files
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import Config
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
-from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.text.node_records import RECORD_PATHS
 from states.abilities.installation import steps as kinds
 from states.abilities.installation.facts import logins_digest
 from states.model.facts import NodeFacts
 
-UPLOAD_SECONDS = 600.0
 """Some 10 MB, also over a slow line."""
 
 
@@ -60,12 +57,6 @@ def _admit_nodes(out: OutgoingStep) -> list[str]:
         "\n".join(peers),
         *keys,
     ]
-
-
-def store_upload_command(node: str, archive: bytes) -> Command:
-    """Puts an archive where the next step unpacks it."""
-    store = "umask 077; rm -f {UPLOAD_FILE}; cat >{UPLOAD_FILE}".format_map(RECORD_PATHS)
-    return Command(node, ("sh", "-c", store), CommandEffect.IDEMPOTENT, UPLOAD_SECONDS, stdin=archive)
 
 
 SCRIPTS = ("abilities/installation/steps.sh",)

@@ -13,11 +13,11 @@ from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.mount_point_files import parse_mount_point_files, unprotected_mount_point_notes
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.growth.facts import ActiveVolume
 from states.model.facts import LayerFact
 from states.model.fullness import FULL_PERCENT, Fullness
 from states.model.layer_id import layer_id
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
+from states.model.sizes import ActiveVolume
 
 
 @frozen

@@ -11,7 +11,6 @@ from states.abilities.drift.facts import (
     nodes_lacking_quorum_or_fencing,
     removed_parts_still_running,
 )
-from states.abilities.growth.facts import MIB
 from states.abilities.growth.steps import sides_of_each_volume, unused_kib
 from states.abilities.upgrade.rules import nodes_with_drbd_84, why_upgrade_cannot_begin
 from states.health.problem_kinds import UNGUARDED
@@ -21,6 +20,7 @@ from states.model.problem import Problem, ProblemKind, Severity, SideOf
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_edit
 from states.model.running_config import WRITE_GUARD_SETTINGS
 from states.model.size_format import format_size
+from states.model.sizes import MIB
 from states.model.state_enums import Layer, Role
 from states.rules.other_cluster_managers import find_resource_manager
 

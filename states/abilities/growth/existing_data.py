@@ -5,12 +5,12 @@ Once both have metadata, the resource's own table connects them and starts the f
 
 from __future__ import annotations
 
-from states.abilities.growth.facts import disk_kib_for_data, internal_metadata_kib
 from states.abilities.growth.plan import steps_from_lowest_state
 from states.abilities.growth.steps import NewSize, Shortfall, Size
 from states.machines.resource_pair import Pair
 from states.model.goal import Step
 from states.model.size_format import format_size
+from states.model.sizes import disk_kib_for_data, internal_metadata_kib
 from states.model.state_enums import DiskContents, MetadataState
 
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from states.abilities.growth.facts import MIB, disk_kib_for_data, internal_metadata_kib
 from states.abilities.growth.steps import MAKE_ROOM
 from states.model.generation_identifiers import MetadataFlag
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
+from states.model.sizes import MIB, disk_kib_for_data, internal_metadata_kib
 from states.model.state_enums import DiskContents, MetadataState
 from states.model.step_kinds import Action
 from states.rules.found_disk_rules import wipe_advice

@@ -13,13 +13,13 @@ from typing import Any
 
 from attrs import frozen
 
-from states.abilities.growth.facts import internal_metadata_kib, leaves_room, unused_disk_kib
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import WantedResource
 from states.model.planned_step import PlannedStep
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
+from states.model.sizes import internal_metadata_kib, leaves_room, unused_disk_kib
 from states.model.state_enums import (
     Role,
     TransitionTrigger,
