@@ -35,7 +35,12 @@ from states.abilities.history.incident_words import (
 from states.abilities.history.incidents import History, Incident, IncidentKind, history_from_records
 from states.abilities.history.records import HistoryRecord, deed_from_journal
 
-STYLES = {IncidentKind.OUTAGE: "bold red", IncidentKind.COPIES_DIFFER: "bold red", IncidentKind.PLANNED: "bold"}
+STYLES = {
+    IncidentKind.OUTAGE: "bold red",
+    IncidentKind.CRITICAL: "bold red",
+    IncidentKind.COPIES_DIFFER: "bold red",
+    IncidentKind.PLANNED: "bold",
+}
 EARLIER_SECONDS = 86400.0
 """Journals are read so much further back, because an incident that reaches into the period is told whole."""
 

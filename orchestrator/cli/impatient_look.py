@@ -8,15 +8,14 @@ from typing import TYPE_CHECKING
 import anyio
 from attrs import define, field
 
-from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
-from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
 from orchestrator.config import Config
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.probes.all_probes import ask_probes
+from orchestrator.probes.probe import Question
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import Transport
-from states.abilities.preparation.plan import preparation_problems
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 from states.model.state_enums import Node
@@ -27,8 +26,8 @@ if TYPE_CHECKING:
 KNOWN_OFF_SECONDS = 3.0
 """For which a node that its peer has on record as off is waited for, because it may have been switched on again. A busy
 node needs longer, so the end of this time does not show that it is off."""
-SYMPTOMS_SHARE = 0.5
-"""Of the limit for a look. Symptoms that take longer are left out, so that a plugin still has its result in time."""
+PROBES_SHARE = 0.5
+"""Of the limit for a look. Probes that take longer are left out, so that a plugin still has its result in time."""
 SKEW_SECONDS = 0.1
 """Healthy nodes answer within this time of each other, so nothing is shown before."""
 SILENCE_SECONDS = 1.0
@@ -38,11 +37,11 @@ SILENCE_SECONDS = 1.0
 @define(eq=False)
 class ImpatientLook:
     """One look at a cluster. `limit`: seconds after which a node without an answer is given up as late.
-    `read_facts` also fills `symptoms`."""
+    `read_facts` also fills `probed`."""
 
     config: Config
     limit: float = math.inf
-    symptoms: tuple[Problem, ...] = field(default=(), init=False)
+    probed: tuple[Problem, ...] = field(default=(), init=False)
     answers: dict[str, NodeFacts] = field(factory=dict, init=False)
     _began: float = field(factory=anyio.current_time, init=False)
     _answered: anyio.Event = field(factory=anyio.Event, init=False)
@@ -52,17 +51,12 @@ class ImpatientLook:
         async with connect_to_nodes(self.config) as remote:
             facts = await look_at_all_nodes(_ImpatientRunner(self, remote.transport))
             async with anyio.create_task_group() as group:
-                group.start_soon(self._read_symptoms, remote, facts)
+                group.start_soon(self._ask_probes, remote, facts)
                 facts = await add_health_check_results(remote, facts)
         return facts
 
-    async def _read_symptoms(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
-        with anyio.move_on_after(SYMPTOMS_SHARE * self.limit):
-            self.symptoms = await find_symptoms(remote, facts, wall_clock(), notes=False)
-            is_idle = any(not side.configured for node in facts.nodes for _, side in node.sides)
-            if is_idle and all(node.reachable for node in facts.nodes):
-                read = read_package_plan if any(node.user for node in facts.nodes) else read_preparation_plan
-                self.symptoms += preparation_problems(await read(self.config, remote.transport))
+    async def _ask_probes(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
+        self.probed = await ask_probes(Question(remote, facts, wall_clock()), PROBES_SHARE * self.limit)
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

@@ -20,14 +20,13 @@ from orchestrator.config import Config, load
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.folder import load_each
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.probes.health import cluster_health
 from orchestrator.render.overview import ClusterRow, overview_screen, print_overview, worst_first
-from states.abilities.repair.plan import RepairPolicies
 from states.health.serving_summary import ServingState
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, RunLedger
 from states.model.problem import Problem
-from states.model.state_enums import Direction
-from states.watch.cluster_health import ClusterHealth, HealthLevel, first_and_count, judge_health
+from states.watch.cluster_health import ClusterHealth, HealthLevel, first_and_count
 
 MakeRow = Callable[[Config], Awaitable[ClusterRow]]
 EXIT_CODES_FIRST_WINS = (1, 2, 6)
@@ -115,12 +114,10 @@ def exit_code_for_rows(rows: Iterable[ClusterRow]) -> int:
 
 
 def row_from_facts(
-    config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, symptoms: Iterable[Problem] = ()
+    config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, probed: Iterable[Problem] = ()
 ) -> ClusterRow:
     """The row of `status` and `watch`."""
-    section = config.supervise
-    policies = RepairPolicies(section.policy, section.resources, section.layers)
-    health = judge_health(policies, config.build_goal(Direction.UP), facts, ledger or RunLedger(), symptoms)
+    health = cluster_health(config, facts, probed, ledger)
     code = 0 if all(node.reachable for node in facts.nodes) else RefusalKind.UNREACHABLE.value
     return ClusterRow(config.path, config.cluster.name, health, code)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import evolve
+from attrs import asdict, evolve
 
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.advice_output import (
@@ -30,6 +30,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
 from orchestrator.drbd.forecasts import forecast_to_json, loss_of_serving_node
 from orchestrator.node.records import drill_to_json
+from orchestrator.probes.health import cluster_health
 from states.abilities.drift.problems import drift_problems
 from states.abilities.drill.last import last_drill
 from states.abilities.installation.leadership import supervisor_status_of_nodes
@@ -40,8 +41,9 @@ from states.abilities.verify.rules import VerifyResult
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
 from states.health.resync_summary import RunningResync, running_resyncs
+from states.health.room import file_system_rooms
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
-from states.machines.resource import classify_pair, worst_pair
+from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
@@ -51,6 +53,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
 from states.planning.next_step_advice import next_step
 from states.rules.other_cluster_managers import find_resource_manager
+from states.watch.state_colours import shown_state
 
 
 @click.command(cls=PluginCommand)
@@ -86,28 +89,42 @@ def status(
     if is_folder(path) and not nodes:
         return _status_of_folder(path, as_json, why)
     config = anyio.run(_discover_config_from_nodes, nodes) if nodes else read_config(obj)
-    facts, symptoms = anyio.run(_read_facts_with_checks, config, as_json)
+    facts, probed = anyio.run(_read_facts_with_checks, config, as_json)
     verified = _read_verify_results(config, facts)
     if as_json:
-        click.echo(json.dumps(status_to_json(config, facts, verified, nodes, symptoms), indent=2))
+        click.echo(json.dumps(status_to_json(config, facts, verified, nodes, probed), indent=2))
     else:
-        from orchestrator.render import print_cluster_state, print_findings, print_next_step
-
-        unprepared = {one.about for one in symptoms if one.kind is UNPREPARED}
-        has_drbd = any(side.configured for node in facts.nodes for _, side in node.sides)
-        if unprepared == set(config.node_names) and not (has_drbd or why or layers):
-            click.echo("No files are served.")
-        else:
-            print_cluster_state(
-                config, facts, sys.stdout, why=why, brief=not (why or layers or config.cluster.uses_cman)
-            )
-        for name in config.resource:
-            if name in verified and is_verify_result_current(verified[name], config, facts):
-                click.echo(add_current_config_flag(format_last_verify(verified[name])))
-        if symptoms:
-            print_findings(symptoms, sys.stdout)
-        print_next_step(_next_step_advice(config, facts, nodes, symptoms), sys.stdout)
+        print_status(config, facts, verified, nodes, probed, why=why, layers=layers)
     return 0 if all(node.reachable for node in facts.nodes) else 6
+
+
+def print_status(
+    config: Config,
+    facts: ClusterFacts,
+    verified: Mapping[str, VerifyResult],
+    typed: tuple[str, ...] = (),
+    probed: tuple[Problem, ...] = (),
+    *,
+    why: bool = False,
+    layers: bool = False,
+) -> None:
+    """The output for people. The arguments are those of `status_to_json`."""
+    from orchestrator.render import print_cluster_state, print_next_step, print_problems_of_status
+
+    advice = _next_step_advice(config, facts, typed, probed)
+    unprepared = {one.about for one in probed if one.kind is UNPREPARED}
+    has_drbd = any(side.configured for node in facts.nodes for _, side in node.sides)
+    alarms: tuple[Problem, ...] = ()
+    if unprepared == set(config.node_names) and not (has_drbd or why or layers):
+        click.echo("No files are served.")
+    else:
+        alarms, brief = cluster_health(config, facts).alarms, not (why or layers or config.cluster.uses_cman)
+        print_cluster_state(config, facts, sys.stdout, why=why, brief=brief, listed=alarms)
+    for name in config.resource:
+        if name in verified and is_verify_result_current(verified[name], config, facts):
+            click.echo(add_current_config_flag(format_last_verify(verified[name])))
+    print_problems_of_status(alarms, probed, sys.stdout)
+    print_next_step(advice, sys.stdout)
 
 
 async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
@@ -119,7 +136,7 @@ async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
 async def _read_facts_with_checks(config: Config, quiet: bool) -> tuple[ClusterFacts, tuple[Problem, ...]]:
     look = ImpatientLook(config)
     facts = await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
-    return facts, look.symptoms
+    return facts, look.probed
 
 
 def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
@@ -142,22 +159,22 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
 
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
-        facts, symptoms = await _read_facts_with_checks(config, quiet=True)
-        row = row_from_facts(config, facts, symptoms=symptoms)
+        facts, probed = await _read_facts_with_checks(config, quiet=True)
+        row = row_from_facts(config, facts, probed=probed)
         if not as_json:
             return row
         return evolve(
-            row, details={"status": status_to_json(config, facts, _read_verify_results(config, facts), (), symptoms)}
+            row, details={"status": status_to_json(config, facts, _read_verify_results(config, facts), (), probed)}
         )
 
     return show_overview(Overview.read(folder), make_row, "status", as_json)
 
 
 def _next_step_advice(
-    config: Config, facts: ClusterFacts, nodes: tuple[str, ...], symptoms: tuple[Problem, ...]
+    config: Config, facts: ClusterFacts, nodes: tuple[str, ...], probed: tuple[Problem, ...]
 ) -> Advice | None:
     """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
-    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), symptoms)
+    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:
@@ -227,7 +244,7 @@ def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, o
     }
     return {
         str(number): {
-            "state": classify_pair(pair).value,
+            "state": shown_state(pair).value,
             "handshake": pair.predicted_handshake.verdict.value,
             "sides": {side.node: _side_to_json(side) for side in pair.sides},
         }
@@ -240,10 +257,11 @@ def status_to_json(
     facts: ClusterFacts,
     verified: Mapping[str, VerifyResult],
     typed: tuple[str, ...] = (),
-    symptoms: tuple[Problem, ...] = (),
+    probed: tuple[Problem, ...] = (),
 ) -> dict[str, object]:
     """The output of `--json`. Sizes and out-of-sync are KiB; `seconds` counts from when something began to hang or to
-    wait. None: not known. `typed`: the nodes that were typed in place of a cluster.toml."""
+    wait. None: not known. `typed`: the nodes that were typed in place of a cluster.toml. `probed`: what
+    the probes have found."""
     nodes = {
         node.name: {
             "state": node.state.value,
@@ -278,7 +296,7 @@ def status_to_json(
         volumes = {"volumes": _volumes_to_json(facts, wanted)} if volume_numbers(facts, name) else {}
         resources[name] = {
             "verified": {"at": last.at, "node": last.node, "blocks": last.blocks} if last is not None else None,
-            "state": classify_pair(pair).value,
+            "state": shown_state(pair).value,
             "managed_by": manager.fact.program if manager is not None else None,
             "handshake": pair.predicted_handshake.verdict.value,
             "diagnosis": {
@@ -293,7 +311,7 @@ def status_to_json(
             **(
                 {
                     "links": [
-                        {"nodes": [side.node for side in one.sides], "state": classify_pair(one).value}
+                        {"nodes": [side.node for side in one.sides], "state": shown_state(one).value}
                         for one in (pair, *others)
                     ]
                 }
@@ -309,7 +327,7 @@ def status_to_json(
     }
     told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
     watching = supervisor_status_of_nodes(facts, config_digest(config))
-    advice = advice_to_json(_next_step_advice(config, facts, typed, symptoms), None if typed else config.path)
+    advice = advice_to_json(_next_step_advice(config, facts, typed, probed), None if typed else config.path)
     return {
         "cluster": config.cluster.name,
         "served": told,
@@ -322,6 +340,11 @@ def status_to_json(
             for one in drift_problems(goal, facts)
             if isinstance(one.subject, SideOf)
         ],
-        **({"symptoms": [finding_to_json(one, config.path) for one in symptoms]} if symptoms else {}),
+        "alarms": [
+            {**finding_to_json(one, config.path), "about": one.about, "severity": one.severity.value}
+            for one in cluster_health(config, facts, probed).alarms
+        ],
+        "room": {one.name: {"node": one.node, **asdict(one.room)} for one in file_system_rooms(goal, facts)},
+        **({"symptoms": [finding_to_json(one, config.path) for one in probed]} if probed else {}),
         "advice": advice,
     }

@@ -59,7 +59,7 @@ async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterF
         config = await complete_config_from_nodes(written)
         look = ImpatientLook(config, FIRST_LOOK_SHARE * seconds)
         seen[config.path] = await look.read_facts()
-        return row_from_facts(config, seen[config.path], symptoms=look.symptoms)
+        return row_from_facts(config, seen[config.path], probed=look.probed)
 
     with anyio.move_on_after(seconds):
         await overview.ask_all(make_row)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_config_flag_to_commands, advice_to_json
 from orchestrator.cli.common import (
@@ -25,10 +26,13 @@ from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.node.lease import own_holder_id
+from orchestrator.probes.all_probes import alarms_among, ask_probes
+from orchestrator.probes.health import repair_policies
+from orchestrator.probes.probe import Question
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
+from states.abilities.repair.plan import SupervisorDecision
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Direction
@@ -176,11 +180,11 @@ async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
     config = await complete_config_from_nodes(config)
     async with connect_to_nodes(config) as remote:
         facts = await look_at_all_nodes(remote)
+        probed = alarms_among(await ask_probes(Question(remote, facts, wall_clock())), config, facts)
     section = config.supervise
-    policies = RepairPolicies(section.policy, section.resources, section.layers)
     leased = next((node.lease_holder for node in facts.nodes if node.lease_holder), "")
-    return decide_alarms_and_repair(
-        policies,
+    decision = decide_alarms_and_repair(
+        repair_policies(config),
         config.build_goal(Direction.UP),
         facts,
         RunLedger(),
@@ -188,6 +192,7 @@ async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
         wall_clock(),
         leased,
     )
+    return evolve(decision, alarms=(*decision.alarms, *probed))
 
 
 def format_alarm(alarm: Problem) -> str:

@@ -20,6 +20,8 @@ from orchestrator.cli.status import status_to_json
 from orchestrator.cli.watch_folder import FolderPage, FolderWatch
 from orchestrator.config import Config
 from orchestrator.config.folder import is_folder
+from orchestrator.probes.all_probes import alarms_among
+from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.render import make_console
 from orchestrator.render.dashboard import render_dashboard, state_change_line
 from orchestrator.supervisor.observe.observer import Observer
@@ -76,8 +78,10 @@ def watch(obj: dict[str, Path | None], once: bool, web: bool, as_json: bool) -> 
 async def _watch_in_terminal(config: Config, shown: WatchDisplay, once: bool) -> None:
     async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
         observer = Observer(remote, config.build_goal(Direction.UP), wall_clock)
+        probes = ViewerProbes(remote, wall_clock, shown.set_latest_snapshot, complete=once)
+        group.start_soon(probes.run)
         group.start_soon(
-            observer.run, lambda snapshot: shown.set_latest_snapshot(snapshot_with_alarms(snapshot, observer.ledger))
+            observer.run, lambda seen: probes.on_snapshot(snapshot_with_alarms(config, seen, observer.ledger))
         )
         group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         if once:
@@ -90,7 +94,7 @@ async def _watch_in_terminal(config: Config, shown: WatchDisplay, once: bool) ->
 
 
 async def _watch_folder(overview: Overview, once: bool, as_json: bool) -> None:
-    watched = FolderWatch(overview)
+    watched = FolderWatch(overview, complete=once)
     async with anyio.create_task_group() as group:
         group.start_soon(watched.follow_all)
         group.start_soon(_cancel_on_sigterm, group.cancel_scope)
@@ -116,7 +120,7 @@ async def _serve_web_page(overview: Overview) -> None:
         group.start_soon(_cancel_on_sigterm, group.cancel_scope)
         _, port = await group.start(pages.run)
         click.echo(f"The page is at http://localhost:{port}/ until you press Ctrl-C.")
-        await FolderPage(overview, board, snapshot_with_alarms).run()
+        await FolderPage(overview, board).run()
 
 
 async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
@@ -201,7 +205,8 @@ class JsonLinesDisplay(WatchDisplay):
     def print_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See WatchDisplay."""
         verified = {one.resource: one for one in snapshot.verified}
-        click.echo(json.dumps(status_to_json(self._config, snapshot.facts, verified)))
+        probed = alarms_among(snapshot.alarms, self._config, snapshot.facts)
+        click.echo(json.dumps(status_to_json(self._config, snapshot.facts, verified, probed=probed)))
 
     def print_state_change(self, move: StateTransition) -> None:
         """See WatchDisplay."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Callable
 
 import anyio
 import click
@@ -17,13 +16,14 @@ from orchestrator.cli.common import SUDO_PASSWORD, complete_config_from_nodes, c
 from orchestrator.cli.overview import Overview, row_from_error, row_from_facts
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError
+from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.render import make_console, unwrapped
 from orchestrator.render.dashboard import format_utc_time
 from orchestrator.render.overview import LEVEL_STYLES, ClusterRow, overview_screen, print_overview, worst_first
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
-from orchestrator.supervisor.supervisor import facts_with_maintenance
+from orchestrator.supervisor.supervisor import facts_with_maintenance, snapshot_with_alarms
 from orchestrator.supervisor.unwatched_clusters import NOT_WATCHED
 from states.model.goal import RunLedger
 from states.model.problem import Problem
@@ -40,9 +40,11 @@ RETRY_SECONDS = 10.0
 
 @define(eq=False)
 class ClusterFollower(ABC):
-    """Follows the clusters of an overview. One that cannot be followed does not disturb the others."""
+    """Follows the clusters of an overview. One that cannot be followed does not disturb the others. `complete`: see
+    ViewerProbes."""
 
     overview: Overview
+    complete: bool = field(default=False, kw_only=True)
     _turns: FairShareScheduler = field(factory=FairShareScheduler, init=False)
 
     async def follow_all(self) -> None:
@@ -64,7 +66,12 @@ class ClusterFollower(ABC):
     async def _follow(self, config: Config) -> None:
         async with connect_to_nodes(config, compare=False) as remote:
             observer = Observer(remote, config.build_goal(Direction.UP), wall_clock, turns=self._turns)
-            await observer.run(lambda snapshot: self.on_snapshot(config, snapshot, observer.ledger))
+            probes = ViewerProbes(
+                remote, wall_clock, lambda seen: self.on_snapshot(config, seen, observer.ledger), complete=self.complete
+            )
+            async with anyio.create_task_group() as group:
+                group.start_soon(probes.run)
+                await observer.run(probes.on_snapshot)
 
     @abstractmethod
     def on_failure(self, row: ClusterRow) -> None:
@@ -72,15 +79,14 @@ class ClusterFollower(ABC):
 
     @abstractmethod
     def on_snapshot(self, config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> None:
-        """A cluster has a new snapshot."""
+        """A cluster has a new snapshot. Its alarms are only those of the probes."""
 
 
 @define(eq=False)
 class FolderPage(ClusterFollower):
-    """Keeps the page's board up to date. `add_alarms`: what gives a snapshot its alarms."""
+    """Keeps the page's board up to date."""
 
     board: SnapshotBoard
-    add_alarms: Callable[[ClusterSnapshot, RunLedger], ClusterSnapshot]
     _listeners: dict[str, MetricsListener] = field(factory=dict, init=False)
 
     async def run(self) -> None:
@@ -104,7 +110,7 @@ class FolderPage(ClusterFollower):
             self.board.set_unwatched_alarms({key: one for key, one in self.board.unwatched.items() if key != name})
         if name not in self._listeners:
             self._listeners[name] = MetricsListener(self.board, config)
-        self._listeners[name].on_snapshot(self.add_alarms(snapshot, ledger))
+        self._listeners[name].on_snapshot(snapshot_with_alarms(config, snapshot, ledger))
 
 
 @define(eq=False)
@@ -132,7 +138,9 @@ class FolderWatch(ClusterFollower):
         self._news = anyio.Event()
         while self._unjudged:
             _, (config, snapshot, ledger) = self._unjudged.popitem()
-            self.overview.rows[config.path] = row_from_facts(config, facts_with_maintenance(snapshot), ledger)
+            self.overview.rows[config.path] = row_from_facts(
+                config, facts_with_maintenance(snapshot), ledger, snapshot.alarms
+            )
 
     async def run_full_screen(self) -> None:
         """A screen that always has the newest rows."""

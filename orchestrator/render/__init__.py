@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from enum import Enum
 from functools import partial
 from typing import TextIO
@@ -37,7 +37,8 @@ from states.diagnosis.formatting import describe_awaited_event
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
-from states.health.problem_kinds import UNGUARDED
+from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
+from states.health.room import FileSystemRoom, file_system_rooms
 from states.health.serving_summary import ServingState, list_names, why_unreachable
 from states.health.take_over_readiness import describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
@@ -47,7 +48,7 @@ from states.machines.resource_pair import crash_overcount_note
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume
-from states.model.problem import Problem, Severity
+from states.model.problem import Problem, ProblemKind, Severity, worst_first
 from states.model.profiles import LayerStack
 from states.model.remedy import Advice
 from states.model.size_format import format_size
@@ -64,6 +65,7 @@ from states.watch.state_colours import (
     HealthColour,
     connection_state_label,
     health_colour_of_state,
+    shown_state,
 )
 
 STYLES = {HealthColour.WELL: "green", HealthColour.BAD: "bold red", HealthColour.BETWEEN: "yellow"}
@@ -130,10 +132,17 @@ def print_next_step(advice: Advice | None, stream: TextIO) -> None:
 
 
 def print_cluster_state(
-    config: Config, facts: ClusterFacts, stream: TextIO, *, why: bool = False, brief: bool = False
+    config: Config,
+    facts: ClusterFacts,
+    stream: TextIO,
+    *,
+    why: bool = False,
+    brief: bool = False,
+    listed: Collection[Problem] = (),
 ) -> None:
     """Whether files are served, then tables of what was seen, then what is wrong. `why`: also what each diagnosis rests
-    on. `brief`: while a file server serves, a table appears only if something in it is wrong."""
+    on. `brief`: while a file server serves, a table appears only if something in it is wrong. `listed`: problems that
+    the caller prints itself."""
     out = make_console(stream)
     goal = config.build_goal(Direction.UP)
     stack = None if goal.stack is None else stack_with_services_placed(goal, facts)
@@ -141,11 +150,14 @@ def print_cluster_state(
     answer = health.serving
     brief = brief and stack is not None and answer.answer is ServingState.YES
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
+    rooms = list(file_system_rooms(goal, facts))
+    _print_room((one for one in rooms if one.room.is_low), out)
     if brief and (places := places_of_clients(config)):
         print_wrapped(out, f"Clients use {list_names(places)}.")
     is_whole = health.data.copies is CopiesState.EQUAL and all(node.reachable for node in facts.nodes)
     if brief:
         print_wrapped(out, health.data.summary, "" if is_whole else "bold yellow")
+    _print_room((one for one in rooms if not one.room.is_low), out)
     if not (brief and is_whole):
         out.print(_resource_status_table(config, facts, roomy=out.width >= WIDE_TERMINAL_COLUMNS))
     if stack is not None:
@@ -165,20 +177,27 @@ def print_cluster_state(
     if brief and is_whole and untried:
         hint = " To try a take-over some time: orchestrate drill" if "drill" in untried and goal.on_nodes else ""
         print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.{hint}")
-    _print_problems(config, goal, facts, out, why=why)
+    _print_problems(config, goal, facts, out, {one.kind for one in listed}, why=why)
     looks_after_itself = config.service and goal.on_nodes and all(node.reachable for node in facts.nodes)
     if looks_after_itself and build_forecaster(config, facts).is_repair_due():
         print_wrapped(out, "The supervisor does the next repair by itself. Act if this is still so in two minutes.")
 
 
-def _print_problems(config: Config, goal: Goal, facts: ClusterFacts, out: Console, *, why: bool) -> None:
+def _print_room(rooms: Iterable[FileSystemRoom], out: Console) -> None:
+    for one in rooms:
+        print_wrapped(out, one.summary, "bold red" if one.room.is_full else "bold yellow" if one.room.is_low else "")
+
+
+def _print_problems(
+    config: Config, goal: Goal, facts: ClusterFacts, out: Console, listed: set[ProblemKind], *, why: bool
+) -> None:
     for name in config.resource:
         _print_resource_problems(config, facts, name, out, why=why)
-    for problem in rehearsal_problems(facts):
+    for problem in (one for one in rehearsal_problems(facts) if one.kind not in listed):
         # the forecast names what a standby lacks
         if any(side.role is Role.PRIMARY for _, side in facts.node(problem.about).sides):
             print_wrapped(out, f"{problem.what}: {problem.evidence}", "yellow")
-    for remark in drift_problems(goal, facts):
+    for remark in (one for one in drift_problems(goal, facts) if one.kind not in listed):
         # `up` does not do that, so it is not the next step
         until = f"; {remark.advice}" if remark.kind in STANDING_KINDS else ""
         print_wrapped(out, f"{remark.evidence}{until}", "bold red" if remark.kind is UNGUARDED else "yellow")
@@ -226,7 +245,7 @@ def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) 
         table.add_column(heading, overflow="fold")
     for name in config.resource:
         wanted = config.wanted_resource_state(name)
-        state = classify_pair(pairs_worst_first(facts, wanted)[0])
+        state = shown_state(pairs_worst_first(facts, wanted)[0])
         for number, node in enumerate(wanted.nodes):
             side = facts.node(node).side(name)
             links = [side.towards([peer]) for peer in wanted.nodes if peer != node]
@@ -281,7 +300,7 @@ def unhealthy_volume_lines(facts: ClusterFacts, wanted: WantedResource) -> Itera
                 f" ({format_size(side.out_of_sync)} out of sync)" if side.out_of_sync else "" for side in pair.sides
             ]
             sides = [f"{side.node} {side.disk.value}{dirty}" for side, dirty in zip(pair.sides, left, strict=True)]
-            yield f"volume {pair.sides[0].volume.number} is {classify_pair(pair).value}: {', '.join(sides)}"
+            yield f"volume {pair.sides[0].volume.number} is {shown_state(pair).value}: {', '.join(sides)}"
 
 
 def _print_diagnosis(name: str, found: Diagnosis, out: Console, *, why: bool) -> None:
@@ -413,7 +432,20 @@ def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
     if not found:
         out.print("nothing found", style="green")
     for one in found:
-        print_wrapped(out, f"{one.severity.weight}: {one.where}: {one.what}", SEVERITY_STYLES[one.severity])
+        _print_problem(one, out)
+
+
+def print_problems_of_status(alarms: Iterable[Problem], probed: Iterable[Problem], stream: TextIO) -> None:
+    """Each warning or worse. An alarm whose evidence and next step `status` has anyway gets one line."""
+    out = make_console(stream)
+    for one in worst_first((*alarms, *probed)):
+        if one.severity is not Severity.NOTICE:
+            _print_problem(one, out, whole=one.kind not in KINDS_OF_STATES)
+
+
+def _print_problem(one: Problem, out: Console, *, whole: bool = True) -> None:
+    print_wrapped(out, one.headline, SEVERITY_STYLES[one.severity])
+    if whole:
         print_wrapped(out, f"    seen: {one.evidence}")
         print_wrapped(out, f"    do:   {one_sentence_per_line(one.remedy, ' ' * 10)}")
 

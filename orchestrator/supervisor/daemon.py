@@ -10,7 +10,7 @@ import gc
 import math
 import signal
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,9 +24,6 @@ from orchestrator.abilities.history.standby import StandbyHistory
 from orchestrator.abilities.rehearsal.node_calls import TrialRunner
 from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
 from orchestrator.abilities.rehearsal.rehearser import Rehearser
-from orchestrator.abilities.symptoms.alarms import SymptomAlarms
-from orchestrator.abilities.verify.alarms import VerifyAlarms
-from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.scheduler import VerifyScheduler
 from orchestrator.config import Config
 from orchestrator.config.folder import load_each
@@ -35,11 +32,12 @@ from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
 from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
-from orchestrator.file_server.users.alarms import AccountAlarms
-from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.probe import Question
+from orchestrator.probes.probe_alarms import create_probe_alarms
+from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
@@ -48,9 +46,7 @@ from orchestrator.supervisor.listeners.alerts import load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
 from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
-from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
 from orchestrator.supervisor.listeners.protocols import SnapshotListener
-from orchestrator.supervisor.listeners.resync_limit_alarms import ResyncLimitAlarms
 from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
@@ -63,8 +59,9 @@ from orchestrator.supervisor.supervisor import (
 )
 from orchestrator.supervisor.unwatched_clusters import UnwatchedReporter, config_if_alerts_usable, unwatched_with_alarm
 from orchestrator.transport import Transport
+from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
-from states.model.problem import Severity
+from states.model.problem import Problem, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction
 from states.model.supervisor_status import reload_advice
@@ -355,9 +352,12 @@ class SupervisorDaemon:
         remote = NodeScriptRunner(config, transport, anyio.current_time)
         history = StandbyHistory(config, transport, self.clock, self.log.bind(cluster=config.cluster.name), self.host)
         self._board.histories[config.cluster.name] = history.recent
-        turn = await LeadWaiter(
-            remote, self.host, self.clock, MetricsListener(self._board, config).on_snapshot, history
-        ).wait_for_turn()
+        show = MetricsListener(self._board, config).on_snapshot
+        probes = ViewerProbes(remote, self.clock, show, lambda: self._board.open_pages > 0)
+        async with anyio.create_task_group() as group:
+            group.start_soon(probes.run)
+            turn = await LeadWaiter(remote, self.host, self.clock, probes.on_snapshot, history).wait_for_turn()
+            group.cancel_scope.cancel()
         self.log.info("taking_over", cluster=config.cluster.name, silent=sorted(turn.silent), replaces=turn.replaces)
         return turn
 
@@ -431,17 +431,9 @@ class SupervisorDaemon:
                 as_leader = partial(LeaderAlerts, shared, replaces_leader=turn.replaces != NO_HOLDER)
             recorder = self._create_history_recorder(config, journal, transport, turn)
             told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config), as_leader)
-            scheduler = VerifyScheduler(
-                remote, journal, self.holder, self.clock, self.log.bind(cluster=name), tuple(alarms.values())
-            )
             told += (
-                scheduler,
-                VerifyAlarms(VerifyResultReader(self.journal(config)), tuple(config.resource), scheduler),
+                *create_routine_listeners(remote, journal, self.holder, self.clock, self.log, alarms.values()),
                 ConfigChangeAlarm(written),
-                ResyncLimitAlarms(remote),
-                NextKernelAlarms(remote, alarms.values()),
-                SymptomAlarms(remote, self.clock, alarms.values()),
-                AccountAlarms(AccountNodes(config, transport), alarms.values()),
                 recorder,
             )
             supervisor = Supervisor(
@@ -566,6 +558,23 @@ def create_all_listeners(
 
         found += (DnsUpdater(config, log.bind(cluster=config.cluster.name)),)
     return found
+
+
+def create_routine_listeners(
+    remote: NodeScriptRunner,
+    journal: Journal,
+    holder: str,
+    clock: Callable[[], float],
+    log: Any,
+    standing: Iterable[Problem] = (),
+) -> tuple[SnapshotListener, ...]:
+    """The verifies and the probes of the leading supervisor. `standing`: the alarms of an earlier one."""
+    scheduler = VerifyScheduler(remote, journal, holder, clock, log.bind(cluster=remote.config.cluster.name))
+
+    def make_question(facts: ClusterFacts) -> Question:
+        return Question(remote, facts, clock(), may_repair=True, read_verifies=scheduler.read_known_verifies)
+
+    return scheduler, *create_probe_alarms(remote.config, make_question, standing)
 
 
 def _raise_config_error(_: Path, error: ConfigError) -> None:

@@ -69,7 +69,8 @@ class LeadWaiter:
             self._news.set()
             self.history.on_snapshot(snapshot)
             leaders = " and ".join(sorted(one.where for one in leaders_seen(snapshot.facts))) or "no supervisor"
-            self.show(evolve(snapshot_with_alarms(snapshot, observer.ledger), doing=f"standing by: {leaders} leads"))
+            alarmed = snapshot_with_alarms(self.remote.config, snapshot, observer.ledger)
+            self.show(evolve(alarmed, doing=f"standing by: {leaders} leads"))
 
         async with anyio.create_task_group() as group:
             group.start_soon(observer.run, take)

@@ -18,16 +18,17 @@ from attrs import define, field
 
 from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
 from orchestrator.abilities.rehearsal.reserve import release_reserve_if_full
-from orchestrator.abilities.verify.alarms import VerifyAlarms
 from orchestrator.config import Config
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX, is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.probes.health import repair_policies
 from orchestrator.run.journal import Journal, Record
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
     ListenerWithAlarms,
+    ListenerWithVerifyResults,
     SnapshotListener,
 )
 from orchestrator.supervisor.reboot_notes import RebootNoteKeeper
@@ -55,6 +56,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
 from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
 from states.watch.alarm_timing import AlarmTimer, Moment
+from states.watch.cluster_health import alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
@@ -136,6 +138,7 @@ class Supervisor:
     _news: anyio.Event = field(factory=anyio.Event)
     _policies: RepairPolicies = field(init=False)
     _alarming: list[ListenerWithAlarms] = field(init=False)
+    _verifying: list[ListenerWithVerifyResults] = field(init=False)
     _timer: AlarmTimer = field(init=False)
     _checker: ServiceChecker = field(init=False)
 
@@ -145,6 +148,7 @@ class Supervisor:
         self._timer = AlarmTimer(self._policies)
         self.listeners = (*self.listeners, RebootNoteKeeper(self.remote.transport))
         self._alarming = [one for one in self.listeners if isinstance(one, ListenerWithAlarms)]
+        self._verifying = [one for one in self.listeners if isinstance(one, ListenerWithVerifyResults)]
         self._checker = ServiceChecker(
             self.remote,
             lambda: self._snapshot,
@@ -333,9 +337,7 @@ class Supervisor:
         self.outage_since = None
         counts = {**snapshot.counts, **{name: count for one in self._alarming for name, count in one.counts.items()}}
         kept = frozenset(node.name for node in snapshot.facts.nodes if node.maintenance)
-        verified = tuple(
-            found for one in self._alarming if isinstance(one, VerifyAlarms) for found in one.last_verify_results
-        )
+        verified = tuple(found for one in self._verifying for found in one.last_verify_results)
         told = evolve(
             snapshot,
             alarms=tuple(now.values()),
@@ -518,14 +520,12 @@ def facts_with_maintenance(snapshot: ClusterSnapshot) -> ClusterFacts:
     return facts
 
 
-def snapshot_with_alarms(snapshot: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
+def snapshot_with_alarms(config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
     """The snapshot with the alarms that a leading supervisor would raise. None has to be running."""
     facts = facts_with_maintenance(snapshot)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
-    alarms = tuple(
-        one for one in Assessment(snapshot.goal, facts, ledger).problems if not is_explained_by_reboot(facts, one)
-    )
-    return evolve(snapshot, facts=facts, maintenance=kept, alarms=alarms)
+    alarms = alarms_of_look(repair_policies(config), snapshot.goal, facts, ledger)
+    return evolve(snapshot, facts=facts, maintenance=kept, alarms=(*alarms, *snapshot.alarms))
 
 
 def maintenance_from_journal(past: Iterable[Record]) -> dict[str, str]:

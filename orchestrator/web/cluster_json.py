@@ -27,6 +27,7 @@ from states.abilities.history.records import Served
 from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
+from states.health.room import file_system_rooms
 from states.health.serving_summary import ServingState
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
@@ -191,6 +192,10 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         "began": shown.times.began,
         "copies": data.copies.value,
         "copies_words": data.summary,
+        "room": [
+            {"name": one.name, "words": one.summary, "low": one.room.is_low}
+            for one in file_system_rooms(snapshot.goal, snapshot.facts)
+        ],
         "doing": snapshot.doing,
         "at_work": who_is_changing_cluster(snapshot),
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},

@@ -115,25 +115,29 @@ async def stream_page_events(
     """Everything at first, then each change. `wanted`: the cluster that is looked at; "" for the only one there is."""
     board, sent, view = rows.board, dict[str, str](), ClusterChangeTracker()
     yield b"retry: 1000\n\n"
-    while True:
-        seen, now = board.changes, clock()
-        there = await rows.current_rows()
-        new, gone = (
-            [text for name, text in there.items() if sent.get(name) != text],
-            [name for name in sent if name not in there],
-        )
-        if new or gone:
-            yield format_server_sent_event("clusters", f'{{"rows":[{",".join(new)}],"gone":{compact_json(gone)}}}')
-        sent = there
-        name = wanted or (next(iter(there)) if len(there) == 1 else "")
-        news = (
-            view.changed_parts_json(name, board.shown.get(name), now, unwatched_cluster_status(board, name))
-            if name
-            else ""
-        )
-        if news:
-            yield format_server_sent_event("cluster", news)
-        yield format_server_sent_event("now", compact_json(round(now.wall, 3)))
-        await anyio.sleep(MIN_EVENT_GAP_SECONDS)
-        with anyio.move_on_after(HEARTBEAT_SECONDS):
-            await board.wait_for_change(seen)
+    board.open_pages += 1
+    try:
+        while True:
+            seen, now = board.changes, clock()
+            there = await rows.current_rows()
+            new, gone = (
+                [text for name, text in there.items() if sent.get(name) != text],
+                [name for name in sent if name not in there],
+            )
+            if new or gone:
+                yield format_server_sent_event("clusters", f'{{"rows":[{",".join(new)}],"gone":{compact_json(gone)}}}')
+            sent = there
+            name = wanted or (next(iter(there)) if len(there) == 1 else "")
+            news = (
+                view.changed_parts_json(name, board.shown.get(name), now, unwatched_cluster_status(board, name))
+                if name
+                else ""
+            )
+            if news:
+                yield format_server_sent_event("cluster", news)
+            yield format_server_sent_event("now", compact_json(round(now.wall, 3)))
+            await anyio.sleep(MIN_EVENT_GAP_SECONDS)
+            with anyio.move_on_after(HEARTBEAT_SECONDS):
+                await board.wait_for_change(seen)
+    finally:
+        board.open_pages -= 1

@@ -4,7 +4,7 @@ remedy. Pure."""
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from attrs import evolve
 
@@ -25,6 +25,7 @@ from states.health.problem_kinds import (
     FROZEN,
     LAYER_FAILED,
     LAYER_HUNG,
+    NODE_OFF,
     NODE_UNREACHABLE,
     REFUSED,
     SPLIT_BRAIN,
@@ -33,6 +34,7 @@ from states.health.problem_kinds import (
 )
 from states.health.room import full_file_system_alarms
 from states.machines.resource import classify_pair, worst_pair
+from states.machines.resource_pair import is_missing_metadata
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, WantedResource
@@ -124,6 +126,31 @@ def collect_findings(goal: Goal, facts: ClusterFacts, boots: tuple[BootFacts, ..
     ]
     refused = _refusal_of_up(goal, facts)
     return worst_first(found if refused is None else _merge_refusal(goal, facts, found, refused))
+
+
+def with_standing_alarms(
+    findings: Sequence[Problem], alarms: Sequence[Problem], goal: Goal, facts: ClusterFacts
+) -> tuple[Problem, ...]:
+    """All of both, worst first. A finding that tells the same as an alarm stands for it, with the alarm's severity.
+    Before the first `up` there is nothing to lose, so the alarms that no finding tells are only notes."""
+    merged = []
+    for one in findings:
+        alarm = next((alarm for alarm in alarms if _tells_the_same(one, alarm)), None)
+        if not (
+            one.kind is NODE_UNREACHABLE and any(off.kind is NODE_OFF and off.about == one.about for off in alarms)
+        ):
+            merged.append(one if alarm is None else evolve(one, severity=alarm.severity))
+    untold = [alarm for alarm in alarms if not any(_tells_the_same(one, alarm) for one in findings)]
+    sides = [side for one in goal.resources for side in facts.resource_sides(one.name, one.nodes)]
+    if all(is_missing_metadata(volume) for side in sides for volume in side.each):
+        untold = [evolve(one, severity=Severity.NOTICE) for one in untold]
+    return worst_first((*merged, *untold))
+
+
+def _tells_the_same(finding: Problem, alarm: Problem) -> bool:
+    """A finding may name one side of the alarm's resource. What a supervisor is refused, `up` is refused, too."""
+    subject = finding.subject.resource if isinstance(finding.subject, SideOf) else finding.about
+    return finding.code == alarm.code and (alarm.about in (subject, finding.about) or finding.kind is REFUSED)
 
 
 def _merge_refusal(goal: Goal, facts: ClusterFacts, found: list[Problem], refused: Refused) -> Iterator[Problem]:
@@ -511,7 +538,7 @@ def _warn_of_unclustered_samba(goal: Goal, facts: ClusterFacts) -> Iterator[Prob
 
 def exit_code_for_findings(found: tuple[Problem, ...]) -> int:
     """6 where a node was not seen, 3 where there is danger or a refusal, else 0."""
-    if any(one.kind is NODE_UNREACHABLE for one in found):
+    if any(one.kind in (NODE_UNREACHABLE, NODE_OFF) for one in found):
         return RefusalKind.UNREACHABLE.value
     return RefusalKind.RULE.value if any(one.severity is not Severity.NOTICE for one in found) else 0
 

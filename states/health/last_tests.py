@@ -7,7 +7,6 @@ from attrs import frozen
 from states.abilities.drill.facts import DrillRecord
 from states.abilities.drill.last import last_drill
 from states.abilities.verify.record import last_verifies
-from states.abilities.verify.rules import VerifyResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 
@@ -18,7 +17,6 @@ class LastTests:
 
     drill: DrillRecord | None = None
     verified_at: float | None = None
-    differing: tuple[VerifyResult, ...] = ()
 
 
 def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
@@ -26,4 +24,4 @@ def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
     kept = last_verifies(facts)
     verifies = [kept[one.name] for one in goal.resources if one.name in kept]
     oldest = min((one.at for one in verifies), default=None) if len(verifies) == len(goal.resources) else None
-    return LastTests(last_drill(facts), oldest, tuple(one for one in verifies if one.blocks))
+    return LastTests(last_drill(facts), oldest)

@@ -34,9 +34,9 @@ def next_kernel_finding(kernel: NextKernel) -> Problem | None:
     if upgrades and kernel.wants_drbd_9:
         return None
     if then is None:
-        what = "the kernel that boots next has no DRBD"
+        what = "has no DRBD"
     elif now and then and _generation(now) != _generation(then):
-        what = f"the kernel that boots next has DRBD {_generation(then)}, but DRBD {_generation(now)} runs"
+        what = f"has DRBD {_generation(then)}, but DRBD {_generation(now)} runs"
     else:
         return None
     which = "the newest installed kernel" if kernel.is_guessed else "the next kernel"
@@ -46,7 +46,7 @@ def next_kernel_finding(kernel: NextKernel) -> Problem | None:
     task += ". To go to DRBD 9 instead, write drbd_version = 9 in [cluster] of cluster.toml" if upgrades else ""
     page = orchestrate_command("explain", "kernel-upgrade")
     advice = Advice("to see how", page, first=ManualTask(ManualTaskKind.REPAIR_NODE, task, kernel.node))
-    return Problem(NEXT_KERNEL, kernel.node, what, seen, advice)
+    return Problem(NEXT_KERNEL, kernel.node, f"the kernel that {kernel.node} boots next {what}", seen, advice)
 
 
 def _generation(version: str) -> str:

@@ -47,6 +47,8 @@ LAYER_FAILED = ProblemKind("layer-failed", WARNING)
 LAYER_HUNG = ProblemKind("layer-hung", CRITICAL, immediate=True)
 
 _BY_CODE = {kind.code: kind for kind in tuple(globals().values()) if isinstance(kind, ProblemKind)}
+KINDS_OF_STATES = frozenset(_BY_CODE.values()) - {NO_SUPERVISOR, NO_GUARD, UNGUARDED, REFUSED}
+"""They say that a node, a resource or a layer is not in its wanted state."""
 
 
 def alarm_to_record(alarm: Problem) -> dict[str, str]:

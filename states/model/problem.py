@@ -95,7 +95,8 @@ class ClientsOf:
 @frozen
 class Problem:
     """`subject`: a plain name is that of a node, a resource, or a topic such as "fencing". `what` is one sentence, and
-    `evidence` is what was seen. Both are for people only."""
+    `evidence` is what was seen. Both are for people only. `cause` tells apart problems with one key, if each of them
+    has to last on its own."""
 
     kind: ProblemKind
     subject: str | LayerOnNode | SideOf | ClientsOf
@@ -103,6 +104,7 @@ class Problem:
     evidence: str = ""
     advice: Advice = field(default=Advice(), converter=reword_advice_for_status)
     severity: Severity = Factory(lambda self: self.kind.severity, takes_self=True)
+    cause: str = ""
 
     @property
     def code(self) -> str:
@@ -113,6 +115,12 @@ class Problem:
     def where(self) -> str:
         """What `check` prints before the sentence, which names a layer itself."""
         return self.subject.node if isinstance(self.subject, LayerOnNode) else self.about
+
+    @property
+    def headline(self) -> str:
+        """Its first line in `check` and `status`."""
+        named = f" {self.where} " in f" {self.what} "
+        return f"{self.severity.weight}: {'' if named else f'{self.where}: '}{self.what}"
 
     @property
     def about(self) -> str:

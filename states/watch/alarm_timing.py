@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from attrs import Factory, define, frozen
 
@@ -35,6 +35,35 @@ GROWING_SECONDS = 20.0
 """For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0
 """After which a take-over that is still not finished needs a person."""
+
+
+@define(eq=False)
+class LastingProblems:
+    """The alarms of one probe. A problem becomes an alarm when every answer for `must_last_seconds` had it, and the
+    alarm ends with the first answer that lacks it. `alarms`: at first those of an earlier supervisor."""
+
+    must_last_seconds: float
+    alarms: tuple[Problem, ...] = ()
+    _first_seen: dict[tuple[str, str], float] = Factory(dict)
+
+    @property
+    def has_unconfirmed(self) -> bool:
+        """The last answer had a problem that is no alarm yet."""
+        return bool({key for key, _ in self._first_seen} - {one.key for one in self.alarms})
+
+    def take_answer(self, found: Iterable[Problem], silent: Collection[str], now: float) -> None:
+        """`silent`: subjects of which the answer says nothing, so that their alarms stay."""
+        seen = {(one.key, one.cause): one for one in found}
+        self._first_seen = {name: self._first_seen.get(name, now) for name in seen}
+        raised = {one.key: one for one in self.alarms}
+        standing = {key: one for key, one in raised.items() if one.about in silent}
+        for name, one in seen.items():
+            before = raised.get(one.key)
+            if now >= self._first_seen[name] + self.must_last_seconds or (before and before.cause == one.cause):
+                standing[one.key] = one
+            elif before is not None:
+                standing[one.key] = before
+        self.alarms = tuple(standing.values())
 
 
 @frozen

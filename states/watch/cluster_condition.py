@@ -30,7 +30,8 @@ def condition_of(snapshot: ClusterSnapshot, *, command: bool) -> Condition:
     """The condition at the time of the snapshot, not yet part of a watch. `command`: a typed command is at work."""
     facts, data = snapshot.facts, snapshot.health.data
     served, nodes, why = whether_served(snapshot)
-    alarms = (one for one in snapshot.alarms if one.severity is not Severity.NOTICE)
+    serious = (one for one in snapshot.alarms if one.severity is not Severity.NOTICE)
+    alarms = sorted((one.what, one.severity.value) for one in serious if not one.kind.implied_in_history)
     leaving = tuple(node.name for node in facts.nodes if node.leaving)
     sides = (side for one in snapshot.goal.resources for side in facts.resource_sides(one.name, one.nodes))
     return Condition(
@@ -49,7 +50,8 @@ def condition_of(snapshot: ClusterSnapshot, *, command: bool) -> Condition:
         leaving=leaving,
         diskless=tuple(sorted({side.node for side in sides if side.connected and has_lost_disk(side)})),
         shut_out=snapshot.goal.arbiter.shuts_out and bool(facts.nodes_known_off),
-        alarms=tuple(sorted(one.what for one in alarms if not one.kind.implied_in_history)),
+        alarms=tuple(what for what, _ in alarms),
+        severities=tuple(severity for _, severity in alarms),
     )
 
 

@@ -7,10 +7,9 @@ from enum import Enum
 
 from attrs import Factory, frozen
 
+from states.abilities.installation.planned_reboot import is_explained_by_reboot, nodes_in_reboot
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies
-from states.abilities.symptoms.problems import alarming_symptoms
-from states.abilities.verify.rules import blocks_differ_alarm
 from states.health.assessment import Assessment
 from states.health.last_tests import LastTests
 from states.health.serving_summary import ServingState, why_unreachable
@@ -55,18 +54,23 @@ class ClusterHealth:
         return list(HealthLevel).index(self.level), SERVED_WORST_FIRST.index(self.served)
 
 
+def alarms_of_look(policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> tuple[Problem, ...]:
+    """The alarms that a supervisor would raise if these facts lasted."""
+    seen = decide_alarms_and_repair(policies, goal, facts, ledger, RepairHistory(), now=0.0).alarms
+    return tuple(one for one in seen if not is_explained_by_reboot(facts, one))
+
+
 def judge_health(
-    policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, symptoms: Iterable[Problem] = ()
+    policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, probed: Iterable[Problem] = ()
 ) -> ClusterHealth:
-    """CRITICAL with a critical alarm. WARNING with any other alarm, and in maintenance, which silences alarms.
-    So is a pair that is set up to take over by itself, and would not."""
+    """CRITICAL with a critical alarm. WARNING with any other alarm, and in a maintenance or a reboot, which silence alarms.
+    So is a pair that is set up to take over by itself, and would not. `probed`: the alarms of the probes."""
     health = Assessment(goal, facts)
     serving, watched = health.serving, goal.on_nodes or any(node.watcher for node in facts.nodes)
     readiness = health.take_over(policies if watched else None)
-    alarms = decide_alarms_and_repair(policies, goal, facts, ledger, RepairHistory(), now=0.0).alarms
-    alarms += () if health.excused else alarming_symptoms(symptoms)
-    alarms = worst_first((*alarms, *map(blocks_differ_alarm, health.tests.differing)))
+    alarms = worst_first((*alarms_of_look(policies, goal, facts, ledger), *probed))
     kept = [f"{node.name} is in maintenance: {node.maintenance}" for node in facts.nodes if node.maintenance]
+    kept += [f"{name} is rebooting" for name in sorted(nodes_in_reboot(facts))]
     problems = [*(one.what for one in alarms), *kept]
     promised = goal.on_nodes and policies == RepairPolicies() and any(one.needs_ticket for one in goal.resources)
     if promised and goal.arbiter.is_automatic and readiness is not None and readiness.answer is not TakeOver.AUTOMATIC:
@@ -92,7 +96,7 @@ def judge_findings(found: Sequence[Problem], served: ServingState | None) -> Clu
     if not found:
         return ClusterHealth(HealthLevel.OK, "nothing found", served)
     found = worst_first(found)
-    summary = first_and_count([f"{one.severity.weight}: {one.where}: {one.what}" for one in found])
+    summary = first_and_count([one.headline for one in found])
     return ClusterHealth(LEVEL_BY_FINDING[found[0].severity], summary, served)
 
 

@@ -18,7 +18,9 @@ from states.machines.layer_state import stack_with_services_placed
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import Problem
+from states.model.state_enums import Resource, Role
 from states.watch.resync_progress import ResyncProgress
+from states.watch.state_colours import state_beside_primary
 
 FIRST_LOOK_SECONDS = 1.0
 """Seconds within which all machines are seen for the first time."""
@@ -125,8 +127,11 @@ class ClusterSnapshot:
         return Assessment(self.goal, self.facts)
 
     def state_of_machine(self, machine: str) -> Enum | None:
-        """What a machine is, None if it was never seen."""
-        return next((one.state for one in self.machines if one.name == machine), None)
+        """What a machine is called now, None if it was never seen."""
+        state = next((one.state for one in self.machines if one.name == machine), None)
+        if isinstance(state, Resource) and any(node.side(machine).role is Role.PRIMARY for node in self.facts.nodes):
+            return state_beside_primary(state)
+        return state
 
     @property
     def watch_start_time(self) -> float:

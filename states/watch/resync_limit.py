@@ -12,6 +12,7 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_
 from states.model.size_format import format_size
 
 RESYNC_SLOW = ProblemKind("resync-slow", Severity.NOTICE)
+LONG_SECONDS = 600.0
 NEAR = 0.75
 """A rate that reaches this share of a setting is held by that setting."""
 BUSY = 0.9
@@ -88,10 +89,15 @@ class ResyncLimit:
     seconds_left: float | None
 
     @property
+    def is_long(self) -> bool:
+        """The resync needs more than LONG_SECONDS, or stands still."""
+        return self.seconds_left is None or self.seconds_left > LONG_SECONDS
+
+    @property
     def problem(self) -> Problem:
         """For `check` and the alarms."""
         severity = Severity.WARNING if self.kind is LimitKind.HUNG_DISK else RESYNC_SLOW.severity
-        return Problem(RESYNC_SLOW, self.resource, self.what, self.evidence, self.advice, severity)
+        return Problem(RESYNC_SLOW, self.resource, self.what, self.evidence, self.advice, severity, self.kind.name)
 
 
 def find_resync_limit(resource: str, source: ResyncEnd, target: ResyncEnd, *, is_drbd_9: bool) -> ResyncLimit:

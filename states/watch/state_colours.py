@@ -5,6 +5,8 @@ from __future__ import annotations
 from enum import Enum
 
 from states.diagnosis import Cause
+from states.machines.resource import classify_pair
+from states.machines.resource_pair import Pair
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Layer, Node, ReplicationState, Resource
 
@@ -52,6 +54,17 @@ class HealthColour(Enum):
 def health_colour_of_state(state: Enum) -> HealthColour:
     """How a state of any machine is to be taken."""
     return HealthColour.WELL if state in GOOD else HealthColour.BAD if state in BAD else HealthColour.BETWEEN
+
+
+def shown_state(pair: Pair) -> Resource:
+    """The state of a resource for people and their scripts."""
+    return state_beside_primary(classify_pair(pair)) if pair.primary_sides else classify_pair(pair)
+
+
+def state_beside_primary(state: Resource) -> Resource:
+    """To the table, a resource is Down if one side lacks its disk, because the next step is to attach it. With a
+    Primary it serves all the same."""
+    return Resource.DEGRADED if state in (Resource.DOWN, Resource.UNCONFIGURED) else state
 
 
 def connection_state_label(side: ResourceOnNode) -> str:

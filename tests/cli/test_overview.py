@@ -13,8 +13,8 @@ import pytest
 from attrs import evolve
 
 from orchestrator.cli import impatient_look
-from orchestrator.cli import overview as overview_module
 from orchestrator.config import load
+from orchestrator.probes import health as health_module
 from tests.cli.cli_support import UNREACHABLE
 from tests.support.folder_of_pairs import SERVER, STANDBY, exit_code_of, folder_of_pairs, running
 
@@ -109,10 +109,10 @@ def test_all_clusters_are_asked_at_once(folder, typed, monkeypatch):
 
 
 def test_a_bug_in_one_cluster_hides_no_other(folder, typed, monkeypatch, tmp_path):
-    judge = overview_module.judge_health
+    judge = health_module.judge_health
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     monkeypatch.setattr(
-        overview_module, "judge_health", lambda *given: 1 / 0 if given[1].cluster == "simulated-2" else judge(*given)
+        health_module, "judge_health", lambda *given: 1 / 0 if given[1].cluster == "simulated-2" else judge(*given)
     )
     code, text = typed(folder, "status")
     (crash,) = tmp_path.glob("orchestrate-crash-*")

@@ -120,5 +120,5 @@ def test_the_last_drill_and_verify_are_shown_and_blocks_that_differ_are_not_ok(t
 
 def test_writes_that_wait_are_critical_although_drbd_looks_healthy(tmp_path):
     config = loaded(tmp_path)
-    found = row_from_facts(config, facts_of(config), symptoms=[Problem(WRITES_WAIT, "r0", "clients wait")])
+    found = row_from_facts(config, facts_of(config), probed=[Problem(WRITES_WAIT, "r0", "clients wait")])
     assert (found.health.level, found.summary) == (HealthLevel.CRITICAL, "clients wait")

@@ -9,12 +9,12 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.check import world_readable_findings
 from orchestrator.config import Config, load
 from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import load_each
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
+from orchestrator.probes.set_up import world_readable_findings
 from orchestrator.supervisor import config_change_alarm
 from orchestrator.supervisor.daemon import load_all_configs
 from orchestrator.supervisor.unwatched_clusters import config_if_alerts_usable

@@ -216,7 +216,7 @@ def test_the_page_about_kernels(pair):
     pair.sh(N1, "umount /srv/data")
     pair.sh(N2, ": >/boot/vmlinuz-$(uname -r); : >/boot/vmlinuz-99.1.0; sync")
     said = type_here(pair, check)
-    assert (said.code, f"{N2}: the kernel that boots next has no DRBD" in said.out) == (3, True), said
+    assert (said.code, f"the kernel that {N2} boots next has no DRBD" in said.out) == (3, True), said
     before = pair.both("cat /proc/sys/kernel/random/boot_id")
     said = type_here(pair, restart)
     assert (said.code, "boots-with-drbd" in said.err, "rebooting" in said.err.lower()) == (3, True, False), said

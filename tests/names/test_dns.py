@@ -13,10 +13,10 @@ from attrs import evolve
 
 from fixtures.bind import KEY_NAME, SECRET, ZONE, Bind
 from fixtures.sshd import LOCALHOST, free_port
-from orchestrator.cli.check import stray_dns_address_findings
 from orchestrator.config.supervise import ALGORITHMS, NamesSection
 from orchestrator.names import AddressRecordUpdate, NamePublishError
 from orchestrator.names.dns_update import DnsUpdateBackEnd, parse_tsig_secret
+from orchestrator.probes.set_up import stray_dns_address_findings
 from tests.names.dns_support import ips, records
 from tests.names.pictures import FIRST, NAME, SECOND, SECOND6, configured
 from tests.support.stack_cluster import PLAIN, loaded

@@ -87,7 +87,7 @@ def test_the_kernel_that_boots_next(tmp_path: Path, files: dict[str, str], relea
     found = asked(tmp_path, images | files)
     assert (found.release, found.is_guessed, found.running_drbd) == (release, guessed, "9.2.17")
     finding = next_kernel_finding(found)
-    assert (finding and finding.what.removeprefix("the kernel that boots next has ")) == {
+    assert (finding and finding.what.partition(" boots next has ")[2]) == {
         OLD: "DRBD 8.4, but DRBD 9 runs",
         NOW: None,
         NEW: "no DRBD",

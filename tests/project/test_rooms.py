@@ -38,6 +38,7 @@ ROOMS = {
     "orchestrator.supervisor.observe": "what nodes say, as one picture",
     "orchestrator.supervisor.listeners": "log, metrics, alerts, names",
     "orchestrator.web": "the page that shows clusters as they move",
+    "orchestrator.probes": "what is asked beside the look, and when it is an alarm",
     "orchestrator.supervisor": "watches and repairs for as long as it runs",
     "orchestrator.cli": "the commands",
 }

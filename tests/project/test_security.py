@@ -11,10 +11,10 @@ import pytest
 from attrs import evolve
 
 from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
-from orchestrator.cli.check import world_readable_findings
 from orchestrator.cli.up_down import open_journal_and_screen
 from orchestrator.logs import write_traceback_file
 from orchestrator.node.script_runner import parse_node_reply
+from orchestrator.probes.set_up import world_readable_findings
 from orchestrator.ssh.line_splitter import LineSplitter
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure

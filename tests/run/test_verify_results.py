@@ -4,18 +4,23 @@ same."""
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
+import anyio
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.abilities.verify.alarms import VerifyAlarms
+from fixtures.sim.seeds import config_for
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.cli.status import format_last_verify
 from orchestrator.config import ClusterSection, Config, NodeSection
+from orchestrator.probes.all_probes import PROBES
+from orchestrator.probes.probe import Question
 from orchestrator.run.journal import Journal
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedSnapshot, add_snapshot_samples
 from orchestrator.supervisor.listeners.prometheus_format import render_families
+from states.abilities.verify.record import KnownVerifies
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction
@@ -38,11 +43,14 @@ def verified(blocks: int, *, finished: bool = True, resource: str = "r0") -> dic
 
 def test_differing_blocks_are_alarmed_until_a_verify_finds_none(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
-    compared = VerifyAlarms(VerifyResultReader(path), ("r0",))
+    reader, probe = VerifyResultReader(path), next(one for one in PROBES if one.name == "verifies")
+    question = Question(
+        SimpleNamespace(config=config_for()), ClusterFacts(), 0.0, read_verifies=lambda: KnownVerifies({}, reader.last)
+    )
 
     def alarms() -> list[str]:
-        compared.verifications.read_new_records()
-        return [alarm.key for alarm in compared.alarms]
+        reader.read_new_records()
+        return [alarm.key for alarm in anyio.run(probe.ask, question).problems]
 
     assert alarms() == [], "there is no journal yet"
     with Journal(path, lambda: 1000.0) as journal:
@@ -54,7 +62,7 @@ def test_differing_blocks_are_alarmed_until_a_verify_finds_none(tmp_path: Path) 
         assert alarms() == ["blocks-differ:r0"]
         journal.write(verified(0))
         assert alarms() == []
-    assert format_last_verify(compared.last_verify_results[0]).endswith("both sides are the same")
+    assert format_last_verify(reader.last["r0"]).endswith("both sides are the same")
 
 
 def test_a_line_that_is_being_written_is_read_when_it_is_whole(tmp_path: Path) -> None:
@@ -81,11 +89,11 @@ def test_prometheus_is_told(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     with Journal(path, lambda: 1000.0) as journal:
         journal.write(verified(3))
-    compared = VerifyAlarms(VerifyResultReader(path), ("r0",))
-    compared.verifications.read_new_records()
+    reader = VerifyResultReader(path)
+    reader.read_new_records()
     families = MetricCollector()
     snapshot = ClusterSnapshot(
-        "nas", 1001.0, Goal(Direction.UP, ()), ClusterFacts(), verified=compared.last_verify_results
+        "nas", 1001.0, Goal(Direction.UP, ()), ClusterFacts(), verified=tuple(reader.last.values())
     )
     config = Config(
         ClusterSection("nas"), {name: NodeSection("192.0.2.1") for name in ("linux-nas01", "linux-nas02")}, {}

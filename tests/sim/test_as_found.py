@@ -8,11 +8,11 @@ from fixtures.sim.drbd.disks import EXT4
 from fixtures.sim.layers.service.serving import WHERE
 from fixtures.sim.routine_work import MIB, edit, fill_disk, pair_a_disk_with_data, replace_a_disk
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.check_as_found import as_found_findings
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.as_found import as_found_findings
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.run.wipe import disks_to_wipe, wipe_disks

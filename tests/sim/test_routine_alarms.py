@@ -13,13 +13,10 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import config_for
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.verify.alarms import VerifyAlarms
-from orchestrator.abilities.verify.results import VerifyResultReader
-from orchestrator.abilities.verify.scheduler import VerifyScheduler
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
-from orchestrator.supervisor.listeners.next_kernel_alarms import NextKernelAlarms
+from orchestrator.supervisor.daemon import create_routine_listeners
 from states.model.facts import DrbdGeneration
 from tests.sim.bare_pair import play
 
@@ -41,8 +38,7 @@ async def supervising(scene, name, standing=()):
     folder.mkdir()
     remote = NodeScriptRunner(world.config, SimTransport(world, f"{name}:1:0"), world.now)
     with Journal(folder / "verify.jsonl", world.now) as journal:
-        scheduler = VerifyScheduler(remote, journal, f"{name}:1:0", lambda: 1e9 + world.now(), Mock(), standing)
-        more = (scheduler, VerifyAlarms(VerifyResultReader(journal.path), ("r0",), scheduler), NextKernelAlarms(remote))
+        more = create_routine_listeners(remote, journal, f"{name}:1:0", lambda: 1e9 + world.now(), Mock(), standing)
         watchman = Watchman(scene, folder, f"{name}:1:0", more=more)
         async with anyio.create_task_group() as group:
             group.start_soon(watchman.run)

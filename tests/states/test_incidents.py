@@ -219,6 +219,20 @@ def test_an_alarm_that_stands_for_long_does_not_swallow_an_outage():
     ]
 
 
+@pytest.mark.parametrize(
+    ("copies", "severity", "kinds"),
+    [
+        (CopiesState.EQUAL, "warning", {IncidentKind.WARNING}),
+        (CopiesState.EQUAL, "critical", {IncidentKind.CRITICAL}),
+        (CopiesState.COPYING, "warning", {IncidentKind.NO_SPARE}),
+        (CopiesState.COPYING, "critical", {IncidentKind.NO_SPARE, IncidentKind.CRITICAL}),
+    ],
+)
+def test_an_alarm_keeps_its_severity_and_a_resync_hides_no_critical_one(copies, severity, kinds):
+    alarmed = WELL | {"copies": copies, "alarms": ("it is full",), "severities": (severity,)}
+    assert {one.kind for one in told(*watch("x", NOW, (0, WELL), (100, alarmed), (900, WELL))).incidents} == kinds
+
+
 def test_a_split_brain_says_who_chose():
     records = watch("x", NOW, (0, WELL), (100, WELL | {"copies": CopiesState.DIFFER}), (700, WELL))
     (incident,) = told(*records, Deed(650.0, DeedKind.CONSENT, "root@desk", "b", "r0")).incidents

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import shlex
+from types import SimpleNamespace
 
 import anyio
 import pytest
 
-from orchestrator.file_server.users.alarms import AccountAlarms
 from orchestrator.file_server.users.directory import read_directory, store_change
 from orchestrator.file_server.users.node_calls import AccountCall
+from orchestrator.probes.all_probes import PROBES
+from orchestrator.probes.probe import Question
 from states.file_server.users import changes
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.state_enums import Node
 from tests.users.pair_support import CLUSTER, add_by_hand, started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
@@ -142,13 +146,17 @@ def test_a_supervisor_supplies_the_standby_and_tells_of_a_taken_number(pair):
     uid = pair.type("user add anna --group sales", "secret")["uid"]
     pair.silent = set()
     pair.second.run(f"useradd -N -u {uid} printer", check=True)
-    listener, names = AccountAlarms(pair.account_nodes), [node.name for node in pair.nodes]
+    probe = next(one for one in PROBES if one.name == "accounts")
+    remote = SimpleNamespace(config=pair.account_nodes.config, transport=pair)
 
-    def alarms(in_maintenance=()):
-        anyio.run(listener.compare_nodes, names, in_maintenance)
-        return [one.key for one in listener.alarms]
+    def alarms(maintenance=""):
+        facts = ClusterFacts(
+            tuple(NodeFacts(node.name, Node.REACHABLE, maintenance=maintenance) for node in pair.nodes)
+        )
+        answer = anyio.run(probe.ask, Question(remote, facts, 0.0, may_repair=True))
+        return [one.key for one in probe.alarm.select(answer.problems)]
 
-    assert alarms(names) == []
+    assert "accounts-behind:linux-nas02" in alarms("new disk")
     assert not pair.second.run("getent group sales").stdout
     assert alarms() == ["account-conflict:linux-nas02"]
     pair.second.run("usermod -u 1700 printer", check=True)

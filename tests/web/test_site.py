@@ -22,9 +22,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from orchestrator.cli.check import status_page_access_findings
 from orchestrator.config.supervise import PageSection
 from orchestrator.logs import BackgroundLogWriter, LogFormat
+from orchestrator.probes.set_up import status_page_access_findings
 from orchestrator.supervisor.listeners import http_server
 from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServer, is_loopback
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard

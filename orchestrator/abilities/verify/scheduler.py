@@ -14,19 +14,18 @@ import anyio
 from attrs import define, evolve, field
 
 from orchestrator.abilities.verify.records import change_verify_record, read_verify_records
+from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.run import is_verify_running, read_and_record_result, start_online_verify
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.supervisor.listeners.protocols import WithoutCounts
-from states.abilities.verify.record import VerifyRecord
-from states.abilities.verify.rules import why_verify_cannot_run
-from states.abilities.verify.schedule import VERIFY_OVERDUE, VerifySchedule, verify_overdue_alarm
+from states.abilities.verify.record import KnownVerifies, VerifyRecord
+from states.abilities.verify.rules import VerifyResult, why_verify_cannot_run
+from states.abilities.verify.schedule import VerifySchedule
 from states.machines.resource import worst_pair
 from states.model.goal import RunLedger, WantedResource
-from states.model.problem import Problem, ProblemKind
 from states.model.state_enums import ReplicationState
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -37,16 +36,15 @@ AFTER_FAILURE_SECONDS = 300.0
 
 
 @define(eq=False)
-class VerifyScheduler(WithoutCounts):
-    """A listener with the alarm `verify-overdue`. `holder`: this process, as a lease names it. `clock`: seconds since
-    the epoch. `standing`: the alarms of an earlier supervisor. `records`: None until a node has answered."""
+class VerifyScheduler:
+    """A listener. `holder`: this process, as a lease names it. `clock`: seconds since
+    the epoch. `records`: None until a node has answered."""
 
     remote: NodeScriptRunner
     journal: Journal
     holder: str
     clock: Callable[[], float]
     log: Any
-    standing: tuple[Problem, ...] = ()
     records: dict[str, VerifyRecord] | None = None
     _snapshot: ClusterSnapshot | None = None
     _has_snapshot: anyio.Event = field(factory=anyio.Event)
@@ -54,16 +52,20 @@ class VerifyScheduler(WithoutCounts):
     _ended: set[tuple[str, float]] = field(factory=set)
     _failed: dict[str, tuple[float, str]] = field(factory=dict)
     _starting: anyio.CancelScope | None = None
-    _overdue: tuple[Problem, ...] | None = None
+    _results: VerifyResultReader = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._results = VerifyResultReader(self.journal.path)
 
     @property
-    def alarms(self) -> tuple[Problem, ...]:
-        """See ListenerWithAlarms."""
-        return self.standing_alarms(VERIFY_OVERDUE) if self._overdue is None else self._overdue
+    def last_verify_results(self) -> tuple[VerifyResult, ...]:
+        """See ListenerWithVerifyResults."""
+        return KnownVerifies(self.records, self._results.last).last_results(self.remote.config.resource)
 
-    def standing_alarms(self, kind: ProblemKind) -> tuple[Problem, ...]:
-        """An earlier supervisor's alarms of this kind."""
-        return tuple(one for one in self.standing if one.code == kind.code and one.about in self.remote.config.resource)
+    def read_known_verifies(self) -> KnownVerifies:
+        """Asks no node. A typed `verify` writes its result into the journal. Raises OSError if that cannot be read."""
+        self._results.read_new_records()
+        return KnownVerifies(self.records, self._results.last, {name: why for name, (_, why) in self._failed.items()})
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See SnapshotListener."""
@@ -97,7 +99,6 @@ class VerifyScheduler(WithoutCounts):
                     self.log.warning("verify_not_recorded", resource=wanted.name, seen=str(error))
             if (due := self._next_to_start(self._snapshot or snapshot)) is not None:
                 await self._start(snapshot, due)
-        self._overdue = tuple(filter(None, (self._overdue_alarm(snapshot, one) for one in snapshot.goal.resources)))
 
     async def _update_record(self, wanted: WantedResource, record: VerifyRecord, nodes: tuple[str, ...]) -> None:
         """Note when the schedule began, and what a verify has found that has ended."""
@@ -154,13 +155,6 @@ class VerifyScheduler(WithoutCounts):
             self._failed[wanted.name] = anyio.current_time(), " ".join(str(error).split())
         finally:
             self._starting, self._read_at = None, -math.inf
-
-    def _overdue_alarm(self, snapshot: ClusterSnapshot, wanted: WantedResource) -> Problem | None:
-        name = wanted.name
-        if self.records is None or not self._schedule(name).days or not snapshot.maintenance.isdisjoint(wanted.nodes):
-            return None
-        pair, (_, failure) = worst_pair(snapshot.facts, wanted, RunLedger()), self._failed.get(name, (0.0, ""))
-        return verify_overdue_alarm(pair, self._schedule(name), self.records[name], self.clock(), failure)
 
 
 def _shows_verify(snapshot: ClusterSnapshot) -> bool:

@@ -24,7 +24,7 @@ def rhcs_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
         " ".join(expected.config.storage_nodes),
     )
     yield "look_files", *(file.path for file in expected.files)
-    yield from (volume_probe_argv(evolve(one, size=0)) for one in expected.volumes)
+    yield from map(volume_probe_argv, expected.volumes)
 
 
 def write_config_files_argv(to: LayerStep) -> Call:

@@ -156,6 +156,7 @@ class SnapshotBoard:
 
     shown: dict[str, PublishedSnapshot | None] = field(factory=dict)
     changes: int = 0
+    open_pages: int = 0
     unwatched: dict[str, Problem] = field(factory=dict)
     """Why clusters are not watched although they should be. They need not be in `shown`."""
     standing_by: dict[str, str] = field(factory=dict)
@@ -360,7 +361,8 @@ def _add_machine_state_samples(
     families: MetricCollector, snapshot: ClusterSnapshot, machine: StateMachineStatus
 ) -> None:
     if isinstance(machine.state, Resource):
-        families.add_gauge_sample("orchestrate_resource_state", 1, snapshot.cluster, machine.name, machine.state.value)
+        state = snapshot.state_of_machine(machine.name) or machine.state
+        families.add_gauge_sample("orchestrate_resource_state", 1, snapshot.cluster, machine.name, state.value)
         families.add_gauge_sample(
             "orchestrate_resource_state_since_timestamp_seconds", machine.since, snapshot.cluster, machine.name
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol, runtime_checkable
 
+from states.abilities.verify.rules import VerifyResult
 from states.model.problem import Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -33,6 +34,16 @@ class ListenerWithAlarms(Protocol):
     @property
     def counts(self) -> Mapping[str, int]:
         """The listener's own totals."""
+        ...
+
+
+@runtime_checkable
+class ListenerWithVerifyResults(Protocol):
+    """A listener whose results are added to the next snapshot."""
+
+    @property
+    def last_verify_results(self) -> tuple[VerifyResult, ...]:
+        """What the last verify of each resource has found."""
         ...
 
 

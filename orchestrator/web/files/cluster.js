@@ -53,6 +53,7 @@ function answers(head, alarms, now) {
     more && !heals && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     !(heals && head.copies === "unknown") && h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
+    (head.room ?? []).map((one) => h("p", { key: one.name, class: `answer room ${one.low ? "soon" : "tests"}` }, one.low && sign("warning"), h("span", {}, prose(one.words)))),
     !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))

@@ -16,6 +16,7 @@ from states.abilities.history.periods import Period, Service
 from states.abilities.history.records import Condition, Deed, DeedKind
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
+from states.model.problem import Severity
 
 CAUSE_SECONDS = 3.0
 """A node that is lost so soon after the beginning is the cause."""
@@ -23,9 +24,11 @@ MAX_EVENTS = 40
 KIND_WORDS = {
     IncidentKind.OUTAGE: "Outage",
     IncidentKind.COPIES_DIFFER: "Copies differ",
+    IncidentKind.CRITICAL: "Critical",
     IncidentKind.UNKNOWN: "Not known",
     IncidentKind.PLANNED: "Planned",
     IncidentKind.NO_SPARE: "No spare",
+    IncidentKind.WARNING: "Warning",
     IncidentKind.NOTICE: "Notice",
 }
 DEED_WORDS = {
@@ -265,7 +268,8 @@ def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
     )
     yield from (f"{name} answers again." for name in old.lost if name not in new.lost)
     yield from (f"{name} loses its disk." for name in new.diskless if name not in old.diskless)
-    yield from (f"Alarm: {alarm}." for alarm in new.alarms if alarm not in old.alarms)
+    for alarm in (one for one in new.alarms if one not in old.alarms):
+        yield f"{'Critical alarm' if new.severity_of(alarm) is Severity.CRITICAL else 'Alarm'}: {alarm}."
     words = {
         CopiesState.DIFFER: "The copies have different data.",
         CopiesState.COPYING: "A resync begins.",

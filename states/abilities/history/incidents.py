@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterator
 from enum import Enum
 from itertools import groupby
@@ -14,6 +14,7 @@ from states.abilities.history.pauses import with_pauses
 from states.abilities.history.periods import BRIDGE_SECONDS, Period, Service, periods_from_records
 from states.abilities.history.records import Deed, DeedKind, HistoryRecord
 from states.health.data_safety import CopiesState
+from states.model.problem import Severity
 
 CALM_SECONDS = 5.0
 """Trouble that follows sooner belongs to the same incident."""
@@ -29,10 +30,15 @@ class IncidentKind(Enum):
 
     OUTAGE = "outage"
     COPIES_DIFFER = "copies-differ"
+    CRITICAL = "critical"
     UNKNOWN = "unknown"
     PLANNED = "planned"
     NO_SPARE = "no-spare"
+    WARNING = "warning"
     NOTICE = "notice"
+
+
+MILD_TROUBLES = frozenset({IncidentKind.PLANNED, IncidentKind.NO_SPARE})
 
 
 @frozen
@@ -49,7 +55,7 @@ class Outage:
 @frozen
 class Incident:
     """`periods`: those of the trouble. `before`, `after`: the periods beside them. `alarm`: the sentence of an alarm
-    that is all of the incident."""
+    that is all of the incident. `severity`: the worst that this alarm had."""
 
     start: float
     end: float
@@ -59,6 +65,7 @@ class Incident:
     after: Period | None = None
     deeds: tuple[Deed, ...] = ()
     alarm: str = ""
+    severity: Severity = Severity.NOTICE
 
     @property
     def outages(self) -> tuple[Outage, ...]:
@@ -104,7 +111,7 @@ class Incident:
             return IncidentKind.UNKNOWN
         if Service.PLANNED in services or self.began_on_purpose:
             return IncidentKind.PLANNED
-        return IncidentKind.NO_SPARE if any(map(_lacks_spare, self.periods)) else IncidentKind.NOTICE
+        return IncidentKind.NO_SPARE if any(map(_lacks_spare, self.periods)) else IncidentKind(self.severity.value)
 
 
 @frozen
@@ -189,7 +196,8 @@ def _troubles(periods: list[Period]) -> Iterator[Incident]:
 
 
 def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[Incident]:
-    """Alarms that began outside of all trouble. One that stands for weeks must not swallow what happens meanwhile."""
+    """Alarms that began outside of all trouble. One that stands for weeks must not swallow what happens meanwhile. A
+    critical one is also told beside a trouble that is milder."""
     watched = [one for one in periods if one.condition is not None]
     spans: dict[str, list[list[float]]] = {}
     for before, one in zip([None, *watched], watched, strict=False):
@@ -200,10 +208,15 @@ def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[In
                 known[-1][1] = one.end
             else:
                 known.append([one.start, one.end])
+    starts = [one.start for one in watched]
     for alarm, known in spans.items():
         for start, end in known:
-            if not any(one.start - CALM_SECONDS <= start < one.end for one in troubles):
-                yield Incident(start, end, end == periods[-1].end, alarm=alarm)
+            during = watched[bisect_left(starts, start) : bisect_left(starts, end)]
+            recorded = (one.condition.severity_of(alarm) for one in during if one.condition is not None)
+            severity = max(filter(None, recorded), key=lambda one: one.rank, default=Severity.NOTICE)
+            kinds = {one.kind for one in troubles if one.start - CALM_SECONDS <= start < one.end}
+            if not (kinds - MILD_TROUBLES if severity is Severity.CRITICAL else kinds):
+                yield Incident(start, end, end == periods[-1].end, alarm=alarm, severity=severity)
 
 
 def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[Deed]) -> list[Incident]:

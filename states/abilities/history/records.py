@@ -13,6 +13,7 @@ from attrs import evolve, fields, frozen
 
 from states.abilities.history.recorded_step import RecordedStep, read_step_key
 from states.health.data_safety import CopiesState
+from states.model.problem import Severity
 from states.rules.supervisor_limits import TAKEN_DOWN
 
 MAX_TEXT_CHARACTERS = 240
@@ -64,6 +65,12 @@ class Condition:
     shut_out: bool = False  # `off` cannot write, but may have power
     diskless: tuple[str, ...] = ()  # connected nodes that have lost their disk
     writes_waited: bool = False  # clients were not served only because DRBD waited for its silent peer
+    severities: tuple[str, ...] = ()  # of `alarms`, in their order; an earlier release has recorded none
+
+    def severity_of(self, alarm: str) -> Severity | None:
+        """None if it was not recorded."""
+        said = dict(zip(self.alarms, self.severities, strict=False)).get(alarm)
+        return next((one for one in Severity if one.value == said), None)
 
 
 @frozen

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from states.abilities.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
 from states.model.facts import ClusterFacts
@@ -62,11 +62,6 @@ def symptom_problems(
         found += _broken_connections(name, nodes)
         found += _standbys_that_may_be_restored(name, facts, nodes, verified_ago.get(name, WEEK_SECONDS))
     return worst_first(found)
-
-
-def alarming_symptoms(problems: Iterable[Problem]) -> tuple[Problem, ...]:
-    """Those for which a supervisor raises an alarm. A stored alarm has kept only the code of its kind."""
-    return tuple(one for one in problems if any(one.code == kind.code for kind in ALARM_KINDS))
 
 
 def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem]) -> Advice | None:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Iterable, Mapping
 
-from attrs import frozen
+from attrs import Factory, frozen
 
 from states.abilities.verify.rules import VerifyResult
 from states.model.facts import ClusterFacts
@@ -55,3 +56,28 @@ def last_verifies(facts: ClusterFacts) -> dict[str, VerifyResult]:
     """The newest result of each resource that any node keeps."""
     kept = (parse_verify_record(*one).last for node in facts.nodes if node.records for one in node.records.verifies)
     return {one.resource: one for one in sorted(filter(None, kept), key=lambda one: one.at)}
+
+
+@frozen
+class KnownVerifies:
+    """By resource. `records`: None if no node has answered. `in_journal`: results that this machine has recorded.
+    `failures`: why the last start has failed."""
+
+    records: Mapping[str, VerifyRecord] | None
+    in_journal: Mapping[str, VerifyResult] = Factory(dict)
+    failures: Mapping[str, str] = Factory(dict)
+
+    @classmethod
+    def from_facts(cls, facts: ClusterFacts) -> KnownVerifies:
+        """What a look shows."""
+        texts = (one for node in facts.nodes if node.records for one in node.records.verifies)
+        records = sorted(
+            ((name, parse_verify_record(name, text)) for name, text in texts), key=lambda one: one[1].serial
+        )
+        return cls(dict(records) if any(node.reachable for node in facts.nodes) else None)
+
+    def last_results(self, resources: Iterable[str]) -> tuple[VerifyResult, ...]:
+        """What the last verify of each of these resources has found."""
+        known = [*self.in_journal.values(), *(one.last for one in (self.records or {}).values() if one.last)]
+        newest = {found.resource: found for found in sorted(known, key=lambda found: found.at)}
+        return tuple(newest[name] for name in resources if name in newest)

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.check import legacy_ssh_findings
 from orchestrator.config import load
+from orchestrator.probes.set_up import legacy_ssh_findings
 from states.model.problem import Severity
 
 SEED = (Path(__file__).parents[3] / "fixtures" / "seed" / "cluster.toml").read_text()

@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 
-from orchestrator.cli import check_as_found
 from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.probes import as_found
 from orchestrator.text.output_sections import OutputSections
 from tests.layers.service import mount_script_support
 from tests.layers.service.scripts_support import SCRIPT, run
@@ -71,6 +71,6 @@ def test_files_in_a_mount_point_are_listed_and_those_of_the_mount_are_not(node, 
     for name in (".a b", "x\n==end 1"):
         (tmp_path / "at" / name).touch()
     served = "touch $M/served; " if mounted else ""
-    said = node.call(f"{check_as_found.SCRIPT}\n{served}look_hidden_files $M; say end 1", mounted=mounted)
+    said = node.call(f"{as_found.SCRIPT}\n{served}look_hidden_files $M; say end 1", mounted=mounted)
     files = parse_mount_point_files(OutputSections.parse(said), node.where)
     assert str(files) == "(a name with control characters), .a b"

@@ -1,0 +1,184 @@
+"""The one list of probes. What a look shows needs none: `states/health/assessment.py` judges that.
+
+`check` asks all of them. `status`, the plugin and `watch` ask those that are not slow. The leading supervisor asks
+those with an alarm rule.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+
+import anyio
+from attrs import evolve
+
+from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
+from orchestrator.abilities.symptoms.read import find_symptoms
+from orchestrator.config import Config
+from orchestrator.file_server.users.node_calls import AccountNodes
+from orchestrator.file_server.users.spread import compare_accounts, reachable_storage_nodes
+from orchestrator.node.next_kernel import fetch_next_kernels
+from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
+from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
+from states.abilities.preparation.plan import preparation_problems
+from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
+from states.abilities.verify.record import VerifyRecord
+from states.abilities.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
+from states.abilities.verify.schedule import VERIFY_OVERDUE, VerifySchedule, verify_overdue_alarm
+from states.file_server.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_BEHIND, ACCOUNTS_EXPORTED, account_problems
+from states.health.next_kernel import NEXT_KERNEL, next_kernel_finding
+from states.machines.resource import worst_pair
+from states.model.facts import ClusterFacts
+from states.model.goal import RunLedger
+from states.model.problem import Problem
+from states.watch.resync_limit import RESYNC_SLOW
+
+
+async def _ask_symptoms(question: Question) -> Answer:
+    return Answer(await find_symptoms(question.remote, question.facts, question.now, notes=question.thorough))
+
+
+async def _ask_preparation(question: Question) -> Answer:
+    nodes = question.facts.nodes
+    if all(side.configured for node in nodes for _, side in node.sides) or len(question.reachable) < len(nodes):
+        return Answer()
+    read = read_package_plan if any(node.user for node in nodes) else read_preparation_plan
+    return Answer(preparation_problems(await read(question.config, question.remote.transport)))
+
+
+async def _ask_next_kernel(question: Question) -> Answer:
+    kernels = await fetch_next_kernels(question.remote, question.reachable)
+    silent = frozenset(question.config.node_names) - {one.node for one in kernels}
+    return Answer(filter(None, map(next_kernel_finding, kernels)), silent)
+
+
+async def _ask_accounts(question: Question) -> Answer:
+    """A supervisor first gives each node the accounts that it lacks."""
+    section, nodes = question.config.supervise, AccountNodes(question.config, question.remote.transport)
+    names = reachable_storage_nodes(nodes, question.facts)
+    repairs = question.may_repair and section.layers.get("users", section.policy) == "repair"
+    repaired = [name for name in names if repairs and not question.facts.node(name).maintenance]
+    found = await compare_accounts(nodes, names, repaired)
+    silent = frozenset(question.config.node_names) - {one.node for one in found}
+    return Answer((problem for one in found for problem in account_problems(one)), silent)
+
+
+async def _ask_verifies(question: Question) -> Answer:
+    """Starts nothing on a node."""
+    config, facts, known = question.config, question.facts, question.read_verifies()
+    if known.records is None:  # the journal may be out of date
+        return Answer(silent=frozenset(config.resource))
+    found: list[Problem | None] = [
+        blocks_differ_alarm(one) for one in known.last_results(config.resource) if one.blocks
+    ]
+    for name in filter(config.supervise.verify_days_of, config.resource):
+        wanted, schedule = config.wanted_resource_state(name), VerifySchedule(config.supervise.verify_days_of(name))
+        if not any(facts.node(node).maintenance for node in wanted.nodes):
+            pair, record = worst_pair(facts, wanted, RunLedger()), known.records.get(name, VerifyRecord())
+            found.append(verify_overdue_alarm(pair, schedule, record, question.now, known.failures.get(name, "")))
+    return Answer(filter(None, found))
+
+
+async def _ask_resync_limits(question: Question) -> Answer:
+    """An alarm begins only for a long resync, and then lasts to its end."""
+    limits, section = await measure_resync_limits(question.remote, question.facts), question.config.supervise
+    if question.thorough:
+        return Answer(one.problem for one in limits)
+    raised = {one.about for one in question.raised}
+    found = (
+        evolve(one.problem, what=f"{one.resource}: {one.what}")
+        for one in limits
+        if (one.is_long or one.resource in raised) and section.resources.get(one.resource, section.policy) != "off"
+    )
+    running = frozenset(name for name, *_ in running_resyncs(question.facts))
+    return Answer(found, running - {one.resource for one in limits})
+
+
+async def _ask_set_up(question: Question) -> Answer:
+    from orchestrator.probes.set_up import set_up_findings  # `status` must not wait for what only `check` needs
+
+    return Answer(await set_up_findings(question.remote, question.facts))
+
+
+def _is_watched(config: Config, _facts: ClusterFacts) -> bool:
+    return config.supervise.policy != "off"
+
+
+def _is_in_maintenance(facts: ClusterFacts) -> bool:
+    return any(node.maintenance for node in facts.nodes)
+
+
+PROBES = (
+    Probe(
+        "symptoms",
+        _ask_symptoms,
+        AlarmRule(
+            SYMPTOM_KINDS,
+            lambda config, facts: _is_watched(config, facts) and not _is_in_maintenance(facts),
+            every_seconds=120,
+            must_last_seconds=20,
+            first_after_seconds=120,
+            while_raised_seconds=20,
+            only_at_rest=True,
+        ),
+    ),
+    Probe("preparation", _ask_preparation),
+    Probe(
+        "next kernel",
+        _ask_next_kernel,
+        AlarmRule(
+            (NEXT_KERNEL,),
+            _is_watched,
+            every_seconds=None,
+            must_last_seconds=120,  # a package manager builds the module after it has unpacked the kernel
+            while_raised_seconds=120,
+        ),
+    ),
+    Probe(
+        "accounts",
+        _ask_accounts,
+        AlarmRule(
+            (ACCOUNT_CONFLICT, ACCOUNTS_BEHIND, ACCOUNTS_EXPORTED),
+            lambda config, facts: _is_watched(config, facts) and bool(config.server_name),
+            every_seconds=None,
+            must_last_seconds=20,  # `orchestrate user` may be at work, or a node may just be failing
+            first_after_seconds=20,  # a supervisor that has just begun to lead may have to take over
+        ),
+    ),
+    Probe("verifies", _ask_verifies, AlarmRule((BLOCKS_DIFFER, VERIFY_OVERDUE), lambda *_: True, every_seconds=5)),
+    Probe(
+        "resync limit",
+        _ask_resync_limits,
+        AlarmRule(
+            (RESYNC_SLOW,),
+            lambda _, facts: any(running_resyncs(facts)) and not _is_in_maintenance(facts),
+            every_seconds=30,
+            must_last_seconds=30,
+            first_after_seconds=30,
+        ),
+        slow=True,
+    ),
+    Probe("set-up", _ask_set_up, slow=True),
+)
+
+
+async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Problem, ...]:
+    """Ask once, all at the same time, and the slow ones only for a thorough question. `limit`: seconds after which a
+    probe is left out."""
+    answers = {probe.name: Answer() for probe in PROBES}
+
+    async def ask(probe: Probe) -> None:
+        answers[probe.name] = await probe.ask(question)
+
+    with anyio.move_on_after(limit):
+        async with anyio.create_task_group() as group:
+            for probe in PROBES:
+                if question.thorough or not probe.slow:
+                    group.start_soon(ask, probe)
+    return tuple(one for answer in answers.values() for one in answer.problems)
+
+
+def alarms_among(probed: Iterable[Problem], config: Config, facts: ClusterFacts) -> tuple[Problem, ...]:
+    """Those problems of probes for which a supervisor raises an alarm if they last."""
+    rules, found = (probe.alarm for probe in PROBES if probe.alarm is not None), tuple(probed)
+    return tuple(one for rule in rules if rule.applies(config, facts) for one in rule.select(found))

@@ -1,0 +1,85 @@
+"""A probe: what it asks, and when its problems are alarms."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+
+from attrs import Factory, field, frozen
+
+from orchestrator.config import Config
+from orchestrator.node.script_runner import NodeScriptRunner
+from states.abilities.verify.record import KnownVerifies
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind
+
+
+@frozen
+class Question:
+    """All that a probe knows. `now`: seconds since the epoch. `thorough`: also find notes, which takes longer.
+    `may_repair`: a supervisor asks. `raised`: its alarms of this probe."""
+
+    remote: NodeScriptRunner
+    facts: ClusterFacts
+    now: float
+    thorough: bool = False
+    may_repair: bool = False
+    raised: tuple[Problem, ...] = ()
+    read_verifies: Callable[[], KnownVerifies] = Factory(
+        lambda self: lambda: KnownVerifies.from_facts(self.facts), takes_self=True
+    )
+
+    @property
+    def config(self) -> Config:
+        """Of the cluster."""
+        return self.remote.config
+
+    @property
+    def reachable(self) -> list[str]:
+        """The nodes that have answered the look."""
+        return [node.name for node in self.facts.nodes if node.reachable]
+
+
+def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    return tuple(problems)
+
+
+@frozen
+class Answer:
+    """`silent`: nodes or resources of which the probe has learnt nothing."""
+
+    problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
+    silent: frozenset[str] = frozenset()
+
+
+@frozen
+class AlarmRule:
+    """When the leading supervisor asks a probe, and which of its problems become alarms."""
+
+    kinds: tuple[ProblemKind, ...]
+    applies: Callable[[Config, ClusterFacts], bool]
+    """If not, the probe is not asked, and has no alarms."""
+    every_seconds: float | None
+    """None: `look_every` of cluster.toml."""
+    must_last_seconds: float = 0.0
+    """A new problem is asked for again after so long. A command cannot wait, and reports it at once."""
+    first_after_seconds: float = 0.0
+    """After the supervisor has begun, or a node has come back."""
+    while_raised_seconds: float | None = None
+    """In place of `every_seconds`, so that an alarm ends soon after its cause."""
+    only_at_rest: bool = False
+    """Not asked while a command or a repair is at work."""
+
+    def select(self, problems: Iterable[Problem]) -> tuple[Problem, ...]:
+        """Those of its kinds. A stored alarm has kept only the code of its kind."""
+        return tuple(one for one in problems if any(one.code == kind.code for kind in self.kinds))
+
+
+@frozen
+class Probe:
+    """`ask` asks the nodes, and has a pure function judge their answers. `alarm`: None if no supervisor asks. `slow`:
+    it takes seconds, so `check` is the only command that asks."""
+
+    name: str
+    ask: Callable[[Question], Awaitable[Answer]]
+    alarm: AlarmRule | None = None
+    slow: bool = False

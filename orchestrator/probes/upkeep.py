@@ -1,0 +1,39 @@
+"""The part of `orchestrate check` that is about routine work: flushes, the fence handler and backups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from orchestrator.abilities.recovery.backup import find_abandoned_snapshots
+from orchestrator.config import Config
+from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
+from orchestrator.node.script_runner import NodeScriptRunner
+from states.health.fence_handler_limits import fence_handler_findings
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import Advice, advise_decision, orchestrate_command
+
+SNAPSHOT_LEFT = ProblemKind("snapshot-left", Severity.WARNING)
+NO_FLUSHES = ProblemKind("no-flushes", Severity.NOTICE)
+
+
+async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
+    """Ask the nodes that answer."""
+    nodes = [node.name for node in facts.nodes if node.reachable]
+    found = list(flush_findings(remote.config))
+    for node in (name for name in nodes if name in remote.config.storage_nodes):
+        found += fence_handler_findings(await fetch_fence_handler_limits(remote, node))
+        for name in await find_abandoned_snapshots(remote, node):
+            what = f"a backup of {name} has left its snapshot, which slows down writes"
+            advice = Advice("to remove it", orchestrate_command("backup", name, "--remove"))
+            found.append(Problem(SNAPSHOT_LEFT, node, what, "no backup is running there", advice))
+    return found
+
+
+def flush_findings(config: Config) -> Iterator[Problem]:
+    """Only the owner knows whether the caches are protected, so this is a note."""
+    for name, section in config.resource.items():
+        if off := [f"{key} = false" for key in ("disk_flushes", "md_flushes") if not getattr(section, key)]:
+            what = "DRBD does not flush the disks' caches, so a power cut can lose confirmed writes"
+            advice = "unless a battery or capacitors protect every cache, remove that from cluster.toml"
+            yield Problem(NO_FLUSHES, name, what, " and ".join(off), advise_decision(advice))

@@ -1,0 +1,59 @@
+"""The probes for somebody who watches a cluster without being its leading supervisor."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+import anyio
+from attrs import define, evolve, field
+
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.all_probes import alarms_among, ask_probes
+from orchestrator.probes.probe import Question
+from states.model.problem import Problem
+from states.watch.cluster_snapshot import ClusterSnapshot
+
+ASK_SECONDS = 120.0
+VIEWER_SECONDS = 2.0
+"""Between two looks at whether somebody watches."""
+LIMIT_SECONDS = 15.0
+
+
+@define(eq=False)
+class ViewerProbes:
+    """Asks as `status` does, while `is_viewed`. `show` gets each snapshot with the probes' alarms added. `clock`:
+    seconds since the epoch. `complete`: show nothing before the probes have answered."""
+
+    remote: NodeScriptRunner
+    clock: Callable[[], float]
+    show: Callable[[ClusterSnapshot], None]
+    is_viewed: Callable[[], bool] = lambda: True
+    complete: bool = False
+    _probed: tuple[Problem, ...] = ()
+    _asked_at: float = -math.inf
+    _snapshot: ClusterSnapshot | None = None
+    _has_snapshot: anyio.Event = field(factory=anyio.Event)
+
+    def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        """See SnapshotListener."""
+        self._snapshot = snapshot
+        self._has_snapshot.set()
+        if not self.complete or self._asked_at > -math.inf:
+            alarms = alarms_among(self._probed, self.remote.config, snapshot.facts) if self._probed else ()
+            self.show(evolve(snapshot, alarms=(*snapshot.alarms, *alarms)) if alarms else snapshot)
+
+    async def run(self) -> None:
+        """See SnapshotListener. An answer that is not renewed is forgotten."""
+        await self._has_snapshot.wait()
+        while self._snapshot is not None:
+            if anyio.current_time() >= self._asked_at + ASK_SECONDS and self.is_viewed():
+                self._probed = await ask_probes(
+                    Question(self.remote, self._snapshot.facts, self.clock()), LIMIT_SECONDS
+                )
+                self._asked_at = anyio.current_time()
+                self.on_snapshot(self._snapshot)
+            elif anyio.current_time() >= self._asked_at + ASK_SECONDS and self._probed:
+                self._probed = ()
+                self.on_snapshot(self._snapshot)
+            await anyio.sleep(VIEWER_SECONDS)

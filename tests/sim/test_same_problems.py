@@ -1,0 +1,117 @@
+"""The typed commands tell what a running supervisor raises, in both layouts."""
+
+import json
+from contextlib import asynccontextmanager
+from unittest.mock import Mock
+
+import anyio
+import pytest
+from attrs import evolve
+
+from fixtures.obedient.terminal import EPOCH, Terminal
+from fixtures.sim.clock import sleep
+from fixtures.sim.layers.service.serving import ServiceStack, service_config
+from fixtures.sim.layers.stack import SimStack
+from fixtures.sim.layers.stage import play, stack_config
+from fixtures.sim.supervising import NAME, Watchman
+from fixtures.sim.transport import SimTransport
+from orchestrator.config.supervise import SuperviseSection
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.journal import Journal
+from orchestrator.supervisor.daemon import create_routine_listeners
+
+LAYOUTS = {"one node serves": (service_config, ServiceStack), "both serve": (stack_config, SimStack)}
+
+
+class Pair:
+    def __init__(self, scene, terminal, told):
+        self.scene, self.terminal, self.told = scene, terminal, told
+
+    async def type(self, *words):
+        return await self.terminal.type("-c", str(self.terminal.file), *words)
+
+    async def all_tell(self, *wanted):
+        """Wait for the supervisor's alarms, and hold every command against them."""
+        with anyio.fail_after(300):
+            while {(one.code, one.severity.value) for one in self.told.snapshots[-1].alarms} != set(wanted):
+                await sleep(1)
+        raised = self.told.snapshots[-1].alarms
+        plugin, status, check = (
+            await self.type("status", "--plugin"),
+            await self.type("status"),
+            await self.type("check"),
+        )
+        assert plugin.code == max((one.severity.rank for one in raised), default=0), plugin
+        assert f" alarms={len(raised)};" in plugin.out
+        assert all(one.headline in status.out and one.headline in check.out for one in raised), (status, check)
+        assert not raised or (check.code, "nothing found" in check.out) == (3, False)
+        as_json = json.loads((await self.type("status", "--json")).out)["alarms"]
+        (dry_run,) = json.loads((await self.type("supervise", "--check", "--json")).out)
+        assert (
+            {one["what"] for one in as_json}
+            == {one["what"] for one in dry_run["alarms"]}
+            == {one.what for one in raised}
+        )
+        return status.out
+
+
+@asynccontextmanager
+async def supervised(scene, folder, monkeypatch):
+    world = scene.world
+    terminal = Terminal(world, world.config, folder)
+    terminal.file.touch()
+    for module in ("orchestrator.cli.overview", "orchestrator.supervisor.daemon"):
+        monkeypatch.setattr(f"{module}.load_each", lambda *_: {terminal.file: evolve(world.config, path=terminal.file)})
+    remote = NodeScriptRunner(world.config, SimTransport(world, NAME), world.now)
+    with Journal(folder / "verify.jsonl", world.now) as journal:
+        more = create_routine_listeners(remote, journal, NAME, lambda: EPOCH + world.now(), Mock())
+        watchman = Watchman(scene, folder, more=more)
+        async with anyio.create_task_group() as group:
+            group.start_soon(watchman.run)
+            await sleep(10)
+            yield Pair(scene, terminal, watchman.told)
+            watchman.kill()
+    assert (watchman.said, watchman.ended) == ([], None)
+
+
+@pytest.fixture
+def on_pair(tmp_path, monkeypatch):
+    def run(layout, act, **supervise):
+        async def live(scene):
+            await scene.brought_up()
+            async with supervised(scene, tmp_path, monkeypatch) as pair:
+                await act(pair)
+
+        make_config, stack = LAYOUTS[layout]
+        section = SuperviseSection(policy="observe", sweep=10, look_every=60, **supervise)
+        assert not play(0, live, evolve(make_config(), supervise=section), make=stack).unknown()
+
+    return run
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_next_kernel_without_drbd_and_a_full_file_system(on_pair, layout):
+    async def act(pair):
+        assert " % full: " in await pair.all_tell()
+        files = pair.scene.world.machines[1].files
+        files.makedirs("/boot")
+        files.write("/boot/vmlinuz-99.0.0", "")
+        await pair.all_tell(("next-kernel", "warning"))
+        pair.scene.stack.percent = 100
+        status = await pair.all_tell(("next-kernel", "warning"), ("file-system-full", "critical"))
+        assert " is full: " in status.splitlines()[1]
+
+    on_pair(layout, act)
+
+
+def test_a_verify_that_cannot_start(on_pair):
+    on_pair("one node serves", lambda pair: pair.all_tell(("verify-overdue", "warning")), verify_days=7)
+
+
+def test_a_standby_without_its_disk(on_pair):
+    async def act(pair):
+        assert (await pair.terminal.type_on("linux-nas02", "drbdadm", "detach", "r0")).code == 0
+        status = await pair.all_tell(("not-whole", "warning"))
+        assert ("Degraded" in status, "Diskless" in status, "Down" in status) == (True, True, False)
+
+    on_pair("one node serves", act)
