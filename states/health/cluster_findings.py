@@ -13,6 +13,7 @@ from states.abilities.recovery.rules import describe_unreadable_record
 from states.arbiters.by_hand import BY_HAND, NO_ARBITER
 from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.cause_explanations import open_port_advice
+from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.diagnosis.stuck_refusals import evidence_and_advice_for_state
 from states.health.alarms import slow_node_problem
@@ -27,6 +28,7 @@ from states.health.problem_kinds import (
     LAYER_HUNG,
     NODE_OFF,
     NODE_UNREACHABLE,
+    NOT_WHOLE,
     REFUSED,
     SPLIT_BRAIN,
     SUSPECT,
@@ -34,10 +36,11 @@ from states.health.problem_kinds import (
 )
 from states.health.room import full_file_system_alarms
 from states.machines.resource import classify_pair, worst_pair
-from states.machines.resource_pair import is_missing_metadata
+from states.machines.resource_pair import are_both_sides_new, is_missing_metadata
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, WantedResource
+from states.model.per_volume_facts import facts_per_volume
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
 from states.model.profiles import LayerStack, PlacedLayer, unclustered_samba_warning
 from states.model.remedy import (
@@ -141,10 +144,16 @@ def with_standing_alarms(
         ):
             merged.append(one if alarm is None else evolve(one, severity=alarm.severity))
     untold = [alarm for alarm in alarms if not any(_tells_the_same(one, alarm) for one in findings)]
-    sides = [side for one in goal.resources for side in facts.resource_sides(one.name, one.nodes)]
-    if all(is_missing_metadata(volume) for side in sides for volume in side.each):
+    if has_no_data_yet(goal, facts):
         untold = [evolve(one, severity=Severity.NOTICE) for one in untold]
     return worst_first((*merged, *untold))
+
+
+def has_no_data_yet(goal: Goal, facts: ClusterFacts) -> bool:
+    """Every volume is without metadata on both nodes, or has never been written."""
+    views = ((view, one) for one in goal.resources for view in facts_per_volume(facts, one.name))
+    pairs = (worst_pair(view, one, RunLedger()) for view, one in views)
+    return all(are_both_sides_new(pair) or all(map(is_missing_metadata, pair.sides)) for pair in pairs)
 
 
 def _tells_the_same(finding: Problem, alarm: Problem) -> bool:
@@ -390,6 +399,20 @@ def _warn_of_resource_states(goal: Goal, facts: ClusterFacts) -> Iterator[Proble
             )
 
 
+def _warn_of_lost_disks(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
+    """Also in maintenance and with the policy "off", which have no alarm for it."""
+    for wanted in goal.resources:
+        sides = facts.resource_sides(wanted.name, wanted.nodes)
+        for side in filter(has_lost_disk, sides) if any(one.role is Role.PRIMARY for one in sides) else ():
+            yield Problem(
+                NOT_WHOLE,
+                SideOf(wanted.name, side.node),
+                "DRBD has lost its disk there, so that copy gets no more writes",
+                f"its disk is {side.disk.value}",
+                _with_task(next_step(goal, facts) or advise_repair_on_node(side.node)),
+            )
+
+
 def _failed_layers(stack: LayerStack, node: NodeFacts) -> Iterator[tuple[PlacedLayer, LayerFact]]:
     """Of layers that hang, only the lowest: the others wait for it."""
     for placed in (one for one in stack.layers if node.name in one.nodes):
@@ -553,6 +576,7 @@ CHECKS: tuple[Check, ...] = (
     _warn_of_blocked_ports,
     _warn_of_failed_layers,
     _warn_of_resource_states,
+    _warn_of_lost_disks,
     working_layer_findings,
     full_file_system_alarms,
     _warn_of_unreadable_recovery,

@@ -43,7 +43,9 @@ class Pair:
         )
         assert plugin.code == max((one.severity.rank for one in raised), default=0), plugin
         assert f" alarms={len(raised)};" in plugin.out
-        assert all(one.headline in status.out and one.headline in check.out for one in raised), (status, check)
+        assert all(one.headline in status.out for one in raised), status
+        findings = {(one["code"], one["weight"]) for one in json.loads((await self.type("check", "--json")).out)}
+        assert {(one.code, one.severity.weight) for one in raised} <= findings
         assert not raised or (check.code, "nothing found" in check.out) == (3, False)
         as_json = json.loads((await self.type("status", "--json")).out)["alarms"]
         (dry_run,) = json.loads((await self.type("supervise", "--check", "--json")).out)

@@ -20,13 +20,13 @@ from orchestrator.web.cluster_json import cluster_page_sections
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
-from states.health.cluster_findings import collect_findings, exit_code_for_findings
+from states.health.cluster_findings import collect_findings, exit_code_for_findings, has_no_data_yet
 from states.health.next_kernel import NextKernel, next_kernel_finding
 from states.machines.resource import classify_pair, worst_pair
 from states.model.fullness import Fullness
 from states.model.goal import RunLedger
 from states.model.problem import Severity
-from states.model.state_enums import Layer, MetadataState, Role
+from states.model.state_enums import Layer, Role
 from states.watch.alarm_timing import MAX_ALARM_HOLD_SECONDS, AlarmTimer, Moment
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
@@ -86,8 +86,7 @@ def agreed_codes(goal, facts, probed):
     print_findings(found, out)
     assert {one.code for one in raised} <= {one.code for one in found}
     assert not (raised and "nothing found" in out.getvalue())
-    sides = (side for one in goal.resources for side in facts.resource_sides(one.name, one.nodes))
-    if any(side.volume.metadata is not MetadataState.MISSING for side in sides):  # else it is before the first `up`
+    if not has_no_data_yet(goal, facts):
         assert {(one.code, one.severity) for one in raised} <= {(one.code, one.severity) for one in found}
         assert exit_code_for_findings(found) or worst in (None, Severity.NOTICE)
 
@@ -136,3 +135,19 @@ def test_status_and_the_page_tell_the_room_in_both_layouts(name, percent, said, 
     assert status_to_json(config, facts, {})["room"]["opt"]["free_kib"] == (100 - percent) * 1024
     (room,) = page_of(config, ClusterSnapshot("nas", 1.0, goal, facts))["head"]["room"]
     assert (said in room["words"], room["low"]) == (True, is_first)
+
+
+def test_check_names_a_lost_disk_also_in_maintenance():
+    case = load(HERE / "service-leaves-a-lost-disk")
+    goal, facts = plain_goal(case), case.facts.with_node(evolve(case.facts.node(OTHER), maintenance="new disk"))
+    found = findings_of_check(config_with(goal, facts), facts, collect_findings(goal, facts))
+    assert ("not-whole", Severity.WARNING) in {(one.code, one.severity) for one in found}
+
+
+@pytest.mark.parametrize(
+    ("name", "severity"), [("blank", Severity.NOTICE), ("inconsistent", Severity.NOTICE), ("down", Severity.CRITICAL)]
+)
+def test_to_check_a_pair_that_serves_nobody_is_a_danger_once_it_has_data(name, severity):
+    case = load(HERE / name)
+    (found,) = findings_of_check(config_with(plain_goal(case), case.facts), case.facts, ())
+    assert (found.code, found.severity) == ("not-served", severity)

@@ -21,6 +21,7 @@ from states.model.remedy import Advice
 from states.watch.alarm_timing import LastingProblems
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_limit import LimitKind, ResyncLimit
+from tests.supervisor.monitoring_docs_support import ROOT
 
 LOST, FAILED = Problem(PACKETS_LOST, "r0", "lost"), Problem(STEP_FAILED, ONE, "failed")
 KERNEL = Problem(NEXT_KERNEL, OTHER, "no DRBD")
@@ -69,6 +70,13 @@ def test_a_problem_is_an_alarm_when_it_has_lasted_and_until_it_is_gone():
 )
 def test_how_often_a_healthy_pair_is_asked(name, seconds):
     assert [at for at, _ in questions(name, ())] == seconds
+
+
+@pytest.mark.parametrize("probe", [one for one in PROBES if one.alarm], ids=lambda one: one.name)
+def test_the_manual_has_the_times_of_each_probe(probe):
+    every = f"{probe.alarm.every_seconds:g} s" if probe.alarm.every_seconds else "`look_every`"
+    (row,) = (one for one in (ROOT / "docs/alarms.md").read_text().splitlines() if one.startswith(f"| {probe.name} |"))
+    assert row.endswith(f"| {every} | {probe.alarm.must_last_seconds:g} s |")
 
 
 def test_symptoms_are_not_asked_for_while_a_command_is_at_work():
