@@ -67,7 +67,7 @@ def test_scripts_get_each_status_with_commands_for_its_own_file(folder, typed):
 def test_check_has_the_findings_of_each_cluster(folder, typed):
     code, text = typed(folder, "check", "--json")
     rows = {row["cluster"]: row for row in json.loads(text)}
-    assert (code, [row["exit_code"] for row in rows.values()]) == (2, [2, 6, 6, 0])
+    assert (code, [row["exit_code"] for row in rows.values()]) == (2, [6, 2, 6, 0])
     assert "linux-nas02: it cannot be reached" in rows["simulated-2"]["summary"]
     assert rows["simulated-1"]["findings"] == json.loads(typed(folder / "pair-1.toml", "check", "--json")[1])
 

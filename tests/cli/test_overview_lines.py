@@ -5,12 +5,16 @@ from __future__ import annotations
 import io
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
+import anyio
 import pytest
 from attrs import asdict, evolve
 
 from fixtures.situations import HERE, load
 from orchestrator.cli.overview import row_from_facts
+from orchestrator.probes.all_probes import PROBES
+from orchestrator.probes.probe import Question
 from orchestrator.render import print_cluster_state
 from orchestrator.render.first_answers import first_answer_lines
 from orchestrator.render.overview import ClusterRow, overview_screen, worst_first
@@ -112,7 +116,9 @@ def test_the_last_drill_and_verify_are_shown_and_blocks_that_differ_are_not_ok(t
     verified = json.dumps(asdict(VerifyRecord(last=VerifyResult("r0", 1.7e9, ONE, blocks))))
     records = RecordsOnNode(drill=DrillRecord(10**9, DrillResult.PASSED, ONE, OTHER), verifies=(("r0", verified),))
     facts = facts_of(config).with_node(evolve(facts_of(config).node(ONE), records=records))
-    found = row_from_facts(config, facts)
+    probe = next(one for one in PROBES if one.name == "verifies")
+    probed = anyio.run(probe.ask, Question(SimpleNamespace(config=config), facts, 1.7e9)).problems
+    found = row_from_facts(config, facts, probed=probed)
     shown = dict(zip(*(line.plain.split() for line in overview_screen([found], [], 9)[:2]), strict=False))
     assert (shown["state"], shown["drill"][:7], shown["verify"][:7]) == (level, "2001-09", "2023-11")
     assert all(f" {label}=" in cluster_plugin_line(found, facts, 1.0) for label in ("drill_age", "verify_age"))

@@ -1,7 +1,6 @@
 """Everything that tells who is served gives one answer, in every situation and with each of its facts varied."""
 
 import io
-from pathlib import Path
 
 import pytest
 from attrs import evolve
@@ -9,7 +8,6 @@ from attrs import evolve
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.cli.overview import row_from_facts
 from orchestrator.cli.status import status_to_json
-from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.render import print_cluster_state
 from orchestrator.render.plugin_line import cluster_plugin_line
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
@@ -19,33 +17,11 @@ from states.abilities.history.records import Served
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.state_enums import ConnectionState, Direction, DiskState, Layer, Node, Role
+from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, choose_nodes_to_publish
-
-
-def plain_goal(case):
-    """As cluster.toml gives it, without the flags of a command."""
-    resources = [evolve(one, to="") for one in case.goal.resources]
-    return evolve(case.goal, direction=Direction.UP, degraded=False, resources=resources)
-
-
-def config_with(goal, facts):
-    class ConfigOfGoal(Config):
-        def build_goal(self, *_, **__):
-            return goal
-
-        def wanted_resource_state(self, name):
-            return goal.resources.find(name)
-
-    storage = {name for one in goal.resources for name in one.nodes}
-    return ConfigOfGoal(
-        ClusterSection("nas"),
-        {node.name: NodeSection("192.0.2.1", storage=node.name in storage) for node in facts.nodes},
-        {one.name: ResourceSection("/dev/vdb") for one in goal.resources},
-        path=Path("/etc/nas.toml"),
-    )
+from tests.states.outputs_support import config_with, plain_goal
 
 
 def agreed_nodes(goal, facts):

@@ -31,7 +31,7 @@ from states.watch.alarm_timing import MAX_ALARM_HOLD_SECONDS, AlarmTimer, Moment
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from states.watch.supervisor_decision import decide_alarms_and_repair
-from tests.states.test_outputs_agree import config_with, plain_goal
+from tests.states.outputs_support import config_with, plain_goal
 
 NO_DRBD = next_kernel_finding(NextKernel(OTHER, "7.2.0", None, "6.12.0", "8.4.11"))
 
