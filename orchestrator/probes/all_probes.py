@@ -15,6 +15,7 @@ from attrs import evolve
 from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.abilities.symptoms.read import find_symptoms
 from orchestrator.config import Config
+from orchestrator.errors import OrchestrateError
 from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import compare_accounts, reachable_storage_nodes
 from orchestrator.node.next_kernel import fetch_next_kernels
@@ -166,15 +167,21 @@ async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Probl
     """Ask once, all at the same time, and the slow ones only for a thorough question. `limit`: seconds after which a
     probe is left out."""
     answers = {probe.name: Answer() for probe in PROBES}
+    failed: list[OrchestrateError] = []
 
     async def ask(probe: Probe) -> None:
-        answers[probe.name] = await probe.ask(question)
+        try:
+            answers[probe.name] = await probe.ask(question)
+        except OrchestrateError as error:  # carried out of the group whole
+            failed.append(error)
 
     with anyio.move_on_after(limit):
         async with anyio.create_task_group() as group:
             for probe in PROBES:
                 if question.thorough or not probe.slow:
                     group.start_soon(ask, probe)
+    if failed:
+        raise failed[0]
     return tuple(one for answer in answers.values() for one in answer.problems)
 
 

@@ -143,7 +143,11 @@ def with_standing_alarms(
             one.kind is NODE_UNREACHABLE and any(off.kind is NODE_OFF and off.about == one.about for off in alarms)
         ):
             merged.append(one if alarm is None else evolve(one, severity=alarm.severity))
-    untold = [alarm for alarm in alarms if not any(_tells_the_same(one, alarm) for one in findings)]
+    untold = [
+        evolve(alarm, advice=_with_task(alarm.advice))
+        for alarm in alarms
+        if not any(_tells_the_same(one, alarm) for one in findings)
+    ]
     if has_no_data_yet(goal, facts):
         untold = [evolve(one, severity=Severity.NOTICE) for one in untold]
     return worst_first((*merged, *untold))

@@ -85,6 +85,7 @@ def agreed_codes(goal, facts, probed):
     found, out = findings_of_check(config, facts, (*probed, *collect_findings(goal, facts))), io.StringIO()
     print_findings(found, out)
     assert {one.code for one in raised} <= {one.code for one in found}
+    assert all(one.advice.is_actionable for one in found)
     assert not (raised and "nothing found" in out.getvalue())
     if not has_no_data_yet(goal, facts):
         assert {(one.code, one.severity) for one in raised} <= {(one.code, one.severity) for one in found}
