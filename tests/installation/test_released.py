@@ -2,10 +2,7 @@
 gave then."""
 
 import json
-import os
 import shutil
-import subprocess
-import sys
 import tarfile
 from pathlib import Path
 
@@ -23,12 +20,11 @@ from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.abilities.verify.record import parse_verify_record
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
+from tests.support.released_commands import LATER, typed
 
 STORED = Path(__file__).parent / "released"
 NODES = ["linux-nas01", "linux-nas02"]
 ROUND = "a9189944441c4b4ea3e500d23116a70b"
-LATER = 1798370000.0
-PROGRAM = f"import time; time.time = lambda: {LATER}; from orchestrator.cli import main; main()"
 
 
 def on_node(node, path):
@@ -39,11 +35,6 @@ def on_node(node, path):
 @pytest.fixture
 def folder(tmp_path):
     return shutil.copytree(STORED, tmp_path / "nas")
-
-
-def typed(folder, *words):
-    argv, env = [sys.executable, "-c", PROGRAM, *words], os.environ | {"TZ": "UTC"}
-    return subprocess.run(argv, cwd=folder, env=env, capture_output=True, text=True, check=True).stdout
 
 
 def test_its_cluster_toml_has_no_mistakes(folder):

@@ -15,7 +15,7 @@ from tests.lab.witness_support import WitnessedPair
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
-RELEASE = "6620fafa"
+RELEASE = "72230234"
 PROCESS = "systemctl show -p MainPID notes"
 
 

@@ -19,6 +19,7 @@ from orchestrator.abilities.drill.run import SCRIPT
 from orchestrator.cli import drill as command
 from orchestrator.node.records import format_drill_record, parse_node_records
 from states.abilities.drill.facts import DrillRecord, DrillResult
+from tests.installation.released_file_server_support import keys_that_have_gone
 from tests.sim.service_quorum_support import voted
 from tests.sim.service_supervised_support import supervised, until_answered
 from tests.sim.service_support import served
@@ -81,6 +82,8 @@ def test_it_times_the_pause_moves_the_service_back_and_both_nodes_keep_the_resul
         assert {**await owner.last_drill(), "services": ["files"], "findings": []} == result
         assert f": passed: {ONE} crashed, and {OTHER} served after " in (await owner.type("status")).out
         assert len({one.files.read(RECORD) for one in scene.world.machines[:2]}) == 1
+        status = json.loads((await owner.type("status", "--json")).out)
+        assert not keys_that_have_gone("drill", result) | keys_that_have_gone("status", status)
 
     _, gaps, _ = supervised(tmp_path, act, PAIRS[kind]())
     assert results[0]["pause_seconds"] == pytest.approx(max(gaps), abs=1.0), "that is how long the client waited"
