@@ -32,6 +32,7 @@ from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
 from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
+from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -331,7 +332,8 @@ class SupervisorDaemon:
                     if config.supervise.on_nodes:
                         turn = await self._watch_until_turn(config, transport, error)
                     else:
-                        turn = Turn(silent=await self._stand_by(config, transport, error, group))
+                        silent = await self._stand_by(config, transport, error, group)
+                        turn = Turn(silent={name: StreamBroken(name, why, True) for name, why in silent.items()})
         finally:
             rehearsing.cancel()
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE_TIMEOUT_SECONDS):
