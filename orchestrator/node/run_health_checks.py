@@ -25,6 +25,7 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
     facts_with_answering_addresses,
     facts_with_failed_checks,
+    is_server_lost,
 )
 from states.model.state_enums import Direction, Layer
 
@@ -107,7 +108,6 @@ async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts
                 if health_checks.has_health_checks(section)
                 else None
             )
-            # a dead address takes many seconds to ask, and the wait for such a node has used up the command's time
-            if route is not None and (not facts.node(route.server).inconclusive or facts.sign_of_life(route.server)):
+            if route is not None and not is_server_lost(facts, route):  # a dead address takes many seconds to ask
                 group.start_soon(check_one_service, route)
     return facts_with_failed_checks(goal, facts_with_answering_addresses(facts, answering), failing)

@@ -20,6 +20,7 @@ from states.model.service_checks import (
     CheckRoute,
     ServiceFault,
     choose_checker_and_server_nodes,
+    is_server_lost,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -59,7 +60,13 @@ class ServiceChecker:
     def lasting_failures(self) -> tuple[ServiceFault, ...]:
         """The faults that have lasted, of services that still run where they were asked."""
         found = (record.lasting_fault for record in self._records.values())
-        return tuple(one for one in found if one is not None and one.route == self._current_route(one.route.service))
+        return tuple(one for one in found if one is not None and self._still_applies(one.route))
+
+    def _still_applies(self, route: CheckRoute) -> bool:
+        snapshot = self.snapshot()
+        if snapshot is None or route != self._current_route(route.service):
+            return False
+        return route.service in self._answering or not is_server_lost(snapshot.facts, route)
 
     @property
     def unseen_servers_that_answer(self) -> tuple[str, ...]:
@@ -140,6 +147,9 @@ class ServiceChecker:
         )
         silent = route.server in dict(snapshot.silent) or not snapshot.facts.node(route.server).reachable
         self._note_answer(service, route if silent and found is not None and found.address_answered else None)
+        if is_server_lost(snapshot.facts, route) and service not in self._answering:
+            silence.forget()
+            return record.with_failures_reset()
         outdated = self.busy() or (repairs != self._repairs and snapshot.facts.node(route.server).reachable)
         if found is None or outdated:  # a fault that has lasted stays until a round shows that it is gone
             silence.forget()

@@ -135,6 +135,11 @@ def choose_checker_and_server_nodes(
     return None
 
 
+def is_server_lost(facts: ClusterFacts, route: CheckRoute) -> bool:
+    """Nothing shows that it runs. Its own alarm says that, so a silent address is no further fault."""
+    return not facts.node(route.server).reachable and not facts.sign_of_life(route.server)
+
+
 @frozen
 class CheckHistory:
     """The rounds of one service so far. `passed`: each check that has worked, with the node that asked. `well_at`: when
