@@ -136,7 +136,7 @@ def test_a_glance_reads_the_counters_of_each() -> None:
 def test_status_has_a_line_for_each_volume_that_is_not_well() -> None:
     assert list(unhealthy_volume_lines(both("9-healthy"), ONE)) == []
     assert list(unhealthy_volume_lines(both("9-detached"), ONE)) == [
-        "volume 0 is Down: linux-nas01 UpToDate, linux-nas02 Diskless"
+        "volume 0 is Degraded: linux-nas01 UpToDate, linux-nas02 Diskless"
     ]
     (line,) = unhealthy_volume_lines(both("9-resync"), ONE)
     assert line.startswith("volume 1 is Syncing: linux-nas01 UpToDate (")

@@ -64,8 +64,8 @@ def test_one_volume_that_lost_its_disk_is_attached_and_copied(by_hand: Cluster) 
     by_hand.sh(N2, "drbdadm detach r0/1")
     by_hand.sh(N1, "head -c 8M /dev/urandom | dd of=/dev/drbd12 bs=1M conv=fsync 2>/dev/null")
     seen = by_hand.state()
-    assert (seen["state"], [one["state"] for one in seen["volumes"].values()]) == ("Down", ["Primary", "Down"])
-    assert "volume 1 is Down" in by_hand.run("status").out
+    assert (seen["state"], [one["state"] for one in seen["volumes"].values()]) == ("Degraded", ["Primary", "Degraded"])
+    assert "volume 1 is Degraded" in by_hand.run("status").out
     by_hand.up()
     steps = [record["key"] for record in by_hand.records() if record["kind"] == "intent"]
     assert steps == [f"attach:volume-1:r0:{N2}"]
