@@ -69,6 +69,9 @@ def booted(folder: Path, spec: LabSpec) -> Iterator[Lab]:
         if os.environ.get("CI"):
             raise
         pytest.skip(f"the lab cannot run here: {error}")
+    except KeyboardInterrupt:
+        made.down()
+        raise
     try:
         yield made
     finally:
