@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterable
 from enum import Enum
 
 from attrs import evolve, field, frozen
@@ -31,6 +32,7 @@ class Command:
     stop what it started. `op_id` names a DESTRUCTIVE command for its claim on the node. `old_node`: its coreutils may
     be older than 8.5. `may_repeat`: it is sent every few seconds, and does no harm if it runs twice.
     `idle_limit`: its script ends itself after so many seconds without progress; 0 if only `limit` ends it.
+    `only_builtins`: see `builtin_command`.
     """
 
     host: str
@@ -42,6 +44,7 @@ class Command:
     old_node: bool = False
     may_repeat: bool = False
     idle_limit: float = 0.0
+    only_builtins: bool = False
 
     def shell_command_line(self) -> str:
         """The far-side command line: bounded, and quoted for a POSIX shell."""
@@ -64,6 +67,15 @@ class Command:
             argv=("sh", "-c", RUN_STDIN_SCRIPT, *self.argv[3:]),
             stdin=self.argv[2].encode(errors="surrogateescape"),
         )
+
+
+def builtin_command(host: str, script: str, words: Iterable[str], effect: CommandEffect, limit: float) -> Command:
+    """A script that is sent every few seconds. A warm shell runs it itself, so that the node starts no process for it.
+
+    No `timeout` can end it there, and later commands use the same shell. So the script must not wait for anything,
+    ends with `return` and not with `exit`, and changes no setting of the shell, such as its umask."""
+    argv = ("sh", "-c", f'builtins() {{\n{script}\n}}\nbuiltins "$@"', "sh", *words)
+    return Command(host, argv, effect, limit, may_repeat=True, only_builtins=True)
 
 
 def exceeds_argument_limit(word: str) -> bool:

@@ -17,7 +17,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.sshd import Sshd, stand_still
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.remote_command import Command, CommandEffect, builtin_command
 from orchestrator.ssh import SshTransport, shell_reuse
 from orchestrator.ssh.reusable_shell import PRELUDE, ReusableShell, Stream, can_run_in_shell, encode_shell_command
 from orchestrator.transport import (
@@ -60,6 +60,17 @@ def shell_of(nodes: SshTransport) -> ReusableShell | None:
 def sessions(server: Sshd) -> int:
     """How many sessions the server was asked for."""
     return server.log().count("Starting session")
+
+
+async def test_builtins_run_in_the_warm_shell_itself_and_mean_the_same_elsewhere(sshd: Sshd, far_shell: str) -> None:
+    script = 'read -r pid _ </proc/self/stat; printf "%s|" "$@"; echo "$pid" >&2; return 75'
+    command = builtin_command("a", script, ("one word", "'$HOME'"), CommandEffect.IDEMPOTENT, 20)
+    async with transport(sshd, PATIENT) as nodes:
+        first, second = [await nodes.run(command) for _ in range(2)]
+        elsewhere = await nodes.run(evolve(command, stdin=b""))
+        assert first == second == CommandExited(75, b"one word|'$HOME'|", first.stderr)
+        assert evolve(elsewhere, stderr=first.stderr) == first != elsewhere
+        assert await nodes.run(Command("a", ("echo", "next"))) == NEXT
 
 
 async def feeders(server: Sshd) -> tuple[int, int]:

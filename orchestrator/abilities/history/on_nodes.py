@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from orchestrator.abilities.history.file import FULL_BYTES, as_stored, encode_history, history_paths, parse_history
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_supervisor_holder
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.remote_command import Command, CommandEffect, builtin_command
 from orchestrator.run.journal_places import STATE, node_supervisor_journal
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
@@ -27,16 +27,18 @@ for file in "$@"; do [ ! -e "$file" ] || tail -c "$most" "$file" || exit; echo; 
 """Arguments: BYTES FILE..."""
 PREPARE_SCRIPT = f"""\
 format=1; [ ! -e {STATE}/format ] || read -r format <{STATE}/format
-[ "$format" = 1 ] || {{ echo "the records in {STATE} have a newer format" >&2; exit 75; }}
-[ -d {FOLDER} ] || mkdir -p {FOLDER} || exit
+{{ [ "$format" = 1 ] || ! echo "the records in {STATE} have a newer format" >&2; }} && {{ [ -d {FOLDER} ] || mkdir -p {FOLDER}; }}"""
+APPEND_SCRIPT = f"""{PREPARE_SCRIPT} || exit
 umask 077
-"""
-APPEND_SCRIPT = f"""{PREPARE_SCRIPT}\
 [ ! -e "$2" ] || [ "$(wc -c <"$2")" -lt {FULL_BYTES} ] || mv "$2" "$1" || exit
 cat >>"$2\""""
 """Arguments: OLDER NEWER."""
-SIGN_SCRIPT = f"""{PREPARE_SCRIPT}printf '%s' "$2" 1<>"$1\""""
+SIGN_SCRIPT = f"""{PREPARE_SCRIPT} || return
+[ -e "$1" ] || (umask 077; true >"$1") || return
+printf '%s' "$2" 1<>"$1\""""
 """Arguments: FILE LINE."""
+READ_SIGN_SCRIPT = """[ ! -e "$1" ] || { read -r sign <"$1"; printf '%s\\n' "$sign"; }"""
+"""Argument: FILE."""
 LAST_LEASE = re.compile(r"^==who (\S+) (\S+) (\S+) ([0-9]{1,11})$", re.MULTILINE)
 
 
@@ -76,7 +78,13 @@ async def append_history_on_node(
 async def write_sign_of_life_on_node(transport: Transport, node: str, cluster: str, sign: SignOfLife) -> None:
     """Overwrite the last sign of life there. Raises NodeHistoryError."""
     words = (_paths_on_node(cluster)[2], encode_history((sign,)).decode())
-    await _run_script(transport, node, CommandEffect.IDEMPOTENT, SIGN_SCRIPT, words)
+    await _output_of(transport, builtin_command(node, SIGN_SCRIPT, words, CommandEffect.IDEMPOTENT, LIMIT_SECONDS))
+
+
+async def read_sign_of_life_on_node(transport: Transport, node: str, cluster: str) -> list[HistoryRecord]:
+    """The last sign of life there, if there is one. It costs the node no process. Raises NodeHistoryError."""
+    command = builtin_command(node, READ_SIGN_SCRIPT, _paths_on_node(cluster)[2:], CommandEffect.READ, LIMIT_SECONDS)
+    return parse_history(await _output_of(transport, command))
 
 
 async def _run_script(
@@ -88,7 +96,13 @@ async def _run_script(
     stdin: bytes | None = None,
 ) -> bytes:
     argv = ("sh", "-c", script, "history", *words)
-    outcome = await transport.run(Command(node, argv, effect, LIMIT_SECONDS, stdin=stdin, may_repeat=stdin is None))
+    return await _output_of(
+        transport, Command(node, argv, effect, LIMIT_SECONDS, stdin=stdin, may_repeat=stdin is None)
+    )
+
+
+async def _output_of(transport: Transport, command: Command) -> bytes:
+    outcome = await transport.run(command)
     if not isinstance(outcome, CommandExited) or outcome.code != 0:
         raise NodeHistoryError(str(outcome))
     return outcome.stdout

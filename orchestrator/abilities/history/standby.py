@@ -5,6 +5,7 @@ A leader that dies with its node cannot record the outage that follows. So this 
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable
 from typing import Any
@@ -12,7 +13,7 @@ from typing import Any
 import anyio
 from attrs import define, field
 
-from orchestrator.abilities.history.on_nodes import NodeHistoryError, read_history_on_node
+from orchestrator.abilities.history.on_nodes import NodeHistoryError, read_history_on_node, read_sign_of_life_on_node
 from orchestrator.config import Config
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
@@ -24,6 +25,9 @@ from states.watch.cluster_snapshot import ClusterSnapshot
 
 READ_SECONDS = 20.0
 """Between two readings of a node's copy."""
+AFTER_NEWS_SECONDS, AT_REST_SECONDS = 60.0, 300.0
+"""The records are read for the first time after something has happened, and otherwise only after the second. In
+between, only the leader's sign of life is read, which needs no process on the node."""
 KEPT_CONDITIONS = 50
 
 
@@ -41,6 +45,7 @@ class StandbyHistory:
     _first_snapshot: anyio.Event = field(factory=anyio.Event)
     _leader_hosts: frozenset[str] = frozenset()
     _seen: deque[Condition] = field(factory=lambda: deque(maxlen=KEPT_CONDITIONS))
+    _news_at: float = -math.inf
     _tracker: ConditionTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -48,9 +53,12 @@ class StandbyHistory:
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See SnapshotListener."""
-        self._snapshot = snapshot
+        before, self._snapshot = self._snapshot, snapshot
         self._first_snapshot.set()
-        self._seen += self._tracker.new_conditions(snapshot, self.clock())
+        new = self._tracker.new_conditions(snapshot, self.clock())
+        self._seen += new
+        if new or before is None or before.moves[-1:] != snapshot.moves[-1:] or before.leases != snapshot.leases:
+            self._news_at = anyio.current_time()
         hosts = frozenset(one.host for one in leaders_seen(snapshot.facts))
         self._leader_hosts = hosts or self._leader_hosts
 
@@ -70,12 +78,17 @@ class StandbyHistory:
 
     async def _read_copy_forever(self, node: str) -> None:
         known = failing = False
+        name, read_at = self.config.cluster.name, -math.inf
         while True:
             if self._snapshot is None or not self._snapshot.facts.node(node).reachable:
                 known = False
             else:
+                now = anyio.current_time()
                 try:
-                    found = await read_history_on_node(self.transport, node, self.config.cluster.name, recent=known)
+                    if known and now - self._news_at > AFTER_NEWS_SECONDS and now - read_at < AT_REST_SECONDS:
+                        found = await read_sign_of_life_on_node(self.transport, node, name)
+                    else:
+                        found, read_at = await read_history_on_node(self.transport, node, name, recent=known), now
                 except NodeHistoryError as error:
                     if not failing:
                         self.log.info("history_not_read", node=node, seen=str(error))

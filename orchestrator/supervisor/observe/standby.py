@@ -8,7 +8,7 @@ import anyio
 from attrs import define, field
 
 from orchestrator.node import supervisor_lock
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
@@ -54,8 +54,8 @@ class Standby:
         }
 
     async def _poll_lock_on_node(self, node: str, free: anyio.CancelScope) -> None:
-        command = Command(
-            node, ("sh", "-c", f"{supervisor_lock.SCRIPT}\nlook_watcher"), CommandEffect.READ, ANSWER_SECONDS
+        command = builtin_command(
+            node, f"{supervisor_lock.SCRIPT}\nlook_watcher", (), CommandEffect.READ, ANSWER_SECONDS
         )
         while True:
             outcome = await self.transport.run(command)
