@@ -19,12 +19,12 @@ from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, lost
 
 
 class Standby:
-    """In the place of the TrialRunner. `broken`: the functions that fail."""
+    """In the place of the TrialRunner and of SystemChanges. `broken`: the functions that fail."""
 
     def __init__(self, folder):
         self.config, self.folder = on_nodes_config(witness=False), folder
-        self.facts, self.leases, self.stamp, self.broken, self.calls = SERVING, (), "", set(), Counter()
-        self.transport, self.marker = self, b"same"
+        self.facts, self.leases, self.changes, self.broken, self.calls = SERVING, (), 0, set(), Counter()
+        self.transport, self.marker, self.kernel, self.firewall = self, b"same", {}, False
 
     async def run(self, command):
         return CommandExited(0, self.marker if command.argv[2].endswith("1234") else b"1234", b"")
@@ -33,10 +33,22 @@ class Standby:
         self.calls.update(one.call[0] for one in trials)
         return {one: one.call[0] * (one.call[0] in self.broken) for one in trials}
 
-    async def read_system_stamp(self, _):
-        return self.stamp
+    def count(self, *, standing_by):
+        if self.changes is None:
+            raise OSError("no more watches")
+        return self.changes
 
-    async def read_dependencies(self, *_):
+    def state_of(self, pattern):
+        return self.kernel.get(pattern)
+
+    def may_have_firewall(self):
+        return self.firewall
+
+    def close(self):
+        pass
+
+    async def read_dependencies(self, _, calls):
+        self.calls.update(one[0] for one in calls)
         return {}
 
     def snapshot(self):
@@ -50,10 +62,45 @@ class Standby:
 
 
 async def a_decay_is_told_within_two_minutes_and_so_is_its_end(node):
-    node.broken, node.stamp = {"try_systemd"}, "changed"
+    node.broken, node.changes = {"try_systemd"}, 1
     assert await node.failures_after(90) == ["try_systemd"]
     node.broken = set()
     assert await node.failures_after(60) == []
+
+
+async def a_trial_is_repeated_only_if_its_inputs_have_changed(node):
+    node.calls.clear()
+    await anyio.sleep(120)
+    assert node.calls.keys() == {"try_run_folder", "try_records", "try_agents", "try_memory"}
+    node.broken, node.kernel = {"try_handler"}, {"/sys/module/drbd/parameters/usermode_helper": "/bin/true"}
+    assert await node.failures_after(70) == ["try_handler"]
+    assert "try_mount" not in node.calls
+
+
+async def a_firewall_is_compared_in_each_round(node):
+    node.calls.clear()
+    node.firewall = True
+    await anyio.sleep(110)
+    assert node.calls["print_network"] == 2
+
+
+async def a_change_of_the_system_changes_the_checksum_so_that_the_node_gets_a_look(node):
+    def checksum():
+        return (node.folder / "record").read_text().split()[1]
+
+    before = checksum()
+    await anyio.sleep(120)
+    assert checksum() == before
+    node.changes = 1
+    await anyio.sleep(rehearser.RENEW_SECONDS)
+    assert checksum() != before
+
+
+async def without_inotify_each_round_tries_everything(node):
+    node.broken, node.changes = {"try_systemd"}, None
+    assert await node.failures_after(90) == ["try_systemd"]
+    assert [one.args for one in node.log.mock_calls] == [("changes_not_followed",)]
+    node.log.reset_mock()
 
 
 async def one_failure_is_no_alarm(node):
@@ -92,6 +139,10 @@ async def an_old_copy_is_told_until_the_markers_are_the_same_again(node):
     "story",
     [
         a_decay_is_told_within_two_minutes_and_so_is_its_end,
+        a_trial_is_repeated_only_if_its_inputs_have_changed,
+        a_firewall_is_compared_in_each_round,
+        a_change_of_the_system_changes_the_checksum_so_that_the_node_gets_a_look,
+        without_inotify_each_round_tries_everything,
         one_failure_is_no_alarm,
         an_old_copy_is_told_until_the_markers_are_the_same_again,
         a_bmc_that_refuses_is_asked_rarely_unless_up_asks,
@@ -100,11 +151,14 @@ async def an_old_copy_is_told_until_the_markers_are_the_same_again(node):
 )
 def test_rehearser(story, tmp_path):
     node, log = Standby(tmp_path), mock.Mock()
+    node.log = log
 
     async def play():
         async with anyio.create_task_group() as group:
             group.start_soon(
-                rehearser.Rehearser(node, OTHER, node.snapshot, log, tmp_path / "record", tmp_path / "request").run
+                rehearser.Rehearser(
+                    node, OTHER, node.snapshot, log, tmp_path / "record", tmp_path / "request", node
+                ).run
             )
             assert await node.failures_after(5) == []
             await story(node)

@@ -12,7 +12,7 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.abilities.rehearsal.node_calls import TrialRunner
-from orchestrator.abilities.rehearsal.trials import ports_of_units
+from orchestrator.abilities.rehearsal.trials import NETWORK, folders_down_to, ports_of_units
 from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.durable_files import write_atomically
 from orchestrator.layers.layer_driver_types import Call
@@ -50,6 +50,12 @@ class DependencyComparer:
         if found is not None and found != self._served_with(moment):
             self.folder.mkdir(exist_ok=True)
             write_atomically(self.folder / f"{self.service}.{moment}", json.dumps(found).encode(), 0o600)
+
+    @property
+    def inputs(self) -> tuple[str, ...]:
+        """What the comparison depends on, beside the system's files and a firewall's rules."""
+        mount = self.runner.config.service[self.service].mount
+        return *NETWORK, *(folders_down_to(mount) if mount else ())
 
     async def compare(self, *, changed: bool) -> FailedTrial | None:
         """The peer is asked only if something is new here. `changed`: a file may be."""

@@ -17,7 +17,7 @@ from orchestrator.node import look
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.text.output_sections import BUSY_LINE, OutputSections
+from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Transport
@@ -63,10 +63,6 @@ class TrialRunner:
         hangs = _has_timed_out(outcome)
         why = f"its trial has not ended within {limit:.0f} s" if hangs else self._last_words(str(outcome))
         return found | dict.fromkeys(trials[len(found) :][:1], why)
-
-    async def read_system_stamp(self, node: str) -> str:
-        """A text that changes when something is installed, removed or configured."""
-        return OutputSections.parse(_printed(await self._run(node, [("print_system_stamp",)]))).get("stamp") or ""
 
     async def read_dependencies(self, node: str, calls: Sequence[Call]) -> dict[str, str] | None:
         """A digest of each thing that these calls of `dependencies.sh` print. None without a whole answer."""

@@ -16,10 +16,10 @@ MOST_FAILURES = 4
 """With these, the line fits into the one page of memory that the file has."""
 
 
-def format_record(uptime: float, failures: Sequence[FailedTrial], *, complete: bool) -> str:
-    """The line, with its end."""
+def format_record(uptime: float, failures: Sequence[FailedTrial], *, complete: bool, changes: int = 0) -> str:
+    """The line, with its end. `changes`: of the system. They change the checksum, so that the node gets a look."""
     body = json.dumps({"complete": complete, "failures": [astuple(one) for one in failures[:MOST_FAILURES]]})
-    return f"{int(uptime)} {zlib.crc32(body.encode()):08x} {body}\n"
+    return f"{int(uptime)} {zlib.crc32(body.encode(), changes):08x} {body}\n"
 
 
 def parse_record(line: str, uptime: float) -> Rehearsal:

@@ -6,6 +6,7 @@ import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from orchestrator.abilities.rehearsal.marker import MarkerComparer, old_copy_fai
 from orchestrator.abilities.rehearsal.node_calls import TrialRunner
 from orchestrator.abilities.rehearsal.record import format_record, write_record
 from orchestrator.abilities.rehearsal.reserve import keep_reserve
+from orchestrator.abilities.rehearsal.system_changes import SystemChanges
 from orchestrator.abilities.rehearsal.trials import Pace, Trial, trials_of_node
 from orchestrator.backoff import backoff_seconds
 from orchestrator.node.lease import is_supervisor_holder
@@ -61,13 +63,18 @@ class Rehearser:
     log: Any
     record: Path = Path(RECORD_PATHS["REHEARSAL_FILE"])
     request: Path = Path(RECORD_PATHS["REHEARSAL_WANTED_FILE"])
+    changes: SystemChanges = Factory(SystemChanges)
+    _inputs: dict[Trial | str, tuple[object, ...]] = Factory(dict)
+    """As they were before the last run of each trial, and before the last comparison for each service."""
     _comparers: dict[str, DependencyComparer] = Factory(dict)
     _old_copies: set[str] = Factory(set)
     _failures: dict[Trial, Failure] = Factory(dict)
     _untried: dict[str, FailedTrial] = Factory(dict)
     _rehearsed: Situation | None = None
     _running: frozenset[str] = frozenset()
-    _stamp: str = ""
+    _changes_seen: int = 0
+    _changes_tried: int = 0
+    _unwatched: bool = False
     _round_at: float = -math.inf
     _thorough_at: float = -math.inf
 
@@ -89,6 +96,17 @@ class Rehearser:
                     await self._rehearse_if_due()
         except Exception as error:
             self.log.warning("rehearsal_broke_off", seen=repr(error), exc_info=error)
+        finally:
+            self.changes.close()
+
+    def _count_changes(self, *, standing_by: bool) -> None:
+        """If the kernel cannot report them, each round has to expect one."""
+        try:
+            self._changes_seen, self._unwatched = self.changes.count(standing_by=standing_by), False
+        except OSError as error:
+            if not self._unwatched:
+                self.log.warning("changes_not_followed", seen=str(error), remedy="raise fs.inotify.max_user_watches")
+            self._unwatched = True
 
     def _situation_if_calm(self) -> Situation | None:
         """None while something else has to be done first."""
@@ -112,11 +130,13 @@ class Rehearser:
         if situation is None or not (anew or now - self._round_at >= ROUND_SECONDS):
             return
         await self._remember_what_has_served(situation)
-        stamp = await self.runner.read_system_stamp(self.node) if situation.standing_by else ""
-        thorough = anew or stamp != self._stamp or now - self._thorough_at >= THOROUGH_SECONDS
+        self._count_changes(standing_by=bool(situation.standing_by))
+        changes = self._changes_seen
+        changed = self._unwatched or changes != self._changes_tried
+        thorough = anew or changed or now - self._thorough_at >= THOROUGH_SECONDS
         if not await self._rehearse(situation, anew=anew, thorough=thorough):
             return
-        self._rehearsed, self._stamp, self._round_at = situation, stamp, now
+        self._rehearsed, self._changes_tried, self._round_at = situation, changes, now
         self._thorough_at = now if thorough else self._thorough_at
         self._publish()
         with self._logging_os_errors():
@@ -141,10 +161,13 @@ class Rehearser:
     async def _rehearse(self, situation: Situation, *, anew: bool, thorough: bool) -> bool:
         """False if the pair has changed meanwhile, so that the results mean nothing."""
         trials = trials_of_node(self.runner.config, self.node, situation.standing_by)
-        said = await self._run_all([one for one in trials if anew or self._is_due(one, thorough=thorough)])
+        inputs = self._read_inputs(trials, situation)
+        moved = {one for one, state in inputs.items() if thorough or state != self._inputs.get(one)}
+        said = await self._run_all([one for one in trials if anew or self._is_due(one, changed=one in moved)])
         if said is None:
             return False
-        untried = await self._compare(situation, changed=thorough)
+        compares = self._untried or not moved.isdisjoint(situation.standing_by) or self.changes.may_have_firewall()
+        untried = await self._compare(situation, changed=thorough) if compares else {}
         new = [one for one, words in said.items() if words and one not in self._failures]
         if new or untried.keys() - self._untried.keys():
             await anyio.sleep(CONFIRM_SECONDS)
@@ -158,12 +181,18 @@ class Rehearser:
             if words:
                 self._failures[trial] = Failure(words, before.times + 1 if before else 0, anyio.current_time())
         self._failures = {one: self._failures[one] for one in trials if one in self._failures}
-        self._untried = untried
+        self._untried, self._inputs = untried, inputs
         return True
 
-    def _is_due(self, trial: Trial, *, thorough: bool) -> bool:
+    def _read_inputs(self, trials: Sequence[Trial], situation: Situation) -> dict[Trial | str, tuple[object, ...]]:
+        patterns: dict[Trial | str, tuple[str, ...]] = {one: one.inputs for one in trials}
+        patterns |= {name: self._comparers[name].inputs for name in situation.standing_by}
+        states = {one: self.changes.state_of(one) for one in set(chain.from_iterable(patterns.values()))}
+        return {key: tuple(states[one] for one in each) for key, each in patterns.items()}
+
+    def _is_due(self, trial: Trial, *, changed: bool) -> bool:
         if (failure := self._failures.get(trial)) is None:
-            return thorough or trial.pace is Pace.ALWAYS
+            return changed or trial.pace is Pace.ALWAYS
         pause = backoff_seconds(failure.times, LOGIN_PAUSES_SECONDS) if trial.logs_in else 0.0
         return anyio.current_time() - failure.at >= pause
 
@@ -208,6 +237,8 @@ class Rehearser:
     async def _renew_forever(self) -> None:
         while True:
             await anyio.sleep(RENEW_SECONDS)
+            if self._rehearsed is not None and not self._unwatched:
+                self._count_changes(standing_by=bool(self._rehearsed.standing_by))
             self._publish()
 
     def _publish(self) -> None:
@@ -225,7 +256,8 @@ class Rehearser:
         failures = list(dict.fromkeys((*(old_copy_failure(name, self.peer) for name in uncopied), *failures)))
         uptime = time.clock_gettime(time.CLOCK_BOOTTIME)
         with self._logging_os_errors():
-            write_record(self.record, format_record(uptime, failures, complete=self._rehearsed is not None))
+            line = format_record(uptime, failures, complete=self._rehearsed is not None, changes=self._changes_seen)
+            write_record(self.record, line)
 
     def _failures_that_apply(self, standing_by: frozenset[str]) -> Iterator[FailedTrial]:
         for one in trials_of_node(self.runner.config, self.node, standing_by) if self._failures else ():

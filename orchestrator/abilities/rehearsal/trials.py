@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 from enum import Enum
+from pathlib import PurePath
 
 from attrs import frozen
 
@@ -14,17 +15,29 @@ from orchestrator.layers.layer_driver_types import Call
 from orchestrator.layers.service.health_checks import NFS_PORT, PORT_OF_UNIT, SMB_PORT
 from states.model.profiles import NO_STACK
 
+MOUNTS = ("/proc/1/mounts",)
+NETWORK = (
+    "/proc/net/route",
+    "/proc/net/if_inet6",
+    "/sys/class/net/*/operstate",
+    "/sys/class/net/*/flags",
+    "/proc/sys/net/ipv4/conf/*/arp_ignore",
+    "/proc/sys/net/ipv4/conf/*/arp_filter",
+)
+LISTENERS = ("/proc/net/tcp", "/proc/net/tcp6")
+
 
 class Pace(Enum):
     """How often a trial is made."""
 
-    ALWAYS = "always"
-    AFTER_CHANGES = "after-changes"  # it costs much, or writes to a log
+    ALWAYS = "always"  # nothing on this machine shows that its result has changed
+    AFTER_CHANGES = "after-changes"  # of a setting, a program, or one of its `inputs`
 
 
 @frozen
 class Trial:
-    """See `FailedTrial` for the words. `logs_in`: to another machine, which may lock out who fails too often."""
+    """See `FailedTrial` for the words. `logs_in`: to another machine, which may lock out who fails too often.
+    `inputs`: patterns of what it depends on beside the system's files; see `SystemChanges.state_of`."""
 
     call: Call
     what: str
@@ -32,6 +45,7 @@ class Trial:
     pace: Pace = Pace.ALWAYS
     freezes: bool = False
     logs_in: bool = False
+    inputs: tuple[str, ...] = ()
 
 
 def trials_of_node(config: Config, node: str, standing_by: Collection[str]) -> tuple[Trial, ...]:
@@ -49,9 +63,10 @@ def trials_of_node(config: Config, node: str, standing_by: Collection[str]) -> t
 def _of_system(config: Config) -> Iterator[Trial]:
     task = "make room there, or make it writable"
     yield Trial(("try_run_folder",), "cannot write to /run", task, freezes=True)
-    yield Trial(("try_lasting_records",), "keeps its records only in memory", "repair the system disk, and reboot")
+    what, remedy = "keeps its records only in memory", "repair the system disk, and reboot"
+    yield Trial(("try_lasting_records",), what, remedy, Pace.AFTER_CHANGES, inputs=MOUNTS)
     yield Trial(("try_records", config.cluster.journal), "cannot keep its records", task)
-    yield Trial(("try_tools",), "lacks a program", "install it again")
+    yield Trial(("try_tools",), "lacks a program", "install it again", Pace.AFTER_CHANGES, inputs=MOUNTS)
     yield Trial(("try_own_program",), "has lost a part of orchestrate", "", Pace.AFTER_CHANGES)
 
 
@@ -59,7 +74,13 @@ def _of_drbd(config: Config, node: str) -> Iterator[Trial]:
     for name in config.resource:
         volumes = config.resource_placement(name, node).volumes
         call = ("try_promotion", name, *(word for one in volumes for word in (str(one.minor), one.disk)))
-        yield Trial(call, f"cannot make {name} Primary", "put back the file, device or setting that is named")
+        inputs = (
+            *MOUNTS,
+            "/sys/class/block/*/ro",
+            *(path for one in volumes for path in (f"/dev/drbd{one.minor}", one.disk)),
+        )
+        task = "put back the file, device or setting that is named"
+        yield Trial(call, f"cannot make {name} Primary", task, Pace.AFTER_CHANGES, inputs=inputs)
 
 
 def _of_arbiter(config: Config, node: str) -> Iterator[Trial]:
@@ -67,7 +88,11 @@ def _of_arbiter(config: Config, node: str) -> Iterator[Trial]:
     peer = next(name for name in config.storage_nodes if name != node)
     if config.arbiter.fences:
         call = ("try_handler", next(iter(config.resource)))
-        yield Trial(call, "cannot run DRBD's handler", "put back the program or setting that is named", freezes=True)
+        task, inputs = (
+            "put back the program or setting that is named",
+            (*MOUNTS, "/sys/module/drbd/parameters/usermode_helper"),
+        )
+        yield Trial(call, "cannot run DRBD's handler", task, Pace.AFTER_CHANGES, freezes=True, inputs=inputs)
     if config.arbiter.switches_off:
         task = f"repair the fence agent or its way to the power switch, or correct [node.{peer}.fence]"
         yield Trial(("try_agents", peer), f"cannot switch {peer} off", task, freezes=True, logs_in=True)
@@ -83,7 +108,16 @@ def _of_group(config: Config, service: str) -> Iterator[Trial]:
 def _of_mount(config: Config, service: str) -> Iterator[Trial]:
     section = config.service[service]
     task = "repair the mount point, or install what is missing"
-    yield Trial(("try_mount", section.mount, section.type), f"cannot mount {section.mount}", task)
+    call, inputs = (
+        ("try_mount", section.mount, section.type),
+        (*MOUNTS, "/proc/filesystems", *folders_down_to(section.mount)),
+    )
+    yield Trial(call, f"cannot mount {section.mount}", task, Pace.AFTER_CHANGES, inputs=inputs)
+
+
+def folders_down_to(mount: str) -> tuple[str, ...]:
+    """A mount point and the folders above it."""
+    return mount, *map(str, PurePath(mount).parents)
 
 
 def _of_users(config: Config, _: str) -> Iterator[Trial]:
@@ -115,9 +149,8 @@ def _of_units(config: Config, service: str) -> Iterator[Trial]:
             yield Trial(("try_nfs_server",), what, "repair the NFS server's package or module", rarely)
     if ports := ports_of_units(config, service):
         call = ("try_ports", *map(str, ports))
-        yield Trial(
-            call, f"cannot listen for the clients of {service}", "stop and disable the program that has the port"
-        )
+        what, task = f"cannot listen for the clients of {service}", "stop and disable the program that has the port"
+        yield Trial(call, what, task, rarely, inputs=LISTENERS)
     for number, command in enumerate(section.trials, 1):
         what = f"fails trial {number} of [service.{service}]"
         yield Trial(("sh", "-c", command), what, "repair what that command tests")
@@ -126,7 +159,9 @@ def _of_units(config: Config, service: str) -> Iterator[Trial]:
 def _of_address(config: Config, service: str) -> Iterator[Trial]:
     section = config.service[service]
     call = ("try_address", section.address.partition("/")[0], section.interface or "-")
-    yield Trial(call, f"cannot offer {section.address}", "repair the network interface")
+    yield Trial(
+        call, f"cannot offer {section.address}", "repair the network interface", Pace.AFTER_CHANGES, inputs=NETWORK
+    )
 
 
 TRIALS_BY_LAYER: dict[str, Callable[[Config, str], Iterator[Trial]]] = {

@@ -25,16 +25,6 @@ leads_into_mount() { # PATH: it leads into a service's mount, so a standby canno
 	return 1
 }
 
-print_system_stamp() { # it changes with any setting, unit, program or package
-	say stamp
-	{
-		find /etc /run/systemd/system /run/systemd/system.control /usr/lib/systemd/system /usr/bin /usr/sbin /usr/local/bin /usr/local/sbin \
-			/var/lib/samba /var/cache/samba /var/lib/nfs /usr/lib/*/samba -xdev ! -name rpc_pipefs -printf '%C@'
-		find /usr/lib /usr/lib64 /usr/libexec /usr/local/lib /opt /lib/modules/ -xdev -maxdepth 1 -printf '%C@'
-		printf '%s' /var/lib/*/ /var/log/*/ /run/*/ /usr/local/lib/orchestrate/*/*
-	} 2>/dev/null | cksum
-}
-
 # -- the node ----------------------------------------------------------------------------------------------------------
 
 need_writable() { # FOLDER...: some pages, because a full disk may still have room for a few bytes
@@ -103,8 +93,8 @@ try_handler() { # RESOURCE: the kernel starts its helper, which reads DRBD's fil
 	as_kernel DRBD_RESOURCE="$1" /usr/local/sbin/orchestrate-fence --rehearse
 }
 
-try_agents() { # PEER, which DRBD is connected to
-	as_kernel /usr/local/sbin/orchestrate-fence --status "$1" >/dev/null && return
+try_agents() { # PEER, which DRBD is connected to. An agent's limit is shorter than that of all trials
+	as_kernel /usr/local/sbin/orchestrate-fence --status "$1" 45 >/dev/null && return
 	[ $? != 3 ] || refuse "its agent calls it off although it runs, so that is the switch of another machine"
 	return 1
 }

@@ -2,8 +2,12 @@
 LEAST_MEMORY_KIB=32768
 
 try_memory() {
-	awk -v least=$LEAST_MEMORY_KIB '/^(MemAvailable|SwapFree):/ { free += $2 }
-		END { if (free < least) { printf "%d MiB are available\n", free / 1024; exit 1 } }' /proc/meminfo
+	local name kib free=0
+	while read -r name kib _; do
+		case $name in MemAvailable: | SwapFree:) free=$((free + kib)) ;; esac
+		[ $free -lt $LEAST_MEMORY_KIB ] || return 0
+	done </proc/meminfo
+	refuse "$((free / 1024)) MiB are available"
 }
 
 try_systemd() { # a oneshot is waited for without D-Bus

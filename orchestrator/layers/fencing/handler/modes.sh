@@ -4,7 +4,8 @@
 #   --service                 for DRBD below a service: 4 when the peer cannot become Primary, 7 when it is off
 #   --node NAME [ADDRESS...]  switches it off without a delay: 76 if its service answers at an address before that
 #   --cycle NAME              switches it off, and on again
-#   --status NAME             prints what each agent says: 3 if the node is off, 1 if an agent fails
+#   --status NAME [SECONDS]   prints what each agent says: 3 if the node is off, 1 if an agent fails. With SECONDS, no
+#                             agent is started a second time only to tell its own limit
 #   --rehearse                0 if it finds its peer and can ask DRBD, as --drbd and --service do first
 #   --ack NAME                a person has switched it off, or seen that it is off
 #
@@ -35,13 +36,14 @@ mode_cycle() { # NAME
 	log "$victim is on again ($device_name on)"
 }
 
-mode_status() { # NAME
+mode_status() { # NAME [SECONDS]
 	local device level levels_off='' levels_not_off='' code=0
 	find_victim name "$1"
 	has_agent || return 0
 	agent_pid_suffix=asking
 	for device in $(list_devices); do
 		select_device "$device"
+		[ "$device_timeout" != 0 ] || device_timeout=${2:-0}
 		ask_agent status
 		if [ -n "$power_state" ]; then echo "$device_name says $power_state"; else echo "$agent_error" >&2; code=1; fi
 		case $power_state in
@@ -72,7 +74,7 @@ common_mode() {
 	--service) mode_service ;;
 	--node) shift; mode_node "$@" ;;
 	--cycle) shift; mode_cycle "$@" ;;
-	--status) mode_status "$2" ;;
+	--status) mode_status "$2" "${3:-}" ;;
 	--rehearse) mode_rehearse ;;
 	--ack) mode_ack "$2" ;;
 	*) mode_lock_manager ;;
