@@ -43,6 +43,7 @@ from states.model.state_enums import ConnectionState, Layer
 
 SCRIPT = read_scripts(
     "drbd/look.sh",
+    "drbd/look_generation.sh",
     "drbd/look_definition.sh",
     "drbd/look_disk.sh",
     "drbd/look_growth.sh",

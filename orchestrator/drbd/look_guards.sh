@@ -1,8 +1,11 @@
-# The quorum and fencing that the kernel runs with. DRBD sends no event when they change. After look.sh. Reads only.
-look_guards() {
+# The quorum and fencing that the kernel runs with. DRBD sends no event when they change. After look_generation.sh. Reads only.
+guards_sign() { # adds to $sign
+	[ -r /proc/drbd ] || return 0 # `drbdsetup` would load the module
 	which_generation
-	[ -r /proc/drbd ] && [ $old = no ] || return 0 # `drbdsetup` would load the module
-	$setup show | while read -r name value _; do
-		case $name in quorum | on-no-quorum | fencing) printf '%s' "$value" ;; resource) printf '|' ;; esac
+	[ $old = no ] || return 0
+	before=''
+	for word in $(exec $setup show); do
+		case $before in quorum | on-no-quorum | fencing) sign=$sign$word ;; resource) sign="$sign|" ;; esac
+		before=$word
 	done
 }

@@ -1,10 +1,11 @@
 # Which supervisor watches this node. Its follower holds a lock on "watching" and has written HOLDER PID WHO into it. The
 # supervisor itself renews "watching.alive", HOLDER UPTIME DIGEST, so that the lock of a machine that has vanished runs out.
+# A second line there is a checksum of its alarms.
 
-watcher_now() { # into $watcher, $watcher_pid, $watcher_who, $watcher_digest, and $watcher_age: seconds since its last sign of life
-	watcher='' watcher_pid='' watcher_who='' watcher_digest=- watcher_age=- signer='' signed=''
+watcher_now() { # into $watcher, $watcher_pid, $watcher_who, $watcher_digest, $watcher_alarms, and $watcher_age: seconds since its last sign of life
+	watcher='' watcher_pid='' watcher_who='' watcher_digest=- watcher_age=- signer='' signed='' watcher_alarms=''
 	[ -r "$WATCHING_FILE" ] && read -r watcher watcher_pid watcher_who <"$WATCHING_FILE"
-	[ -r "$WATCHING_FILE.alive" ] && read -r signer signed signed_for <"$WATCHING_FILE.alive"
+	[ -r "$WATCHING_FILE.alive" ] && { read -r signer signed signed_for; read -r watcher_alarms; } <"$WATCHING_FILE.alive"
 	[ -n "$watcher" ] && [ "$signer" = "$watcher" ] || return 0 # a version that gives no signs: its age stays "-"
 	case $signed in '' | *[!0-9]*) return 0 ;; esac
 	read -r since_boot _ </proc/uptime

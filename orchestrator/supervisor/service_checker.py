@@ -14,6 +14,7 @@ from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.address_silence import AddressSilenceDetector
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS
+from orchestrator.supervisor.quick_checks import QuickChecks
 from states.abilities.history.records import Pause
 from states.model.service_checks import (
     CheckHistory,
@@ -37,13 +38,15 @@ SAME_FAULT_SECONDS = 60.0
 @define(eq=False)
 class ServiceChecker:
     """`snapshot`: the newest one, or None. `busy`: a command or a repair is at work. `clock`: seconds, as the
-    supervisor's history counts them. `changed` is called after each round that has found a fault, or has ended one."""
+    supervisor's history counts them. `changed` is called after each round that has found a fault, or has ended one.
+    `activity_of`: see QuickChecks."""
 
     remote: NodeScriptRunner
     snapshot: Callable[[], ClusterSnapshot | None]
     busy: Callable[[], bool]
     clock: Callable[[], float]
     changed: Callable[[], None]
+    activity_of: Callable[[str], int | None]
     _records: dict[str, CheckHistory] = field(factory=dict)
     silences: deque[Pause] = field(factory=lambda: deque(maxlen=KEPT_STALLS))
     """The last times at which an address was silent and came back."""
@@ -103,7 +106,8 @@ class ServiceChecker:
         async with anyio.create_task_group() as group:
             for name, section in self.remote.config.service.items():
                 if has_health_checks(section):
-                    group.start_soon(self._check_service_forever, name)
+                    quick = QuickChecks(self.remote.transport, section, self.activity_of, group)
+                    group.start_soon(self._check_service_forever, name, quick)
 
     def _current_route(self, service: str) -> CheckRoute | None:
         snapshot = self.snapshot()
@@ -116,13 +120,16 @@ class ServiceChecker:
             else choose_checker_and_server_nodes(snapshot.goal, snapshot.facts, service, wanted)
         )
 
-    async def _check_service_forever(self, service: str) -> None:
+    async def _check_service_forever(self, service: str, quick: QuickChecks) -> None:
         record, silence = CheckHistory(), AddressSilenceDetector()
         while True:
-            await anyio.sleep(
+            answered = await quick.wait_for_answer(
                 AFTER_A_FAILURE_SECONDS if record.failures and record.lasting_fault is None else EVERY_SECONDS
             )
-            before, record = record.lasting_fault, await self._run_check_round(service, record, silence)
+            before, record = (
+                record.lasting_fault,
+                await self._run_check_round(service, record, silence, quick, answered=answered),
+            )
             self._records[service] = record
             if record.last is not None and record.failures == 1:
                 first = self._first_failed.get(service, -math.inf)
@@ -132,19 +139,20 @@ class ServiceChecker:
                 self.changed()
 
     async def _run_check_round(
-        self, service: str, record: CheckHistory, silence: AddressSilenceDetector
+        self, service: str, record: CheckHistory, silence: AddressSilenceDetector, quick: QuickChecks, *, answered: bool
     ) -> CheckHistory:
         snapshot, route, at = self.snapshot(), self._current_route(service), self.clock()
         if snapshot is None or route is None:
             self._note_answer(service, None)
             silence.forget()
+            quick.note_full_round(None)
             return record.with_failures_reset()
         repairs = self._repairs
-        found = (
-            None
-            if self.busy()
-            else await run_health_check_round(self.remote, snapshot.facts, route, patience=record.next_patience)
-        )
+        found = await quick.confirm(route) if answered and not self.busy() else None
+        if found is None:
+            if not self.busy():
+                found = await run_health_check_round(self.remote, snapshot.facts, route, patience=record.next_patience)
+            quick.note_full_round(found)
         silent = route.server in dict(snapshot.silent) or not snapshot.facts.node(route.server).reachable
         self._note_answer(service, route if silent and found is not None and found.address_answered else None)
         if is_server_lost(snapshot.facts, route) and service not in self._answering:

@@ -9,7 +9,7 @@ command.
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from typing import Any, Protocol
 
 import anyio
@@ -93,6 +93,14 @@ class ObserverProtocol(Protocol):
         """A recent look with which a take-over may begin."""
         ...
 
+    def announce_alarms(self, keys: Collection[str]) -> None:
+        """Let the supervisors that stand by know that the alarms have changed."""
+        ...
+
+    def activity_of(self, node: str) -> int | None:
+        """That of the node's last heartbeat."""
+        ...
+
     def suspend_looks(self, seconds: float = ...) -> None:
         """Start no look while a run has work for the nodes, or for so many seconds. 0: go on."""
         ...
@@ -155,6 +163,7 @@ class Supervisor:
             lambda: bool(self._lease_holder) or self._repairing is not None,
             self._steady_epoch_seconds,
             lambda: self._news.set(),  # noqa: PLW0108 - the event is replaced each time
+            self.observer.activity_of,
         )
 
     async def run(self) -> None:
@@ -355,6 +364,7 @@ class Supervisor:
         for what, alarm in changes:
             self._journal_alarm_change(what, alarm)
         self.alarms = now
+        self.observer.announce_alarms(now)
         for listener in self.listeners:
             try:
                 listener.on_snapshot(told)

@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from orchestrator.text.first_requests import OLDEST_SMB_REQUEST
 from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 
 PACKAGE = Path(__file__).parents[1]
 
 
 def read_scripts(*paths: str) -> str:
-    """These files as one script, behind the paths of the records that they name. `paths`: below `orchestrator/`."""
+    """These files as one script, behind the paths of records and the request that they name. `paths`:
+    below `orchestrator/`."""
     script = "\n".join((PACKAGE / path).read_text("utf-8") for path in paths)
     named = set(re.findall(r"\$\{?([A-Z_]+)", script))
-    known = {"RUN": RUN, "STATE": STATE, **RECORD_PATHS}
+    known = {"RUN": RUN, "STATE": STATE, "OLDEST_SMB_REQUEST": f"'{OLDEST_SMB_REQUEST}'", **RECORD_PATHS}
     return "".join(f"{name}={path}\n" for name, path in known.items() if name in named) + script

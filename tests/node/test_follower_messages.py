@@ -29,8 +29,8 @@ from states.model.state_enums import ConnectionState, DiskState, ReplicationStat
     [
         ("==following 5123.07 3b1c-44 4", FollowerStarted("n", 5123.07, "3b1c-44", 4)),
         ("==following 5123.07 3b1c-44 0", FollowerStarted("n", 5123.07, "3b1c-44", 1)),
-        ("==beat 5123.07 0.10 0.20 0.30 7", Heartbeat("n", 5123.07, (0.1, 0.2, 0.3), 7)),
-        ("==beat 5123.07 0.10 0.20 0.30 -", Heartbeat("n", 5123.07, (0.1, 0.2, 0.3), None)),
+        ("==beat 5123.07 0.10 0.20 0.30 7 12", Heartbeat("n", 5123.07, (0.1, 0.2, 0.3), 7, 12)),
+        ("==beat 5123.07 0.10 0.20 0.30 - -", Heartbeat("n", 5123.07, (0.1, 0.2, 0.3), None)),
         ("==lease me:1:2 7", LeaseChanged("n", "me:1:2", 7)),
         ("==lease - 7", LeaseChanged("n", "", 7)),
         ("==maintenance ", MaintenanceMarkChanged("n", "")),
@@ -48,7 +48,10 @@ from states.model.state_enums import ConnectionState, DiskState, ReplicationStat
         ("sh: 3: not found", NeedsLook("n", "unreadable", "sh: 3: not found")),
         ("2026-11-23T02:01:19.145407+00:00 exists -", None),
         ("", None),
-        ("1: lo    inet 10.9.9.9/24 scope global lo\\       valid_lft forever preferred_lft forever", None),
+        (
+            "1: lo    inet 10.9.9.9/24 scope global lo\\       valid_lft forever preferred_lft forever",
+            NeedsLook("n", "address-added", "10.9.9.9"),
+        ),
         ("Deleted 1: lo    inet 10.9.9.9/24 scope global lo", NeedsLook("n", "address-deleted", "10.9.9.9")),
         ("Deleted 1: lo    inet6 fd00::50/64 scope global \\", NeedsLook("n", "address-deleted", "fd00::50")),
         ("[   12.300000] eth0: link becomes ready", None),

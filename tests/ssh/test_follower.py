@@ -23,6 +23,7 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.node.follow.follower_messages import (
     FollowerMessage,
     FollowerStarted,
+    Heartbeat,
     LeaseChanged,
     MaintenanceMarkChanged,
     NeedsLook,
@@ -47,6 +48,12 @@ PLACES = {
     "/var/lib/orchestrate": "lib",
     "/run/orchestrate": "run",
     "/proc/drbd": "drbd",
+    "/proc/loadavg": "loadavg",
+    "/proc/uptime": "uptime",
+    "/sys/class/block": "block",
+    "/sys/module/nf_tables": "nf_tables",
+    "/proc/net/ip_tables_names": "ip_tables_names",
+    "/lib/modules": "modules",
     "/sys/fs/cgroup": "cgroup",
     "/run/systemd/system": "systemd",
 }
@@ -70,6 +77,8 @@ class Place:
         (self.folder / "bin").mkdir()
         (self.folder / "systemd").mkdir()  # a machine that systemd runs
         (self.folder / "drbd").write_text(PROC.format(oos=0))
+        self.write("loadavg", "0.00 0.00 0.00 1/50 1000\n")
+        (self.folder / "uptime").symlink_to("/proc/uptime")
         for tool in ("drbdsetup", "dmesg", "journalctl"):
             path = self.folder / "bin" / tool
             path.write_text(f"#!/bin/sh\nexec sleep {LASTING}\n")
@@ -78,6 +87,11 @@ class Place:
     def write(self, name: str, text: str) -> None:
         """The follower reads at any moment, and must not find the file empty or half written."""
         write_atomically(self.folder / name, text.encode())
+
+    def count_processes(self, started: int) -> None:
+        """So many more were started. Those of this machine are not counted here."""
+        *words, last = (self.folder / "loadavg").read_text().split()
+        self.write("loadavg", f"{' '.join(words)} {int(last) + started}\n")
 
     def moved(self, command: Command) -> Command:
         """The same command in here."""
@@ -217,13 +231,84 @@ async def test_a_probe_is_heard_when_its_output_changes_and_a_slow_one_holds_not
 ) -> None:
     sign, runs = place.folder / "sign", place.folder / "runs"
     place.write("sign", "mounted *\nwritable\n")
-    probes = (PeriodicProbe("slow", "sleep 3", 1), PeriodicProbe("files", f"echo >>{runs}; cat {sign}", 1))
+    probes = (
+        PeriodicProbe("slow", "sleep 3", "load_now", 1),
+        PeriodicProbe("files", f"echo >>{runs}; sign=$(cat {sign})", "any_process", 1),
+    )
     async with transport(sshd) as nodes, following(nodes, place, FollowerSettings("-", 0.2, probes=probes)) as heard:
-        await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 mounted * writable"))
-        await until(lambda: len(runs.read_text()) >= 3, "it ran again")
+        await heard.until(lambda said: said == NeedsLook("a", "probe", "files mounted * writable"))
+        place.count_processes(9)
+        await until(lambda: len(runs.read_text()) == 2, "it ran again")
         place.write("sign", "gone\n")
-        await heard.until(lambda said: said == NeedsLook("a", "probe", "files 0 gone"))
+        place.count_processes(9)
+        await heard.until(lambda said: said == NeedsLook("a", "probe", "files gone"))
         assert sum(isinstance(said, NeedsLook) and said.text.startswith("files") for said in heard.said) == 2
+
+
+async def beats(heard: Heard, number: int) -> Heartbeat:
+    """Wait for so many more heartbeats, and return the last."""
+    for _ in range(number):
+        heard.said.clear()
+        last = await heard.kind(Heartbeat)
+    assert isinstance(last, Heartbeat)
+    return last
+
+
+async def test_a_probe_runs_only_if_its_inputs_have_changed(sshd: Sshd, place: Place) -> None:
+    """Room changes with any write. Whether the file system takes writes is tried only after they have ended, for which
+    the test sets the node's clock forward."""
+    (place.folder / "block/drbd1").mkdir(parents=True)
+    place.write("block/drbd1/stat", "0 0 0 0 7 0\n")
+    inputs = {"guards": "any_process", "room": "any_write 1", "writable": "end_of_writes 1"}
+    probes = tuple(PeriodicProbe(name, f"echo {name} >>{place.folder}/runs", one, 1) for name, one in inputs.items())
+    wish = FollowerSettings("-", 0.2, beat=1, probes=probes)
+
+    def runs() -> list[str]:
+        return (place.folder / "runs").read_text().split()
+
+    async def go_on(seconds: int) -> None:
+        now = int((place.folder / "uptime").read_text().partition(".")[0]) + seconds
+        place.write("uptime", f"{now}.00 0.00\n")
+        await heard.until(lambda said: isinstance(said, Heartbeat) and said.uptime == now)
+
+    (place.folder / "uptime").unlink()
+    place.write("uptime", "1000.00 0.00\n")
+    place.write("runs", "")
+    async with transport(sshd) as nodes, following(nodes, place, wish) as heard:
+        await until(lambda: sorted(runs()) == sorted(inputs), "each one runs at the start")
+        place.write("runs", "")
+        for _ in range(3):
+            await go_on(2)
+        assert runs() == []
+        place.count_processes(1)
+        await go_on(2)
+        await until(lambda: runs() == ["guards"], "a program may have changed them")
+        place.write("block/drbd1/stat", "0 0 0 0 8 0\n")
+        for _ in range(3):
+            await go_on(2)
+        await until(lambda: runs() == ["guards", "room"], "a write takes room")
+        await go_on(20)
+        await until(lambda: runs() == ["guards", "room", "writable"], "the writes have ended")
+
+
+async def test_activity_is_a_stopped_smbd_or_a_program_beside_a_firewall(sshd: Sshd, place: Place) -> None:
+    wish = FollowerSettings("-", 0.2, ("smbd",), beat=1, probes=(PeriodicProbe("none", ":", "any_link", 5),))
+    (place.folder / "cgroup/system.slice/smbd.service").mkdir(parents=True)
+    async with transport(sshd) as nodes, await anyio.open_process(["sleep", "300"]) as smbd:
+        try:
+            place.write("cgroup/system.slice/smbd.service/cgroup.procs", f"{smbd.pid}\n")
+            await until(lambda: " (sleep) S " in Path(f"/proc/{smbd.pid}/stat").read_text(), "it sleeps")
+            async with following(nodes, place, wish) as heard:
+                await beats(heard, 2)
+                place.count_processes(3)
+                assert (await beats(heard, 3)).activity == 0
+                (place.folder / "nf_tables").mkdir()
+                place.count_processes(3)
+                await heard.until(lambda said: isinstance(said, Heartbeat) and said.activity == 3)
+                smbd.send_signal(signal.SIGSTOP)
+                await heard.until(lambda said: isinstance(said, Heartbeat) and (said.activity or 0) > 4)
+        finally:
+            smbd.kill()
 
 
 async def test_a_lease_that_has_run_out_is_nobodys(sshd: Sshd, place: Place) -> None:

@@ -47,7 +47,7 @@ LINES = (
     tuple(line for name in STREAMS for line in captured(name).splitlines() if line and not line.startswith("#")) + PROC
 )
 OTHERS = (
-    "==beat 1 2 3 4 5",
+    "==beat 1 2 3 4 5 6",
     "==lease me 1",
     "==lease - 1",
     "==units smbd=1",

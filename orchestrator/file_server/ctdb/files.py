@@ -73,8 +73,8 @@ def render_event_script(config: Config) -> str:
 
 
 def smbd_watch_script() -> str:
-    """A script whose output changes when smbd may hang, or an address has moved."""
-    return f"{read_scripts(*WATCH_FUNCTIONS)}\n! smbd_is_suspect || echo suspect\nheld_addresses"
+    """A script whose sign changes when smbd may hang, or an address has moved."""
+    return f'{read_scripts(*WATCH_FUNCTIONS)}\nsign=$(held_addresses)\n! smbd_is_suspect || sign="$sign suspect"'
 
 
 def runs_ctdb(config: Config, node: str) -> bool:

@@ -21,13 +21,11 @@ smbd_is_suspect() {
 }
 smbd_was_silent() { [ -r $SMBD_SILENT_FILE ] && read -r silent_pid <$SMBD_SILENT_FILE && [ "$silent_pid" = "$smbd_pid" ]; }
 
-# The question is SMB2 NEGOTIATE with the dialect 2.0.2 alone ([MS-SMB2] 2.2.3). For later dialects smbd looks the client up in a
-# database, which waits while ctdb has lost a node. A refusal is an answer, too.
+# A refusal is an answer, too.
 # shellcheck disable=SC2016 # the script is for another shell
 smbd_is_silent() { # after find_smbd
 	smbd_was_silent && patience=3 || patience=10
-	timeout -k 1 "$patience" bash -c 'exec 3<>/dev/tcp/127.0.0.1/445 || exit; z="\0\0\0\0\0\0\0\0"
-		printf "\0\0\0\x66\xfeSMB\x40\0$z\1\0$z$z$z$z$z$z\x24\0\1\0\1\0\0\0\0\0\0\0$z$z$z\2\2" >&3; read -r -n 1 <&3' >/dev/null 2>&1
+	timeout -k 1 "$patience" bash -c 'exec 3<>/dev/tcp/127.0.0.1/445 || exit; printf %b "$0" >&3; read -r -n 1 <&3' "$OLDEST_SMB_REQUEST" >/dev/null 2>&1
 	case $? in 124 | 137) mkdir -p "${SMBD_SILENT_FILE%/*}" && printf '%s\n' "$smbd_pid" >$SMBD_SILENT_FILE; return 0 ;; esac
 	[ ! -e $SMBD_SILENT_FILE ] || rm -f $SMBD_SILENT_FILE
 	return 1

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 import re
 import shlex
-import struct
 
 from attrs import frozen
 
 from orchestrator.config.health_check_section import URL
 from orchestrator.config.service import ServiceSection, full_systemd_unit_name
+from orchestrator.text.first_requests import NFS_REQUEST, SMB_REQUEST
 from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
@@ -26,32 +26,19 @@ PORT_OF_UNIT = {
 TIMED_OUT, NOT_FOUND = (124, 137), (126, 127)
 """Exit codes of `timeout`, and of a shell."""
 
-
-def _smb_negotiate_request() -> bytes:
-    """The first request of a client, with the dialects 2.0.2 to 3.0.2 ([MS-SMB2] 2.2.1 and 2.2.3). It needs no user."""
-    header = struct.pack("<4sHHIHH48x", b"\xfeSMB", 64, 0, 0, 0, 1)
-    request = header + struct.pack("<HHHHI16s8x4H", 36, 4, 1, 0, 0, b"orchestrate", 0x202, 0x210, 0x300, 0x302)
-    return struct.pack(">I", len(request)) + request
-
-
-def _nfs_null_request() -> bytes:
-    """Procedure 0 of program 100003, version 4, without credentials, as one record (RFC 5531)."""
-    call = struct.pack(">6I16x", 1, 0, 2, 100003, 4, 0)
-    return struct.pack(">I", 1 << 31 | len(call)) + call
-
-
-PROBE_REQUESTS = {SMB_PORT: _smb_negotiate_request(), NFS_PORT: _nfs_null_request()}
-"""The kernel accepts connections for a program that hangs. These make the program itself answer; any answer will do."""
+REQUEST_OF_PORT = {SMB_PORT: SMB_REQUEST, NFS_PORT: NFS_REQUEST}
 
 
 @frozen
 class HealthCheck:
-    """`name`: for people. `call`: the function on the node, and its arguments after the number."""
+    """`name`: for people. `call`: the function on the node, and its arguments after the number. `port`: of a
+    check that any answer of that port passes."""
 
     name: str
     call: tuple[str, ...]
     http: bool = False
     automatic: bool = False
+    port: int = 0
 
 
 def has_health_checks(section: ServiceSection) -> bool:
@@ -70,8 +57,9 @@ def health_checks_of(section: ServiceSection) -> tuple[HealthCheck, ...]:
     ports = (
         HealthCheck(
             f"port {port} of {address}",
-            ("ask_tcp", str(port), "".join(f"\\x{byte:02x}" for byte in PROBE_REQUESTS.get(port, b""))),
+            ("ask_tcp", str(port), REQUEST_OF_PORT.get(port, "")),
             automatic=port not in wished.ports,
+            port=port,
         )
         for port in dict.fromkeys((*wished.ports, *brought))
     )

@@ -1,4 +1,4 @@
-# Whether a service's mount and link can serve. It needs no other script, because a supervisor runs it by itself. Changes nothing on the mount.
+# Whether a service's mount and link can serve. It needs no other script, because a supervisor's probes use it. Changes nothing on the mount.
 real_place() { # MOUNT, into $place: as the kernel lists it
 	place=$1 part=$1
 	case $1 in *//* | */./*) ;; *)
@@ -22,16 +22,21 @@ mounted_at() { # PLACE, into $source, $fs_type and $fs_options: what is mounted 
 # a Primary without its peer would begin a new generation of data. So a user without the right to do so asks to give the top folder the
 # owner that it has. A file system checks whether it takes writes before it checks that right: "not permitted" means that it is well.
 mount_health() {
-	trial=/run/orchestrate.trial.${2##*/}
-	{ true >>"$trial"; } 2>/dev/null || return 0 # only root can become another user
-	[ "$fs_type" != ext4 ] || notice_abort "$1" "$2"
-	bounded setpriv --reuid 65533 --inh-caps +dac_read_search --ambient-caps +dac_read_search chown --reference "$1" "$1" || return 0
-	case $answer in
-	*"Input/output error"* | *"Read-only file system"* | *"Structure needs cleaning"*) printf 'refuses %s\n' "${answer##*: }"; return ;;
-	esac
-	bounded stat -f -c 'room %b %f %a %S %c %d' "$1" || return 0
+	takes_writes "$1" "$2" yes || return 0
+	bounded stat -f -c "room $ROOM_FORMAT" "$1" || return 0
 	# shellcheck disable=SC2086 # six numbers
 	case $answer in "room "*) say_used ${answer#room } ;; esac
+}
+ROOM_FORMAT='%b %f %a %S %c %d'
+
+takes_writes() { # PLACE DEVICE [yes]: it prints why not. With yes, it also searches the kernel's log
+	trial=/run/orchestrate.trial.${2##*/}
+	{ true >>"$trial"; } 2>/dev/null || return # only root can become another user
+	[ "$fs_type${3:-}" != ext4yes ] || notice_abort "$1" "$2"
+	bounded setpriv --reuid 65533 --inh-caps +dac_read_search --ambient-caps +dac_read_search chown --reference "$1" "$1" || return
+	case $answer in
+	*"Input/output error"* | *"Read-only file system"* | *"Structure needs cleaning"*) printf 'refuses %s\n' "${answer##*: }"; return 1 ;;
+	esac
 }
 
 # COMMAND...: its last line into $answer. On a frozen file system no signal ends it. It then keeps the lock, so that no second one joins it.
@@ -42,7 +47,7 @@ bounded() {
 	rm -f "$trial.$$"
 	case $ended in 75 | 124) ;; *) [ ! -e "$trial.since" ] || rm -f "$trial.since"; return 0 ;; esac
 	read -r clock _ </proc/uptime
-	since=${clock%.*}
+	since=$((${clock%.*} - ${unwritten_for:-0})) # a follower knows when the last write was
 	if [ $ended = 124 ]; then printf '%s\n' "$since" >"$trial.since"; elif [ -s "$trial.since" ]; then read -r since <"$trial.since"; fi
 	printf 'waits %s\n' $((${clock%.*} - since))
 	return 1
@@ -80,20 +85,4 @@ device_to() { # ADDRESS: into $device the interface whose network it is in
 lacks_carrier() { # INTERFACE: it has no cable, or is switched off. Drivers that cannot tell say "unknown"
 	[ -r "/sys/class/net/$1/operstate" ] && read -r operstate <"/sys/class/net/$1/operstate" || return 1
 	case $operstate in down | lowerlayerdown | notpresent) ;; *) return 1 ;; esac
-}
-
-service_sign() { # MOUNT ADDRESS INTERFACE NEARLY-FULL HUNG-SECONDS: a few words that change whenever a look would see something new
-	if [ "$1" != - ] && real_place "$1" && mounted_at "$place"; then
-		health=$(mount_health "$place" "$source")
-		health=${health% free *}
-		case $health in
-		"used 100") health=full ;;
-		"used "*) if [ "${health#* }" -ge "$4" ]; then health=nearly-full; else health=''; fi ;;
-		"waits "*) if [ "${health#* }" -ge "$5" ]; then health=hung; else health=''; fi ;;
-		esac
-		printf 'mounted %s\n' "$health"
-	fi
-	[ "$2" != - ] && link_of "$2" "$3" || return 0
-	printf 'link %s%s\n' "$device" "${held:+ with the address}"
-	! lacks_carrier "$device" || printf 'no-carrier\n'
 }

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
@@ -11,12 +10,8 @@ from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.layers.connections.steps import with_tickles
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
-from orchestrator.layers.service.parse import HUNG_SECONDS
-from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.fullness import NEARLY_FULL_PERCENT
 from states.model.step_kinds import Action
 
-WATCH_SCRIPT = read_scripts("layers/service/look_mount.sh")
 NONE = "-"
 """What the scripts get for something that a service does not have."""
 
@@ -55,22 +50,6 @@ def service_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
 def units_of_services(expected: ExpectedStack) -> list[str]:
     """The units of all services of a node."""
     return [unit for one in expected.moving for unit in one.units]
-
-
-def service_watch_script(config: Config) -> str:
-    """A script whose output changes when a mount or an address of a service does."""
-    calls = (
-        (
-            "service_sign",
-            one.mount or NONE,
-            one.address.partition("/")[0] or NONE,
-            one.interface or NONE,
-            str(NEARLY_FULL_PERCENT),
-            str(HUNG_SECONDS),
-        )
-        for one in config.service.values()
-    )
-    return "\n".join((WATCH_SCRIPT, *map(shlex.join, calls)))
 
 
 def _largest_sector_bytes(to: LayerStep, resource: str) -> int:

@@ -1,8 +1,10 @@
 """Reads lines of the kernel log and of the journal that a node's follower passes on. Pure.
 
 `dmesg` prints `[ 612.014105] TEXT`, `journalctl -o short-monotonic` `[ 612.014105] HOST UNIT[PID]: TEXT`. The
-texts are those of Linux 6.1 (fs/gfs2/util.c, fs/dlm, kernel/hung_task.c, block/blk-core.c, DRBD 8.4 and 9), of
-corosync 3.1.7, dlm 4.2.0 and systemd 252. A line starts a look and is kept as evidence. It never changes a state.
+texts are those of Linux 6.1 (fs/gfs2/util.c, fs/dlm, fs/ext4, fs/jbd2, fs/xfs, fs/btrfs, kernel/hung_task.c,
+block/blk-core.c, DRBD 8.4 and 9), of corosync 3.1.7, dlm 4.2.0 and systemd 252.
+
+A line starts a look and is kept as evidence. It never changes a state.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ class LogEventKind(Enum):
     SPLIT_BRAIN = "split brain"
     HUNG_TASK = "hung task"
     IO_ERROR = "IO error"
+    FILE_SYSTEM = "file system"
     LOCKS = "lock manager"
     MEMBERSHIP = "membership"
     UNIT = "systemd unit"
@@ -52,6 +55,11 @@ KINDS: tuple[tuple[re.Pattern[str], LogEventKind], ...] = tuple(
         (
             r"I/O error|IO ERROR|Local IO failed|IO error sector|lost async page write|Medium Error",
             LogEventKind.IO_ERROR,
+        ),
+        (
+            r"Aborting journal on device|Remounting filesystem read-only|Shutting down filesystem|has been shut down"
+            r"|shut down requested|forced readonly",
+            LogEventKind.FILE_SYSTEM,
         ),
         (
             r"dlm user daemon left|no userland control daemon|abandoned lockspace|fence (?:request|result|status) ",

@@ -1,7 +1,7 @@
-# One long-lived shell on a node that says what happens there, until nobody listens any more. Behind sweep.sh in one script.
+# One long-lived shell on a node that says what happens there, until nobody listens any more. Behind sweep.sh and probe_inputs.sh.
 # What begins with "==" is ours; DRBD's events begin with a time or with what happened, lines of logs with "[", those of `ip` with a number or "Deleted".
-# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES DIGEST [NAME SECONDS SCRIPT]...
-# HOLDER "-": somebody who only looks; OVER names one that is dead. The last three are a probe (periodic_probes.py).
+# Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES DIGEST [NAME SECONDS INPUTS SCRIPT]...
+# HOLDER "-": somebody who only looks; OVER names one that is dead. The last four are a probe (periodic_probes.py).
 trap '' PIPE # a write that fails tells us; children get it back
 events='' kernel='' journal='' addresses=''
 alive() { # PID: it is a child of ours (numbers come again), runs, and is not only waiting to be buried
@@ -56,32 +56,80 @@ follow_logs() { # UNIT...: the kernel's errors, and what systemd and the cluster
 	fi
 }
 
-follow_addresses() { # a restart of the network takes a service's address away, and the next probe may be seconds off
-	if [ -n "$places" ] && have ip; then child ip -o monitor address & addresses=$!; fi
+follow_addresses() { # a restart of the network takes a service's address away, and ctdb moves addresses
+	if [ -n "$services$places" ] && have ip; then child ip -o monitor address & addresses=$!; fi
 }
 
-run_probes() { # [NAME SECONDS SCRIPT]...: starts those that are due. Each runs beside this shell, because it may hang
-	now=${uptime%.*} number=0
-	[ "$held" = - ] && free=$now
-	[ "$held" = - ] || [ $((now - free)) -ge 30 ] || return 0 # a probe in a mount would be in the way of a run that unmounts it
-	while [ $# -ge 3 ]; do
-		number=$((number + 1)) job='' began=0
-		eval "job=\${job_$number:-} began=\${began_$number:--1000}"
-		if [ $((now - began)) -lt "$2" ]; then :
-		elif ! alive "$job"; then probe "$1" "$3" & eval "job_$number=$! began_$number=$now"
-		elif [ $((now - began)) -gt 12 ]; then told probe "$1" hangs # in the kernel, where no signal ends it
-		fi
-		shift 3
+# Nearly all that a sweep compares is changed by a program, or announced. So while no process starts or ends, most of it is left out.
+sweep_if_needed() { # after `count_activity`
+	skipped=$((skipped + 1))
+	if [ "$others $threads" != "$swept_with" ] || [ -n "$busy" ] || [ $quiet -gt 0 ] || [ $skipped -ge 25 ] || [ $((${uptime%.*} - swept_at)) -ge 25 ]; then
+		skipped=0 swept_at=${uptime%.*} swept_with="$others $threads" busy=''
+		sweep
+		follow_events
+		return
+	fi
+	[ -z "$locks" ] || sweep_locks
+	case $held$((skipped % 5)):${watcher_age:--} in -[1-4]:- | -[1-4]:[0-3]) ;; *) sweep_records ;; esac # a lease or a lock may run out
+}
+
+# $others grows with the processes that other programs start. $restless grows while smbd is stopped, works, or waits in the kernel.
+# $activity is what may keep smbd from answering: the second, and also the first if the node has a firewall that a program can change.
+count_activity() { # after `load_now`
+	started=$((last_pid - counted_pid)) counted_pid=$last_pid
+	[ $started -ge 0 ] || started=100 # the numbers have begun again
+	started=$((started > own_processes ? started - own_processes : 0))
+	if [ "$threads" -lt "$counted_threads" ] && [ -n "$at_work" ]; then # it may have done its work only now
+		started=$((started + 1)) at_work=''
+	elif [ "$threads" -gt "$counted_threads" ] && [ $started -gt 0 ]; then
+		at_work=yes
+	fi
+	others=$((others + started)) own_processes=0 counted_threads=$threads
+	[ $activity != - ] || return 0
+	[ $started = 0 ] || ! may_have_firewall || activity=$((activity + started))
+	for unit in $units; do
+		case $unit in smbd=[0-9]* | smb=[0-9]*) read -r stat 2>/dev/null <"/proc/${unit#*=}/stat" || continue ;; *) continue ;; esac
+		case ${stat##*) } in S*) ;; *) restless=$((restless + 1)) activity=$((activity + 2)) ;; esac
 	done
 }
 
-probe() { # NAME SCRIPT: its exit code and its output, in one line that is short enough to be written at once
-	exec 8>&- 9>&-
-	said=$(trap - PIPE; exec timeout -s KILL 10 sh -c "$2" </dev/null 2>&1)
-	code=$?
+may_have_firewall() {
+	[ -d /sys/module/nf_tables ] || [ -n "$built_in_firewall" ] || { [ -r /proc/net/ip_tables_names ] && read -r _ </proc/net/ip_tables_names; }
+}
+
+run_probes() { # [NAME SECONDS INPUTS SCRIPT]...: starts those that are due. Each runs beside this shell, because it may hang
+	now=${uptime%.*} number=0
+	[ "$held" = - ] && free=$now
+	[ "$held" = - ] || [ $((now - free)) -ge 30 ] || return 0 # a probe in a mount would be in the way of a run that unmounts it
+	while [ $# -ge 4 ]; do
+		number=$((number + 1)) job='' began=0 due=0 inputs='' inputs_was=''
+		eval "due=\${due_$number:-0}"
+		if [ "$now" -ge "$due" ]; then
+			eval "job=\${job_$number:-} began=\${began_$number:--1000} inputs_was=\${inputs_$number:-}"
+			if alive "$job"; then
+				[ $((now - began)) -le 12 ] || { told probe "$1" hangs; eval "inputs_$number=hung"; } # in the kernel, where no signal ends it
+			else
+				$3
+				eval "job_$number='' due_$number=$((now + $2)) inputs_$number=\$inputs"
+				if [ "$inputs" != "$inputs_was" ] || [ $((now - began)) -ge 300 ]; then
+					probe "$1" "$4" &
+					eval "job_$number=$! began_$number=$now"
+					own_processes=$((own_processes + 2)) # its shell, and the one program that most probes need
+				fi
+			fi
+		fi
+		shift 4
+	done
+}
+
+probe() { # NAME SCRIPT: its sign, in one line that is short enough to be written at once
+	exec 8>&- 9>&- </dev/null 2>/dev/null
+	trap - PIPE
+	name_of_probe=$1 sign=''
+	eval "$2"
 	set -f
 	# shellcheck disable=SC2086 # split, so that line ends become blanks
-	set -- "$1" $code $said
+	set -- "$name_of_probe" $sign
 	printf '==probe %.2000s\n' "$*"
 }
 
@@ -96,24 +144,29 @@ else
 	hurry=0.5
 fi
 
-bound='' quiet=0 cores=0 busy=''
+bound='' quiet=0 cores=0 busy='' locks='' units='' held=- skipped=0 swept_at=0 swept_with='' activity=0 others=0 at_work='' restless=0 own_processes=0
 have setpriv && setpriv --pdeathsig KILL true 2>/dev/null && bound='setpriv --pdeathsig KILL'
 holder=$1 over=$2 every=$3 beat=$4 services=$5 us=$6 logged=$7 places=$8 digest=$9
 shift 9
 watching "$holder" "$over" "$us" "$digest"
 read -r boot_id </proc/sys/kernel/random/boot_id
-read -r uptime _ </proc/uptime
+load_now
+counted_pid=$last_pid counted_threads=$threads watcher_age=-
 while read -r word _; do case $word in cpu[0-9]*) cores=$((cores + 1)) ;; esac; done </proc/stat
 told following "$uptime" "$boot_id" "$cores"
 forget
 # shellcheck disable=SC2086 # one word for each unit
 follow_logs $logged
 follow_addresses
+[ $# -gt 0 ] || activity=- # only the probes' owner counts it
+read -r release </proc/sys/kernel/osrelease
+built_in_firewall=''
+[ $# = 0 ] || ! grep -qs '/nf_tables[.]ko' "/lib/modules/$release/modules.builtin" || built_in_firewall=yes
 free=${uptime%.*}
 while :; do
-	busy=''
-	sweep
-	follow_events
+	load_now
+	count_activity
+	sweep_if_needed
 	heartbeat "$beat"
 	run_probes "$@"
 	if [ -n "$busy" ] && [ $quiet -gt 0 ]; then rest $hurry; else rest "$every"; fi

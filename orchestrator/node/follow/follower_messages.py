@@ -29,12 +29,14 @@ class FollowerStarted:
 @frozen
 class Heartbeat:
     """A sign of life, with load averages over 1, 5 and 15 minutes. `sessions`: open SMB sessions, None if they are not
-    counted."""
+    counted. `activity`: it grows while smbd does not sleep, and on a node with a firewall by one with each process
+    that another program starts. None if it is not counted."""
 
     node: str
     uptime: float
     averages: tuple[float, float, float]
     sessions: int | None
+    activity: int | None = None
 
 
 @frozen
@@ -134,7 +136,7 @@ PROBE = "probe"
 NEEDS_LOOK_KINDS = ("units", "mounts", "locks", "fence", "on-node", "events-ended", PROBE)
 
 
-ADDRESS_DELETED = "address-deleted"
+ADDRESS_DELETED, ADDRESS_ADDED = "address-deleted", "address-added"
 ADDRESS_LINE = re.compile(r"(?P<deleted>Deleted )?\d{1,10}: \S{1,40} +inet6? (?P<address>[0-9a-f.:]{1,45})")
 """A line of `ip -o monitor address`."""
 
@@ -156,7 +158,7 @@ def parse_follower_line(node: str, line: str) -> FollowerMessage | None:
         trouble = classify_log_line(line)
         return None if trouble is None else KernelTroubleLogged(node, trouble)
     if address := ADDRESS_LINE.match(line):
-        return NeedsLook(node, ADDRESS_DELETED, address["address"]) if address["deleted"] else None
+        return NeedsLook(node, ADDRESS_DELETED if address["deleted"] else ADDRESS_ADDED, address["address"])
     event = parse_events2_line(line)
     if event is not None:
         return DrbdEventReceived(node, event)
@@ -168,11 +170,10 @@ def _parse_follower_status_line(node: str, line: str) -> FollowerMessage | None:
     words = rest.split()
     if name in NEEDS_LOOK_KINDS:
         return NeedsLook(node, name, rest.strip())
-    if name == "beat" and len(words) == 5:
+    if name == "beat" and len(words) == 6:
         one, five, fifteen = (_float_or_zero(word) for word in words[1:4])
-        return Heartbeat(
-            node, _float_or_zero(words[0]), (one, five, fifteen), int(words[4]) if _is_whole_number(words[4]) else None
-        )
+        sessions, activity = (int(word) if _is_whole_number(word) else None for word in words[4:])
+        return Heartbeat(node, _float_or_zero(words[0]), (one, five, fifteen), sessions, activity)
     if name == "lease" and len(words) == 2:
         return LeaseChanged(
             node, "" if words[0] == "-" else words[0], int(words[1]) if _is_whole_number(words[1]) else 0

@@ -30,14 +30,14 @@ from orchestrator.node.follow.message_queues import NodeMessageQueues
 from orchestrator.node.follow.periodic_probes import PeriodicProbe
 from orchestrator.node.follow.reconnect import reconnect_forever
 from orchestrator.node.lease import is_holder_dead
-from orchestrator.node.supervisor_lock import RENEW_SECONDS, renew_lock_command
+from orchestrator.node.supervisor_lock import RENEW_SECONDS, alarms_checksum, renew_lock_command
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, Transport, TransportFailure
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
 
 SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{supervisor_lock.SCRIPT}\n{read_scripts('node/follow/sweep.sh')}"
-FOLLOW_SCRIPT = read_scripts("node/follow/follow.sh")
+FOLLOW_SCRIPT = read_scripts("node/follow/probe_inputs.sh", "node/follow/follow.sh")
 SCRIPT = f"{SWEEP_SCRIPT}\n{FOLLOW_SCRIPT}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'
 """bash, if there is one, because it can wait a second without starting a process. Else any sh."""
@@ -85,7 +85,7 @@ class FollowerSettings:
             " ".join(self.units),
             " ".join(self.places),
             self.digest,
-            *(word for one in self.probes for word in (one.name, str(one.every), one.script)),
+            *(word for one in self.probes for word in (one.name, str(one.every), one.inputs, one.script)),
         )
         return Command(node, ("sh", "-c", BEST_SHELL, "sh", SCRIPT, "follow", *words))
 
@@ -101,6 +101,8 @@ class NodeFollower:
     is_dead: Callable[[str], bool] = is_holder_dead
     first: anyio.Event = field(factory=anyio.Event)
     """Set when the first attempt has ended: the node is followed, has refused, or cannot be reached."""
+    alarms: str = alarms_checksum(())
+    """What each renewal of the lock tells other supervisors."""
     _over: str = field(default=NO_HOLDER, alias="over")
     """A supervisor whose lock is taken from it."""
     _began_at: float = math.inf
@@ -136,7 +138,8 @@ class NodeFollower:
             await anyio.sleep_until(sent + RENEW_SECONDS)
             sent = anyio.current_time()
             if self._began_at < math.inf:
-                outcome = await self.transport.run(renew_lock_command(self.node, self.wish.holder, self.wish.digest))
+                command = renew_lock_command(self.node, self.wish.holder, self.wish.digest, self.alarms)
+                outcome = await self.transport.run(command)
                 if isinstance(outcome, CommandExited) and outcome.code == 0:
                     self._signed_at = sent
 

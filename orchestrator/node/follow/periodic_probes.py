@@ -1,49 +1,71 @@
-"""Small scripts that a follower runs again and again, for changes that nothing announces and that need a program to be
-seen.
+"""Small scripts that a follower runs, for changes that nothing announces and that need a program to be seen.
 
-A probe decides nothing. When its output changes, or it stops answering, the node gets a look, and the look changes the
-state. So a probe prints only what matters: "nearly-full", not a number of blocks that differs every time.
+A probe decides nothing. When its sign changes, or it stops answering, the node gets a look, and the look changes the
+state. So a sign has only what matters: "nearly-full", not a number of blocks that differs every time.
 """
 
 from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
 
 from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import smbd_watch_script
-from orchestrator.layers.service.steps import service_watch_script
-from orchestrator.node import look
+from orchestrator.layers.service.parse import HUNG_SECONDS
+from orchestrator.layers.service.steps import NONE
+from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.fullness import NEARLY_FULL_PERCENT
 
-GUARDS_SCRIPT = "\n".join((look.SCRIPT, read_scripts("drbd/look_guards.sh"), "look_guards"))
+GUARDS_SCRIPT = strip_shell_comments(read_scripts("drbd/look_generation.sh", "drbd/look_guards.sh")) + "\nguards_sign"
 """Notices that somebody has changed DRBD's quorum or fencing."""
+SERVICE_FUNCTIONS = strip_shell_comments(read_scripts("layers/service/look_mount.sh", "layers/service/look_signs.sh"))
 
 
 @frozen
 class PeriodicProbe:
-    """`name`: one word, unique on its node. `script`: a whole script for `sh -c`, with every function that it calls.
-    `every`: seconds between two runs. It runs beside the follower, so it may hang, and is ended after 10 s; it pauses
-    while a run has just taken the lease."""
+    """`name`: one word, unique on its node. `script`: it sets `$sign`, and has every function that it calls. `inputs`:
+    a call of `probe_inputs.sh`, which is made every `every` seconds. The script runs if these inputs have changed, and
+    at least every five minutes. It runs beside the follower, so it may hang; it pauses while a run has just taken the
+    lease."""
 
     name: str
     script: str
-    every: int = 3
+    inputs: str
+    every: int
 
 
 def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
     """All probes of one node."""
-    found: list[PeriodicProbe] = []
-    if config.service and node in config.storage_nodes:
-        found.append(PeriodicProbe("services", service_watch_script(config), 5))
-    if config.filesystem and config.share and not config.cluster.uses_cman and node in config.storage_nodes:
-        found.append(PeriodicProbe("smbd", smbd_watch_script(), 5))
-    guarded = any(
+    if node not in config.storage_nodes:
+        return ()
+    found = list(_probes_of_services(config, node))
+    if config.filesystem and config.share and not config.cluster.uses_cman:
+        found.append(PeriodicProbe("smbd", smbd_watch_script(), "restless_smbd", 5))
+    if any(
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found
         for one in map(config.wanted_resource_state, config.resource)
-    )
-    if guarded and node in config.storage_nodes:
-        found.append(PeriodicProbe("guards", GUARDS_SCRIPT, 2))
+    ):
+        found.append(PeriodicProbe("guards", GUARDS_SCRIPT, "any_process", 2))
     return tuple(found)
+
+
+def _probes_of_services(config: Config, node: str) -> Iterator[PeriodicProbe]:
+    def script(*call: str) -> str:
+        return f"{SERVICE_FUNCTIONS}\n{shlex.join(call)}"
+
+    for number, one in enumerate(config.service.values()):
+        if one.mount:
+            minor = config.minor_of(one.resource, node)
+            writable = script("writable_sign", one.mount, str(HUNG_SECONDS))
+            yield PeriodicProbe(f"writable-{number}", writable, f"end_of_writes {minor}", 5)
+            room = script("room_sign", one.mount, str(NEARLY_FULL_PERCENT))
+            yield PeriodicProbe(f"room-{number}", room, f"any_write {minor}", 5)
+        if one.address:
+            link = script("link_sign", one.address.partition("/")[0], one.interface or NONE)
+            yield PeriodicProbe(f"link-{number}", link, "any_link", 5)
 
 
 def service_mount_points(config: Config) -> tuple[str, ...]:

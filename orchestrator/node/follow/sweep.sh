@@ -3,18 +3,24 @@
 # there is no systemd the names of processes; $places are where services are mounted.
 told() { printf '==%s\n' "$*" || exit 0; } # whoever listened has gone
 
-sweep() {
-	read -r uptime _ </proc/uptime
+sweep() { sweep_records; sweep_kernel; } # after `load_now`
+
+sweep_records() { # our own files
 	lease_now; [ "$lease" = "$lease_was" ] || { lease_was=$lease; told lease "$lease"; }
 	mark_now; [ "$mark" = "$mark_was" ] || { mark_was=$mark; told maintenance "$mark"; }
-	drbd_now; [ "$drbd" = "$drbd_was" ] || { drbd_was=$drbd; busy=yes; say_drbd; }
 	[ ! -d /etc/orchestrate/node ] || { own_now; [ "$own" = "$own_was" ] || { own_was=$own; told on-node "$own"; }; }
+	[ -n "$services$places" ] || return 0
+	fence_now; [ "$fence" = "$fence_was" ] || { fence_was=$fence; told fence "$fence"; }
+}
+
+sweep_kernel() {
+	drbd_now; [ "$drbd" = "$drbd_was" ] || { drbd_was=$drbd; busy=yes; say_drbd; }
 	[ -n "$services$places" ] || return 0
 	units_now; [ "$units" = "$units_was" ] || { units_was=$units; told units "$units"; }
 	mounts_now; [ "$mounts" = "$mounts_was" ] || { mounts_was=$mounts; told mounts "$mounts"; }
-	locks_now; [ "$locks" = "$locks_was" ] || { locks_was=$locks; told locks "$locks"; }
-	fence_now; [ "$fence" = "$fence_was" ] || { fence_was=$fence; told fence "$fence"; }
+	sweep_locks
 }
+sweep_locks() { locks_now; [ "$locks" = "$locks_was" ] || { locks_was=$locks; told locks "$locks"; }; }
 
 claim() { # HOLDER OVER TRIES: into $verdict what to do about the follower that has the lock: "end" it, "wait", or give up ("held")
 	watcher_now
@@ -32,6 +38,7 @@ own_now() { # into $own: the supervisor that leads, whether this node runs one, 
 	watcher_now
 	own=$watcher
 	[ -d "/proc/${watcher_pid:-none}" ] && { [ "$watcher_age" = - ] || [ "$watcher_age" -le 8 ]; } || own=-
+	[ "$own" = - ] || [ "$own" = "${holder:-}" ] || own="$own $watcher_alarms" # what the leader's probes and looks have found
 	[ ! -d /sys/fs/cgroup/system.slice/orchestrate-node.service ] || own="$own runs"
 	[ ! -e $LEAVING_FILE ] || own="$own leaving"
 	if [ -r $REHEARSAL_FILE ] && read -r since word _ <$REHEARSAL_FILE; then
@@ -150,12 +157,17 @@ fence_now() { # into $fence: nodes that are known to be off, that have to be, an
 	return 0
 }
 
+load_now() { # into $uptime, $averages, $threads and $last_pid (proc_loadavg(5))
+	read -r uptime _ </proc/uptime
+	read -r one five fifteen threads last_pid </proc/loadavg
+	averages="$one $five $fifteen" threads=${threads#*/}
+}
+
 heartbeat() { # SECONDS: how busy the node is, and that it lives. Sessions are counted five times less often: there may be many
 	[ $((${uptime%.*} - told_beat)) -ge "$1" ] || return 0
 	told_beat=${uptime%.*}
-	read -r one five fifteen _ </proc/loadavg
 	case " $services " in *" smbd "*) [ $((told_beat - counted)) -lt $(($1 * 5)) ] || sessions_now ;; esac
-	told beat "$uptime" "$one" "$five" "$fifteen" "$open"
+	told beat "$uptime" "$averages" "$open" "${activity:--}"
 }
 
 sessions_now() { # into $open: established connections to port 445, hexadecimal 01BD

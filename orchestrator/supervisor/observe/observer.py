@@ -10,7 +10,7 @@ what was seen. A broken stream means a look, too; until it is there the node's f
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from ipaddress import ip_interface
 from typing import Any
 
@@ -22,6 +22,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.follow.classify_log_lines import LogEventKind
 from orchestrator.node.follow.follower_messages import (
+    ADDRESS_ADDED,
     ADDRESS_DELETED,
     UNREADABLE,
     FollowerMessage,
@@ -47,6 +48,7 @@ from orchestrator.node.follow.node_follower import (
 from orchestrator.node.follow.periodic_probes import probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.node.supervisor_lock import alarms_checksum
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.supervisor.observe import counter_names
@@ -122,7 +124,8 @@ class Observer:
     replaces: str = NO_HOLDER
     """The supervisor that has to give its lock to this one."""
     stands_by: bool = False
-    """Another supervisor leads. Its probes are enough, and its repairs are not made slower by looks."""
+    """Another supervisor leads. Its probes and regular looks are enough, because it announces each change of its
+    alarms. Its repairs are not made slower by looks."""
     host: str = ""
     """The name of the machine that this process runs on."""
     _signs: SignsOfLife = field(factory=SignsOfLife)
@@ -136,6 +139,7 @@ class Observer:
     _ahead: LookAheadStore = field(factory=LookAheadStore)
     _cores: dict[str, int] = field(factory=dict)
     _loads: dict[str, NodeLoad] = field(factory=dict)
+    _activity: dict[str, int | None] = field(factory=dict)
     _leases: dict[str, str] = field(factory=dict)
     _followers: dict[str, NodeFollower] = field(factory=dict)
     _followed: set[str] = field(factory=set)
@@ -160,7 +164,8 @@ class Observer:
 
     def __attrs_post_init__(self) -> None:
         config = self.remote.config
-        self._looks, self._ended_units = LookSchedule(config.supervise.seconds_between_looks), EndedUnitTracker(config)
+        every = config.supervise.look_every if self.stands_by else config.supervise.seconds_between_looks
+        self._looks, self._ended_units = LookSchedule(every), EndedUnitTracker(config)
         self._unseen = UnseenChanges(config.supervise.sweep)
         unseen = (unreachable_node_facts(name, "not looked at yet") for name in config.node_names)
         self._store = FactStore(ClusterFacts(tuple(unseen)))
@@ -189,6 +194,15 @@ class Observer:
     def look_made_ahead(self, node: str) -> NodeReply | None:
         """A recent look with which a take-over may begin."""
         return self._ahead.answer_of(self.goal, self.facts.node(node))
+
+    def announce_alarms(self, keys: Collection[str]) -> None:
+        """Let the supervisors that stand by know that the alarms have changed, so that they look, too."""
+        for follower in self._followers.values():
+            follower.alarms = alarms_checksum(keys)
+
+    def activity_of(self, node: str) -> int | None:
+        """That of the node's last heartbeat."""
+        return self._activity.get(node) if node in self._followed else None
 
     def suspend_looks(self, seconds: float = SUSPEND_LOOKS_SECONDS) -> None:
         """Start no look for so many seconds, because a run works on a service, and looks at it. 0: go on."""
@@ -421,7 +435,12 @@ class Observer:
         if not node.reachable:
             return node.name not in self._followed
         placed = self.goal.stack.layers if self.goal.stack is not None else ()
-        layers = any(node.layer(one.name).state in UNSETTLED_LAYER for one in placed if node.name in one.nodes)
+        primary = any(side.role is Role.PRIMARY for _, side in node.sides)
+        # a standby cannot read what was made on the disk, and no further look changes that
+        readable = (
+            one for one in placed if node.name in one.nodes and (primary or not (one.spec.once and one.spec.data))
+        )
+        layers = any(node.layer(one.name).state in UNSETTLED_LAYER for one in readable)
         pairs = any(
             self._resource_state(one.name) in UNSETTLED for one in self.goal.resources if node.name in one.nodes
         )
@@ -463,6 +482,7 @@ class Observer:
     def _handle_heartbeat(self, beat: Heartbeat) -> None:
         wish, cores = self._followers[beat.node].wish, self._cores[beat.node]
         every = math.ceil(wish.beat / wish.sweep) * wish.sweep
+        self._activity[beat.node] = beat.activity
         self._loads[beat.node] = NodeLoad(beat.node, averages=beat.averages, sessions=beat.sessions, cores=cores)
         if beat.node in self.remote.config.storage_nodes:  # no write waits for a node that only votes
             self._stalls.add(beat, every=every, cores=cores, at=self.clock())
@@ -500,15 +520,17 @@ class Observer:
         if isinstance(message, KernelTroubleLogged) or message.what == UNREADABLE:
             # it may say the same again and again
             self._looks.request_look(message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS)
-        elif message.what != ADDRESS_DELETED or message.text in self._service_addresses():
+        elif message.what not in (ADDRESS_DELETED, ADDRESS_ADDED) or message.text in self._client_addresses():
             probes = {one.name: one.every for one in self._followers[message.node].wish.probes}
             self._unseen.add(message, probes, at=self.clock(), steady=anyio.current_time())
             self._store.record_node(self._ended_units.mark_ended_units_down(self.facts.node(message.node), message))
             self._looks.request_look(message.node, CHANGE_LOOK_DELAY_SECONDS)
 
-    def _service_addresses(self) -> set[str]:
+    def _client_addresses(self) -> set[str]:
         """As `ip` writes them."""
-        return {str(ip_interface(one.address).ip) for one in self.remote.config.service.values() if one.address}
+        config = self.remote.config
+        addresses = (*(one.address for one in config.service.values()), *config.samba.addresses)
+        return {str(ip_interface(one).ip) for one in addresses if one}
 
     def _handle_drbd_event(self, message: Any) -> None:
         """Take in a line of DRBD. If it leaves something open, look at both sides."""

@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from orchestrator.text.read_shell_scripts import read_scripts
 from tests.layers.service.scripts_support import SCRIPT, run
 
 ADDRESS = "10.99.0.50"
@@ -85,12 +86,13 @@ def test_an_address_of_no_network_is_refused(hosts):
 def test_a_link_without_carrier_is_seen_and_gets_no_address(hosts):
     _, one, other = hosts
     one.call(f"add_address {ADDRESS}/24 -")
-    sign = one.call(f"service_sign - {ADDRESS} - 90 60")
+    probe = f'{read_scripts("layers/service/look_signs.sh")}\nsign=; link_sign {ADDRESS} -; echo "$sign"'
+    assert one.call(probe).strip() == "link eth0 with the address"
     for host, port in ((one, "v2"), (other, "v3")):
         run("ip", "-n", host.name.rpartition("-")[0] + "-switch", "link", "set", port, "down")
         host.call("await 5 lacks_carrier eth0")
         assert "no-carrier eth0" in host.call(f"look_address {ADDRESS} -")
-    assert one.call(f"service_sign - {ADDRESS} - 90 60") != sign
+    assert one.call(probe).strip() == "link eth0 with the address no-carrier"
     assert "eth0 has no carrier" in other.call(f"add_address {ADDRESS}/24 -", code=1)
 
 

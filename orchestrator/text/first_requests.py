@@ -1,0 +1,31 @@
+"""The first request of a client of SMB and of NFS, for `printf %b`. Neither needs a user.
+
+The kernel accepts connections for a program that hangs. These make the program itself answer; any answer will do.
+"""
+
+from __future__ import annotations
+
+import struct
+
+
+def _smb_negotiate(*dialects: int) -> bytes:
+    """[MS-SMB2] 2.2.1 and 2.2.3."""
+    header = struct.pack("<4sHHIHH48x", b"\xfeSMB", 64, 0, 0, 0, 1)
+    body = struct.pack(f"<HHHHI16s8x{len(dialects)}H", 36, len(dialects), 1, 0, 0, b"orchestrate", *dialects)
+    return struct.pack(">I", len(header + body)) + header + body
+
+
+def _nfs_null() -> bytes:
+    """Procedure 0 of program 100003, version 4, without credentials, as one record (RFC 5531)."""
+    call = struct.pack(">6I16x", 1, 0, 2, 100003, 4, 0)
+    return struct.pack(">I", 1 << 31 | len(call)) + call
+
+
+def _escaped(request: bytes) -> str:
+    return "".join(f"\\x{byte:02x}" for byte in request)
+
+
+SMB_REQUEST = _escaped(_smb_negotiate(0x202, 0x210, 0x300, 0x302))
+OLDEST_SMB_REQUEST = _escaped(_smb_negotiate(0x202))
+"""For later dialects smbd looks the client up in a database, which waits while ctdb has lost a node."""
+NFS_REQUEST = _escaped(_nfs_null())
