@@ -43,6 +43,7 @@ from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
 from states.abilities.recovery.steps import SAVE
 from states.abilities.symptoms.failed_step import StepFailed
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
+from states.machines.layer_state import readable_layers
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.copy_age import ledger_preferring_last_primary
@@ -361,7 +362,9 @@ class Engine:
         """Look at a node that has nothing to do, if something of it is unknown or is just changing."""
         busy = self.ledger.is_busy(node=node)
         unknown = any(has_unread_identifiers(side) for _, side in self.facts.node(node).sides)
-        between = any(fact.state not in (Layer.UP, Layer.DOWN) for fact in self.facts.node(node).layers)
+        between = any(
+            fact.state not in (Layer.UP, Layer.DOWN) for fact in readable_layers(self.goal, self.facts.node(node))
+        )
         if not busy and (unknown or between):
             self._start_look(node, group, send)
 

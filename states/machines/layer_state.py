@@ -8,7 +8,7 @@ from states.arbiters.quorum.voting import (
     writes_failed_without_quorum,
 )
 from states.machines.resource import classify_pair, worst_pair
-from states.model.facts import ClusterFacts, LayerFact
+from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.profiles import NO_STACK, LayerStack, PlacedLayer
 from states.model.resource_on_node import ResourceOnNode
@@ -137,3 +137,11 @@ def _volumes_extended_onto(stack: LayerStack, facts: ClusterFacts, wanted: Wante
 def is_layer_down(fact: LayerFact) -> bool:
     """Nothing of the layer runs there: only a fresh Down says so."""
     return fact.state is Layer.DOWN
+
+
+def readable_layers(goal: Goal, node: NodeFacts) -> tuple[LayerFact, ...]:
+    """Those of which another look may tell more. Only a Primary can read what was made on the replicated disk."""
+    placed = goal.stack.layers if goal.stack is not None else ()
+    primary = {name for name, side in node.sides if side.role is Role.PRIMARY}
+    hidden = {one.name for one in placed if one.spec.once and one.spec.data and one.resource not in primary}
+    return tuple(fact for fact in node.layers if fact.name not in hidden or fact.state is not Layer.UNKNOWN)

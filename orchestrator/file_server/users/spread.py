@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from orchestrator.file_server.users.node_calls import (
     MANY_ACCOUNTS_SECONDS,
@@ -34,10 +34,11 @@ def reachable_storage_nodes(nodes: AccountNodes, facts: ClusterFacts) -> list[st
 
 
 async def compare_accounts(
-    nodes: AccountNodes, names: Iterable[str], repair: Iterable[str] = ()
+    nodes: AccountNodes, names: Iterable[str], repair: Collection[str] = ()
 ) -> list[AccountDifferences]:
     """Compare these nodes with the list of a node that serves; empty if none does. `repair`: nodes that may be changed."""
-    outcomes = await nodes.run_on_each(names, AccountCall(("show_copy_of_list",), effect=CommandEffect.READ))
+    show = ("show_copy_of_list", "and-restrictions") if repair else ("show_copy_of_list",)  # these need testparm
+    outcomes = await nodes.run_on_each(names, AccountCall(show, effect=CommandEffect.READ))
     copies = {
         node: OutputSections.parse(text) for node, one in outcomes.items() if (text := output_of(one)) is not None
     }

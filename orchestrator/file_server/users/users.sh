@@ -5,9 +5,9 @@ export LC_ALL=C
 is_mounted_here() { findmnt -C -M "${server_folder%/*}" || findmnt -M "${server_folder%/*}"; } >/dev/null # the second one follows links
 has_list() { is_mounted_here && [ -e "$users_folder/name" ]; }
 
-show_copy_of_list() { # touches no replicated disk, which may be frozen, or about to be unmounted
+show_copy_of_list() { # [and-restrictions]: touches no replicated disk, which may be frozen, or about to be unmounted
 	! is_mounted_here || echo '==mounted'
-	[ ! -e $BARRED_USERS_FILE ] && is_folder_hidden || echo '==restrictions-may-change'
+	[ $# = 0 ] || { [ ! -e $BARRED_USERS_FILE ] && is_folder_hidden; } || echo '==restrictions-may-change'
 	[ ! -e $ACCOUNTS_FILE ] || { echo '==list'; cat $ACCOUNTS_FILE; }
 }
 

@@ -62,6 +62,7 @@ from orchestrator.supervisor.observe.recent_log import RecentLogLines
 from orchestrator.supervisor.observe.signs_of_life import SignsOfLife
 from orchestrator.supervisor.observe.stalls import StallDetector
 from orchestrator.supervisor.observe.state_change_history import MoveHistory
+from states.machines.layer_state import readable_layers
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
@@ -435,12 +436,8 @@ class Observer:
         if not node.reachable:
             return node.name not in self._followed
         placed = self.goal.stack.layers if self.goal.stack is not None else ()
-        primary = any(side.role is Role.PRIMARY for _, side in node.sides)
-        # a standby cannot read what was made on the disk, and no further look changes that
-        readable = (
-            one for one in placed if node.name in one.nodes and (primary or not (one.spec.once and one.spec.data))
-        )
-        layers = any(node.layer(one.name).state in UNSETTLED_LAYER for one in readable)
+        own = {one.name for one in placed if node.name in one.nodes}
+        layers = any(one.state in UNSETTLED_LAYER for one in readable_layers(self.goal, node) if one.name in own)
         pairs = any(
             self._resource_state(one.name) in UNSETTLED for one in self.goal.resources if node.name in one.nodes
         )
