@@ -1,6 +1,6 @@
 """Shares and exports as the kernel's clients see them, beside a hand-made pair under Pacemaker.
 
-    python -m tests.bench.shares [--layout gfs2] [--runs 3] [--only orchestrate] [--state FILE]
+    python -m tests.bench.shares [--layout gfs2] [--runs 3] [--only orchestrate] [--part writes] [--state FILE]
 
 It measures their pauses, a move with many SMB connections, and the speed of writes with and without safety.
 """
@@ -13,7 +13,7 @@ import re
 import tempfile
 import time
 from collections.abc import Iterator
-from itertools import chain, pairwise
+from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
@@ -42,10 +42,14 @@ from tests.bench.shares_pairs import (
 from tests.lab.cluster import N1, N2
 from tests.lab.resumed import keep, load
 
-SPEC = LabSpec(memory=1500, disk=768, flavour="full", client=True)
+SPEC = LabSpec(memory=1500, disk=1024, flavour="full", client=True)
 CLIENTS, EVENTS = ("cifs-hard", "nfs3", "nfs4.2"), ("move", "power cut")
-CONNECTIONS, LARGE_MIB, SMALL_FILES = 200, 64, 100
-PATIENCE_SECONDS, SPEED_RUNS = 600, 3
+CONNECTIONS, LARGE_MIB, SMALL_FILES = 200, 64, 600
+PATIENCE_SECONDS, SPEED_RUNS = 600, 5
+LARGE_WRITES = {"service": 12, "gfs2": 1}
+"""Of the large file in each run, so that a run takes about ten seconds. On GFS2 nothing is deleted or overwritten,
+because that can hang it on the lab's one processor (docs/ctdb.md)."""
+WRITES, CROWDS, PAUSES = PARTS = "writes", "crowds", "pauses"
 PAIRS = {
     "service": {ORCHESTRATE: DescribedPair, PACEMAKER: HandMadePair},
     "witness": {ORCHESTRATE: DescribedWithWitness, PACEMAKER: HandMadeWithSbd},
@@ -109,13 +113,13 @@ class Bench:
         assert "NT_STATUS" not in done.stdout, done.stdout
         return time.monotonic() - began
 
-    def speeds(self) -> Figures:
+    def speeds(self, large_writes: int) -> Figures:
         self.seconds_of(SHARE, "ls")  # the first login also reads Samba's libraries from the disk
-        # Nothing is deleted, because that can hang GFS2 on the lab's one processor (docs/ctdb.md).
         for number, share in enumerate((SHARE, UNSAFE_SHARE) * SPEED_RUNS):
             small = f"mkdir {number}; cd {number}; lcd /run/small; prompt; mput *"
             yield SMALL.format(share), SMALL_FILES / self.seconds_of(share, small)
-            yield LARGE.format(share), LARGE_MIB / self.seconds_of(share, f"put /run/large {number}/large")
+            large = "; ".join([f"put /run/large {'' if large_writes > 1 else f'{number}/'}large"] * large_writes)
+            yield LARGE.format(share), large_writes * LARGE_MIB / self.seconds_of(share, large)
 
     def crowded_moves(self, runs: int) -> Figures:
         connect = f"stdbuf -oL {SMBCLIENT}/{SHARE} -c 'pwd; notify /'"
@@ -150,7 +154,7 @@ class Bench:
         yield "files that are wrong", len(list(judge.broken_promises(crowd.attempts, found)))
 
 
-def measure(layout: str, product: str, folder: Path, runs: int) -> Figures:
+def measure(layout: str, product: str, folder: Path, runs: int, parts: tuple[str, ...]) -> Figures:
     """On a new pair. With a witness only the pauses are measured, because it has no part in the rest."""
     lab = Lab(folder / "lab")
     try:
@@ -162,9 +166,12 @@ def measure(layout: str, product: str, folder: Path, runs: int) -> Figures:
             bench = Bench(pair, desk)
             bench.get_whole()
             desk.run(PREPARE_DESK, check=True)
-            if layout != "witness":
-                yield from chain(bench.speeds(), bench.crowded_moves(runs) if product == ORCHESTRATE else ())
-            yield from bench.pauses(runs)
+            if layout != "witness" and WRITES in parts:
+                yield from bench.speeds(LARGE_WRITES[layout])
+            if layout != "witness" and CROWDS in parts and product == ORCHESTRATE:
+                yield from bench.crowded_moves(runs)
+            if PAUSES in parts:
+                yield from bench.pauses(runs)
     finally:
         lab.down()
 
@@ -202,8 +209,9 @@ def report(layout: str, figures: list[Figure]) -> str:
 @click.option("--layout", "layouts", type=click.Choice(list(PAIRS)), multiple=True, default=list(PAIRS))
 @click.option("--runs", type=click.IntRange(1), default=1, show_default=True, envvar="RUNS")
 @click.option("--only", type=click.Choice(PRODUCTS), help="Measure one of the two.")
+@click.option("--part", "parts", type=click.Choice(PARTS), multiple=True, default=PARTS, help="Measure only this.")
 @click.option("--state", type=click.Path(path_type=Path), help="Add the figures to those in this file.")
-def main(layouts: tuple[str, ...], runs: int, only: str | None, state: Path | None) -> None:
+def main(layouts: tuple[str, ...], runs: int, only: str | None, parts: tuple[str, ...], state: Path | None) -> None:
     """Fails if a goal is missed. Needs root."""
     if os.geteuid() != 0:
         raise click.UsageError("the clients need root to enter the lab's network")
@@ -212,7 +220,7 @@ def main(layouts: tuple[str, ...], runs: int, only: str | None, state: Path | No
         with tempfile.TemporaryDirectory(prefix="bench-") as name:
             kept = state or Path(name) / "figures.jsonl"
             for product in (only,) if only else PRODUCTS:
-                for what, value in measure(layout, product, Path(name) / product, runs):
+                for what, value in measure(layout, product, Path(name) / product, runs, parts):
                     keep(kept, Figure(layout, product, what, value, os.getloadavg()[0]))
                     click.echo(f"{layout}, {product}: {what}: {value:.1f}", err=True)
             figures = [one for one in load(kept, Figure) if one.layout == layout]
