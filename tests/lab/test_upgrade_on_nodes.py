@@ -1,4 +1,4 @@
-"""A pair that an earlier release set up, with supervisors on the nodes and a witness, serves on through the upgrade."""
+"""A pair that an earlier release set up, with supervisors on the nodes, serves on through the upgrade."""
 
 from __future__ import annotations
 
@@ -8,30 +8,30 @@ from pathlib import Path
 
 import pytest
 
+from fixtures.clients.crowd import SHARE
 from fixtures.lab import LabSpec, notes
-from tests.lab.cluster import booted
+from fixtures.lab.system import wait_until
+from tests.bench.shares import SMBCLIENT
+from tests.bench.watching import PAIRS, healthy_pair, program_of_commit
+from tests.lab.cluster import N1, booted
 from tests.lab.service_events import other
 from tests.lab.witness_support import WitnessedPair
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
 RELEASE = "72230234"
+DAEMONS = "systemctl show -p InvocationID smbd nfs-server ctdb dlm corosync"
 PROCESS = "systemctl show -p MainPID notes"
 
 
-def released_program(folder):
-    packed = subprocess.run(
-        ["git", "archive", RELEASE], cwd=Path(__file__).parents[2], capture_output=True, check=False
-    )
-    if packed.returncode:
+@pytest.fixture(autouse=True)
+def has_the_release():
+    if subprocess.run(["git", "cat-file", "-e", RELEASE], cwd=Path(__file__).parent, capture_output=True).returncode:
         pytest.skip(f"this checkout lacks the commit {RELEASE}")
-    folder.mkdir()
-    subprocess.run(["tar", "x", "-C", folder], input=packed.stdout, check=True)
-    return ("env", f"PYTHONPATH={folder}", sys.executable, "-P", "-m", "orchestrator")
 
 
 def test_it_serves_through_a_plain_up_and_then_takes_over(tmp_path):
-    old = released_program(tmp_path / "release")
+    old = program_of_commit(RELEASE, tmp_path / "release")
     with booted(tmp_path / "lab", LabSpec(nodes=2, disk=48, memory=400, witness=True, flavour="full")) as lab:
         pair = WitnessedPair(lab, tmp_path, on_nodes=True, witnessed=True)
         new, pair.program = pair.program, old
@@ -49,3 +49,14 @@ def test_it_serves_through_a_plain_up_and_then_takes_over(tmp_path):
             with pair.losing_nothing("power cut after the upgrade"):
                 lab.power_off(first, with_bmc=True)
             assert pair.serves() == [other(first)]
+
+
+@pytest.mark.parametrize("layout", PAIRS)
+def test_a_file_server_keeps_its_daemons_and_its_user(tmp_path, layout):
+    with healthy_pair(layout, RELEASE, tmp_path / "pair") as pair:
+        daemons = pair.both(DAEMONS)
+        pair.program = (sys.executable, "-m", "orchestrator")
+        assert pair.up("--json", timeout=900).json()["steps_sent"] > 0
+        assert wait_until(pair.ready, 300, 3), pair.run("status").out
+        assert pair.both(DAEMONS) == daemons
+        assert "blocks available" in pair.sh(N1, f"{SMBCLIENT}/{SHARE} -c 'put /etc/hostname name; ls'")
