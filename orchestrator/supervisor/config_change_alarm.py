@@ -19,7 +19,7 @@ from states.model.remedy import UP, Advice
 from states.model.supervisor_status import reload_advice
 from states.watch.cluster_snapshot import ClusterSnapshot
 
-CONFIG_CHANGED = ProblemKind("config-changed", Severity.WARNING)
+CONFIG_CHANGED = ProblemKind("config-changed", Severity.WARNING, only_leader_knows=True)
 COMPARE_SECONDS = 5.0
 """Between two looks at the files."""
 

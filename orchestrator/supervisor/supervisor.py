@@ -56,11 +56,11 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
 from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
 from states.watch.alarm_timing import AlarmTimer, Moment
-from states.watch.cluster_health import alarms_of_look
+from states.watch.cluster_health import alarms_of_leader, alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
-JOURNAL_NOT_WRITTEN = ProblemKind("journal-not-written", Severity.WARNING)
+JOURNAL_NOT_WRITTEN = ProblemKind("journal-not-written", Severity.WARNING, only_leader_knows=True)
 LISTENER_RESTART_SECONDS = 5.0
 """Seconds after which a failed listener is started again."""
 LOOK_AGAIN_SECONDS = 1.0
@@ -93,8 +93,8 @@ class ObserverProtocol(Protocol):
         """A recent look with which a take-over may begin."""
         ...
 
-    def announce_alarms(self, keys: Collection[str]) -> None:
-        """Let the supervisors that stand by know that the alarms have changed."""
+    def announce_alarms(self, alarms: Collection[Problem]) -> None:
+        """Note the alarms on the nodes, for commands and for the supervisors that stand by."""
         ...
 
     def activity_of(self, node: str) -> int | None:
@@ -364,7 +364,7 @@ class Supervisor:
         for what, alarm in changes:
             self._journal_alarm_change(what, alarm)
         self.alarms = now
-        self.observer.announce_alarms(now)
+        self.observer.announce_alarms(now.values())
         for listener in self.listeners:
             try:
                 listener.on_snapshot(told)
@@ -534,8 +534,8 @@ def snapshot_with_alarms(config: Config, snapshot: ClusterSnapshot, ledger: RunL
     """The snapshot with the alarms that a leading supervisor would raise. None has to be running."""
     facts = facts_with_maintenance(snapshot)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
-    alarms = alarms_of_look(repair_policies(config), snapshot.goal, facts, ledger)
-    return evolve(snapshot, facts=facts, maintenance=kept, alarms=(*alarms, *snapshot.alarms))
+    alarms = (*alarms_of_look(repair_policies(config), snapshot.goal, facts, ledger), *snapshot.alarms)
+    return evolve(snapshot, facts=facts, maintenance=kept, alarms=(*alarms, *alarms_of_leader(facts, alarms)))
 
 
 def maintenance_from_journal(past: Iterable[Record]) -> dict[str, str]:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from attrs import frozen
+from attrs import field, frozen
 
+from states.model.problem import Problem
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 
 LOCK_EXPIRES_SECONDS = 8
@@ -15,11 +16,12 @@ LOCK_EXPIRES_SECONDS = 8
 @frozen
 class SupervisorIdentity:
     """The supervisor that watches a node. `holder`: its process, as a lease names it. `where`: USER@HOST. `digest`: of
-    its cluster.toml. The last two are "" for a version that does not say them."""
+    its cluster.toml. These two are "" for a version that does not say them. `alarms`: those that only it knows."""
 
     holder: str
     where: str = ""
     digest: str = ""
+    alarms: tuple[Problem, ...] = field(default=(), eq=False)
 
     @property
     def host(self) -> str:

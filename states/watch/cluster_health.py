@@ -60,6 +60,13 @@ def alarms_of_look(policies: RepairPolicies, goal: Goal, facts: ClusterFacts, le
     return tuple(one for one in seen if not is_explained_by_reboot(facts, one))
 
 
+def alarms_of_leader(facts: ClusterFacts, known: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Those that the leading supervisor has noted on a node, and that are not among `known`."""
+    keys = {one.key for one in known}
+    noted = (one for node in facts.nodes if node.reachable and node.watcher for one in node.watcher.alarms)
+    return tuple({one.key: one for one in noted if one.key not in keys}.values())
+
+
 def judge_health(
     policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, probed: Iterable[Problem] = ()
 ) -> ClusterHealth:
@@ -68,7 +75,8 @@ def judge_health(
     health = Assessment(goal, facts)
     serving, watched = health.serving, goal.on_nodes or any(node.watcher for node in facts.nodes)
     readiness = health.take_over(policies if watched else None)
-    alarms = worst_first((*alarms_of_look(policies, goal, facts, ledger), *probed))
+    seen = (*alarms_of_look(policies, goal, facts, ledger), *probed)
+    alarms = worst_first((*seen, *alarms_of_leader(facts, seen)))
     kept = [f"{node.name} is in maintenance: {node.maintenance}" for node in facts.nodes if node.maintenance]
     kept += [f"{name} is rebooting" for name in sorted(nodes_in_reboot(facts))]
     problems = [*(one.what for one in alarms), *kept]

@@ -30,7 +30,7 @@ from states.model.size_format import format_size
 from states.model.state_enums import ReplicationState
 from states.watch.resync_progress import ResyncProgress
 
-RESYNC_STUCK = ProblemKind("resync-stuck", Severity.WARNING)
+RESYNC_STUCK = ProblemKind("resync-stuck", Severity.WARNING, only_leader_knows=True)
 R = ReplicationState
 SYMPTOM_GRACE_SECONDS = 10.0
 """Seconds that an odd look of both sides may last before it counts."""

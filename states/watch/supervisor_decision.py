@@ -31,7 +31,7 @@ from states.model.state_enums import Layer
 from states.model.usual_errors import way_on
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
 
-REPAIR_FAILED = ProblemKind("repair-failed", Severity.WARNING)
+REPAIR_FAILED = ProblemKind("repair-failed", Severity.WARNING, only_leader_knows=True)
 
 
 def decide_alarms_and_repair(

@@ -19,13 +19,28 @@ from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.supervisor.daemon import create_routine_listeners
+from orchestrator.supervisor.listeners.alerts import ALERTS_NOT_DELIVERED
+from orchestrator.supervisor.listeners.protocols import WithoutCounts
+from states.model.problem import Problem
 
 LAYOUTS = {"one node serves": (service_config, ServiceStack), "both serve": (stack_config, SimStack)}
 
 
+class OwnAlarms(WithoutCounts):
+    """A listener that has the alarms which a test gives it."""
+
+    alarms = ()
+
+    def on_snapshot(self, snapshot):
+        pass
+
+    async def run(self):
+        await anyio.sleep_forever()
+
+
 class Pair:
-    def __init__(self, scene, terminal, told):
-        self.scene, self.terminal, self.told = scene, terminal, told
+    def __init__(self, scene, terminal, told, listener):
+        self.scene, self.terminal, self.told, self.listener = scene, terminal, told, listener
 
     async def type(self, *words):
         return await self.terminal.type("-c", str(self.terminal.file), *words)
@@ -67,11 +82,12 @@ async def supervised(scene, folder, monkeypatch):
     remote = NodeScriptRunner(world.config, SimTransport(world, NAME), world.now)
     with Journal(folder / "verify.jsonl", world.now) as journal:
         more = create_routine_listeners(remote, journal, NAME, lambda: EPOCH + world.now(), Mock())
-        watchman = Watchman(scene, folder, more=more)
+        listener = OwnAlarms()
+        watchman = Watchman(scene, folder, more=(*more, listener))
         async with anyio.create_task_group() as group:
             group.start_soon(watchman.run)
             await sleep(10)
-            yield Pair(scene, terminal, watchman.told)
+            yield Pair(scene, terminal, watchman.told, listener)
             watchman.kill()
     assert (watchman.said, watchman.ended) == ([], None)
 
@@ -115,5 +131,20 @@ def test_a_standby_without_its_disk(on_pair):
         assert (await pair.terminal.type_on("linux-nas02", "drbdadm", "detach", "r0")).code == 0
         status = await pair.all_tell(("not-whole", "warning"))
         assert ("Degraded" in status, "Diskless" in status, "Down" in status) == (True, True, False)
+
+    on_pair("one node serves", act)
+
+
+def test_an_alarm_that_only_the_leader_knows(on_pair):
+    async def act(pair):
+        pair.listener.alarms = (Problem(ALERTS_NOT_DELIVERED, "mail", "no alert reaches mail", "secret", "repair it"),)
+        await sleep(15)
+        assert [one.code for one in pair.told.snapshots[-1].alarms] == ["alerts-not-delivered"]
+        said = [await pair.type(*words) for words in (("status",), ("status", "--plugin"), ("check",))]
+        assert [(one.code, "no alert reaches mail" in one.out) for one in said] == [(0, True), (1, True), (3, True)]
+        assert "secret" not in pair.scene.world.machines[0].files.read("/run/orchestrate/watching.alive")
+        pair.listener.alarms = ()
+        await sleep(15)
+        await pair.all_tell()
 
     on_pair("one node serves", act)

@@ -30,7 +30,7 @@ from orchestrator.node.follow.message_queues import NodeMessageQueues
 from orchestrator.node.follow.periodic_probes import PeriodicProbe
 from orchestrator.node.follow.reconnect import reconnect_forever
 from orchestrator.node.lease import is_holder_dead
-from orchestrator.node.supervisor_lock import RENEW_SECONDS, alarms_checksum, renew_lock_command
+from orchestrator.node.supervisor_lock import RENEW_SECONDS, alarms_line, renew_lock_command
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, Transport, TransportFailure
@@ -101,7 +101,7 @@ class NodeFollower:
     is_dead: Callable[[str], bool] = is_holder_dead
     first: anyio.Event = field(factory=anyio.Event)
     """Set when the first attempt has ended: the node is followed, has refused, or cannot be reached."""
-    alarms: str = alarms_checksum(())
+    alarms: str = alarms_line(())
     """What each renewal of the lock tells other supervisors."""
     _over: str = field(default=NO_HOLDER, alias="over")
     """A supervisor whose lock is taken from it."""

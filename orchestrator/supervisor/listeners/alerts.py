@@ -36,7 +36,7 @@ from states.watch.alert_schedule import (
 )
 from states.watch.cluster_snapshot import ClusterSnapshot
 
-ALERTS_NOT_DELIVERED = ProblemKind("alerts-not-delivered", Severity.WARNING)
+ALERTS_NOT_DELIVERED = ProblemKind("alerts-not-delivered", Severity.WARNING, only_leader_knows=True)
 MAX_QUEUED_ALERTS = 200
 """Alerts that may wait for one channel. If there are more, the least severe and oldest are dropped, and the next
 message says how many."""

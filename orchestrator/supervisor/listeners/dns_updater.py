@@ -29,7 +29,7 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
 
-NAMES_NOT_PUBLISHED = ProblemKind("names-not-published", Severity.WARNING)
+NAMES_NOT_PUBLISHED = ProblemKind("names-not-published", Severity.WARNING, only_leader_knows=True)
 RETRY_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0)
 """Seconds before a failed attempt is repeated. The last value is repeated. A new choice is tried at once."""
 REPUBLISH_SOON_SECONDS, REPUBLISH_SECONDS = 10.0, 300.0

@@ -48,7 +48,7 @@ from orchestrator.node.follow.node_follower import (
 from orchestrator.node.follow.periodic_probes import probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.node.supervisor_lock import alarms_checksum
+from orchestrator.node.supervisor_lock import alarms_line
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.supervisor.observe import counter_names
@@ -68,6 +68,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger
 from states.model.per_volume_facts import has_unread_identifiers, identifiers_per_volume
+from states.model.problem import Problem
 from states.model.state_enums import Layer, Node, Resource, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 from states.watch.look_ahead import may_look_ahead, outdates_look
@@ -196,10 +197,11 @@ class Observer:
         """A recent look with which a take-over may begin."""
         return self._ahead.answer_of(self.goal, self.facts.node(node))
 
-    def announce_alarms(self, keys: Collection[str]) -> None:
-        """Let the supervisors that stand by know that the alarms have changed, so that they look, too."""
+    def announce_alarms(self, alarms: Collection[Problem]) -> None:
+        """Note the alarms on the nodes, for commands and for the supervisors that stand by."""
+        line = alarms_line(alarms)
         for follower in self._followers.values():
-            follower.alarms = alarms_checksum(keys)
+            follower.alarms = line
 
     def activity_of(self, node: str) -> int | None:
         """That of the node's last heartbeat."""

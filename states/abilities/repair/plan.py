@@ -45,7 +45,7 @@ from states.planning.decide import decide
 from states.planning.move_target import refuse_unfit_move_target
 from states.planning.plan import describe_step
 
-FLAPPING = ProblemKind("flapping", Severity.CRITICAL)
+FLAPPING = ProblemKind("flapping", Severity.CRITICAL, only_leader_knows=True)
 REPAIR, OBSERVE, OFF = "repair", "observe", "off"
 
 

@@ -21,6 +21,7 @@ from tests.support.stack_cluster import FENCED, loaded
 PLAIN = FENCED.replace("10.98.", "10.99.").replace('"/opt"', '"/srv/files"')
 PLAIN += '[share.public.options]\n"guest ok" = "yes"\n"force user" = "root"\n'
 LOG = "/root/ctdb.log"
+TO_SYSLOG, TO_FILE = "location = syslog", f"location = file:{LOG}"
 IN_PLACE_OF_SYSTEMD = """
 unit_runs() { pgrep -r R,S,D,T -x "${1%d}d" >/dev/null; }
 has_ended() { ! unit_runs "$1"; }
@@ -56,15 +57,13 @@ class Pair:
         self.config = loaded(self.folder, text)
         for node in self.nodes:
             for file in MODERN_PROFILE.files(self.config, node.name):
-                node.write(
-                    file.path, file.text.replace("location = syslog", f"location = file:{LOG}"), int(file.mode, 8)
-                )
+                node.write(file.path, file.text.replace(TO_SYSLOG, TO_FILE), int(file.mode, 8))
 
     def layer(self, node, name):
         expected = expected_stack(self.config, node.name)
         subjects = [one for one in MODERN_PROFILE.subjects if {"files", name} & set(one.layers)]
         said = self._call(node, *(shlex.join(call) for one in subjects for call in one.look_calls(expected)), ":")
-        return MODERN_PROFILE.drivers[name].read(name, OutputSections.parse(said), expected)
+        return MODERN_PROFILE.drivers[name].read(name, OutputSections.parse(said.replace(TO_FILE, TO_SYSLOG)), expected)
 
     def start(self, *layers, on=None):
         self._act(Action.START_LAYER, layers, on)
