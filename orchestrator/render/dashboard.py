@@ -192,6 +192,7 @@ def _alarm_and_diagnosis_lines(snapshot: ClusterSnapshot) -> Iterator[Text]:
 def state_change_line(move: StateTransition) -> Text:
     """One move: when, what, from where to where, and by which row of its table."""
     line = Text(f"{format_utc_time(move.at)} {move.machine}: ", no_wrap=True, overflow="ellipsis")
+    move = move.shown
     if move.before is not None:
         line.append(f"{move.before.value} -> ")
     line.append(move.after.value, colour_of_state(move.after))

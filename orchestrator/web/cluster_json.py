@@ -253,4 +253,4 @@ def _recent_state_changes(snapshot: ClusterSnapshot) -> Iterator[Document]:
     """The last moves, the newest first."""
     seen = [move for move in snapshot.moves if move.before is not None]
     for move in seen[: -MAX_STATE_CHANGES - 1 : -1]:
-        yield {**move.to_json_dict(), "tone": health_colour_of_state(move.after).value}
+        yield {**move.to_json_dict(), "tone": health_colour_of_state(move.shown.after).value}

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from enum import Enum
 from functools import cached_property
 
-from attrs import Factory, field, frozen
+from attrs import Factory, evolve, field, frozen
 
 from states.abilities.history.records import Pause
 from states.abilities.verify.rules import VerifyResult
@@ -38,7 +38,7 @@ class StateMachineStatus:
 @frozen
 class StateTransition:
     """A machine was seen to move. `event`: the table row that explains it, None for a surprise. `evidence`: what was
-    seen."""
+    seen. `served`: whether the resource had a Primary before and after."""
 
     at: float
     machine: str
@@ -46,14 +46,26 @@ class StateTransition:
     after: Enum
     event: str | None
     evidence: str = ""
+    served: tuple[bool, bool] = (False, False)
+
+    @property
+    def shown(self) -> StateTransition:
+        """With the states as people and their scripts get them, which need not be those of the table's row."""
+        before, after = self.before, self.after
+        return evolve(
+            self,
+            before=state_beside_primary(before) if self.served[0] and isinstance(before, Resource) else before,
+            after=state_beside_primary(after) if self.served[1] and isinstance(after, Resource) else after,
+        )
 
     def to_json_dict(self) -> dict[str, object]:
         """For scripts and the page. `event`: null for a surprise."""
+        shown = self.shown
         return {
             "at": self.at,
             "machine": self.machine,
-            "from": self.before.value if self.before else "",
-            "to": self.after.value,
+            "from": shown.before.value if shown.before else "",
+            "to": shown.after.value,
             "event": self.event,
             "evidence": self.evidence,
         }

@@ -131,6 +131,8 @@ def test_a_standby_without_its_disk(on_pair):
         assert (await pair.terminal.type_on("linux-nas02", "drbdadm", "detach", "r0")).code == 0
         status = await pair.all_tell(("not-whole", "warning"))
         assert ("Degraded" in status, "Diskless" in status, "Down" in status) == (True, True, False)
+        moves = [one.to_json_dict() for one in pair.told.snapshots[-1].moves if one.machine == "r0"]
+        assert [one["to"] for one in moves] == ["Primary", "Degraded"]
 
     on_pair("one node serves", act)
 

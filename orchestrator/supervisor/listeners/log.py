@@ -46,11 +46,12 @@ class LogListener:
         await anyio.sleep_forever()
 
     def _log_state_change(self, move: StateTransition) -> None:
-        before = "" if move.before is None else move.before.value
+        shown = move.shown
+        before = "" if shown.before is None else shown.before.value
         said: dict[str, object] = {
             "machine": move.machine,
             "before": before,
-            "after": move.after.value,
+            "after": shown.after.value,
             "at": round(move.at, 6),
         }
         if move.evidence:
