@@ -3,9 +3,10 @@ guards_sign() { # adds to $sign
 	[ -r /proc/drbd ] || return 0 # `drbdsetup` would load the module
 	which_generation
 	[ $old = no ] || return 0
-	before=''
-	for word in $(exec $setup show); do
-		case $before in quorum | on-no-quorum | fencing) sign=$sign$word ;; resource) sign="$sign|" ;; esac
-		before=$word
-	done
+	shown=$(exec $setup show)
+	while read -r name value _; do
+		case $name in quorum | on-no-quorum | fencing) sign=$sign$value ;; resource) sign="$sign|" ;; esac
+	done <<-END
+	$shown
+	END
 }
