@@ -70,6 +70,7 @@ from states.model.goal import Goal, RunLedger
 from states.model.per_volume_facts import has_unread_identifiers, identifiers_per_volume
 from states.model.problem import Problem
 from states.model.state_enums import Layer, Node, Resource, Role
+from states.rules.invariants import BOOT_SECONDS
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 from states.watch.look_ahead import may_look_ahead, outdates_look
 
@@ -79,6 +80,8 @@ CHANGE_LOOK_DELAY_SECONDS = 0.05
 """Seconds from the end of a daemon, a mount and the like to the look."""
 LOG_LOOK_SPACING_SECONDS = 2.0
 """Seconds between looks that only log lines have caused."""
+AFTER_BOOT_LOOK_SECONDS = 30.0
+"""Seconds between two looks at a node that has just booted."""
 COUNTER_POLL_SECONDS = 2.0
 """Seconds without a counter after which one is read, during a resync."""
 OLD_STATE_SECONDS = 5.0
@@ -416,6 +419,10 @@ class Observer:
             if not has_unread_identifiers(old) and identifiers_per_volume(side) != identifiers_per_volume(old):
                 self._forget_peer_identifiers(resource, name)
         self._looks.record_look_finished(name, settled=self._is_node_settled(self.facts.node(name)))
+        seen = self.facts.node(name)
+        if seen.reachable and self.goal.on_nodes and seen.uptime <= BOOT_SECONDS:
+            # some problems count only a minute or two after a boot, and no event says when that time is over
+            self._looks.request_look(name, AFTER_BOOT_LOOK_SECONDS)
         if self._leases.get(name) and self.facts.node(name).reachable:
             self._looks.rest_after_slow_look(name, anyio.current_time() - message.asked_at)
 
