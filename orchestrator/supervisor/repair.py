@@ -135,7 +135,11 @@ async def run_repair(
 
 
 def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
-    """The repair could not reach a node that reboots, or a rule forbids going on without that node."""
+    """The repair could not reach a node that reboots, or a rule forbids going on without that node. DRBD's
+    events can start such a repair before the news that the node is shutting down."""
     silent = {node.name for node in facts.nodes if not node.reachable}
+    if not silent:
+        is_refused = isinstance(error, RefusedError) and error.refused.rule != "step-failed"
+        return is_refused and not repair.hands_over and any(node.leaving for node in facts.nodes)
     missed = isinstance(error, RefusedError) and error.refused.kind in (RefusalKind.UNREACHABLE, RefusalKind.RULE)
-    return bool(silent) and (repair.hands_over or (missed and silent <= nodes_in_reboot(facts)))
+    return repair.hands_over or (missed and silent <= nodes_in_reboot(facts))

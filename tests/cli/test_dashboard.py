@@ -141,9 +141,8 @@ def test_a_node_that_cannot_be_seen_shows_nothing_it_was(config: Config) -> None
     assert lines[0].startswith("cluster NASCluster  1 of 2 nodes seen")
     assert f"{OTHER}  Unreachable 2 h  no route" in lines
     assert sum(line.startswith("  config") for line in lines) == 1
-    assert any(
-        f"{OTHER}  Unreachable 2 h  known to be off" in line for line in drawn(seen(config, off(facts_of(config))))
-    )
+    fenced = with_side(off(facts_of(config)), ONE, connection=ConnectionState.CONNECTING)
+    assert any(f"{OTHER}  Unreachable 2 h  known to be off" in line for line in drawn(seen(config, fenced)))
 
 
 def test_who_is_at_work_and_who_is_left_alone(config: Config) -> None:
