@@ -62,7 +62,7 @@ _w_say "$_w_word $_w_code $_w_from $_w_to"
 [ -z "$_w_over" ] || exit
 }
 _w_here() {
-_w_word=$1 _w_script=$2; shift 3
+_w_word=$1 _w_script=$5; shift 6
 eval "$_w_script" </dev/null
 _w_say "$_w_word $?"
 }
@@ -99,8 +99,8 @@ def can_run_in_shell(command: Command) -> bool:
 
 def encode_shell_command(command: Command, end: bytes) -> bytes:
     """What makes the shell run the command, and then say END and its code on both streams."""
-    if command.only_builtins:
-        return b"{ _w_here %s %s\n}\n" % (end, shlex.join(command.argv[2:]).encode())
+    if command.only_builtins:  # its words are: sh -c SCRIPT sh ARGUMENT...
+        return b"{ _w_here %s '' %s\n}\n" % (end, shlex.join(command.argv).encode())
     tied = b"1" if command.effect is CommandEffect.READ else b"''"
     return b"{ _w_run %s %s %s\n}\n" % (end, tied, command.with_script_in_pieces().shell_command_line().encode())
 
