@@ -32,8 +32,7 @@ from tests.lab.service_events import EVENTS, ClientPause, Event, Product, happen
 from tests.lab.service_pair import ServicePair
 
 FLOOR = "the floor"
-GOAL_OVERHEAD, GOAL_MIB, GOAL_CORE_PERCENT = 0.2, 70, 2.0
-REST_SECONDS = 60
+GOAL_OVERHEAD, GOAL_MIB = 0.2, 70
 CONNECT_SECONDS = 0.1
 """Between the client's attempts to connect. It cannot tell pauses apart that differ by less."""
 LINES_BEFORE = 60
@@ -94,20 +93,14 @@ def taken_over(name: str, pair: PacemakerService | BareService, back: str) -> Pr
     return Product(name, pair, pair.move, pair.ready, back)
 
 
-def supervisors_at_rest(pair: ServicePair) -> tuple[float, float, float]:
-    """The most that one of them takes: resident MiB, MiB with each shared page divided among its users (PSS), and
-    percent of a core."""
-    read = (
-        "p=$(systemctl show -p MainPID --value orchestrate-node); cut -d ' ' -f 14,15 /proc/$p/stat; "
-        "awk '/^[RP]ss:/ {print $2}' /proc/$p/smaps_rollup"
-    )
+def memory_of_supervisors(pair: ServicePair) -> tuple[float, float]:
+    """The most that one of them takes: resident MiB, and MiB with each shared page divided among its users (PSS).
+    `tests.bench.watching` measures their processor time."""
+    read = "awk '/^[RP]ss:/ {print $2}' /proc/$(systemctl show -p MainPID --value orchestrate-node)/smaps_rollup"
     time.sleep(CALM_SECONDS)  # a supervisor rests only so long after the last change, and shows no sign of it
-    before, began = pair.both(read), time.monotonic()
-    time.sleep(REST_SECONDS)  # that is what is measured
-    after, seconds = pair.both(read), time.monotonic() - began
-    ticks = [sum(map(int, after[node].split()[:2])) - sum(map(int, before[node].split()[:2])) for node in after]
-    resident, shared = (max(int(said.split()[place]) for said in after.values()) / 1024 for place in (2, 3))
-    return resident, shared, max(ticks) / seconds
+    found = pair.both(read).values()
+    resident, shared = (max(int(said.split()[place]) for said in found) / 1024 for place in (0, 1))
+    return resident, shared
 
 
 def take_turns(products: list[Product], events: list[Event], runs: int) -> Pauses:
@@ -164,17 +157,17 @@ def main(kernel: str, runs: int, without_pacemaker: bool, only_planned: bool) ->
     """Fails if a pause is over 1.2 times the floor, a reboot costs more than a move, or a supervisor takes too much."""
     with products_on_new_pairs(LabSpec(disk=48, kernel=kernel), pacemaker=not without_pacemaker) as products:
         pauses = take_turns(products, [one for one in PLAYED if not (only_planned and one.lost)], runs)
-        resident, mib, percent = supervisors_at_rest(products[0].pair)
+        resident, mib = memory_of_supervisors(products[0].pair)
     if DRBD_9 not in os.environ:
         click.echo(f"A Primary without quorum is not measured, because {DRBD_9} names no modules of DRBD 9.")
     elif not only_planned:
         with products_on_new_pairs(drbd_9_spec()) as products:
             pauses |= take_turns(products, [NO_QUORUM], runs)
     missed = [event for event, overhead in print_pauses(pauses).items() if overhead > GOAL_OVERHEAD]
-    click.echo(f"a supervisor at rest: {mib:.1f} MiB (PSS; {resident:.1f} resident), {percent:.2f} % of a core")
+    click.echo(f"a supervisor at rest: {mib:.1f} MiB (PSS; {resident:.1f} resident)")
     rebooted, moved = (median(one.seconds for one in pauses[event, ORCHESTRATE]) for event in (REBOOT, MOVE))
     missed += ["a reboot costs more than a move"] * (rebooted - moved > CONNECT_SECONDS)
-    missed += ["the supervisor at rest"] * (mib >= GOAL_MIB or percent >= GOAL_CORE_PERCENT)
+    missed += ["the supervisor at rest"] * (mib >= GOAL_MIB)
     if missed:
         raise SystemExit(f"the goal is missed: {', '.join(missed)}")
 
