@@ -6,6 +6,7 @@ has run out.
 
 from __future__ import annotations
 
+import math
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
@@ -236,7 +237,7 @@ class LeaseHolder:
         Does not wait: a node may be slow, and gets one renewal at a time."""
         now = anyio.current_time()
         for name in self.epochs:
-            if name not in self._renewing and now - self._renewed[name] > due:
+            if name not in self._renewing and now - self._renewed.get(name, -math.inf) > due:
                 self._renewed[name] = now
                 self._renewing.add(name)
                 group.start_soon(self._renew_on_node, name)
