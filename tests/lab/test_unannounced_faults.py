@@ -67,7 +67,6 @@ def alarms_since(pair, at):
 
 def first_alarm(pair, fault):
     """Seconds until it was raised, and its code. Nobody logs in meanwhile."""
-    assert wait_until(lambda: pair.whole() and pair.ready(), 300, 5), pair.run("status").out
     serving = pair.serving()
     node = {N1: N2, N2: N1}[serving] if fault.on_standby else serving
     script = SCRIPT.format(do=fault.do, seconds=fault.seconds)
@@ -76,6 +75,7 @@ def first_alarm(pair, fault):
         (at, code), *_ = alarms_since(pair, began) or pytest.fail(f"no alarm within {fault.seconds} s")
     finally:
         pair.sh(node, fault.undo)
+        assert wait_until(lambda: pair.whole() and pair.ready(), 300, 5), pair.run("status").out
     return at - began, code
 
 

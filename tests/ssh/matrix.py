@@ -197,7 +197,7 @@ FAULTS = (
     Fault("stopped", (RAN, LOST, LOST), stop, end_stopped, timing=WATCHFUL),
     Fault("continued", (RAN, LOST, LOST), stop, go_on, timing=WATCHFUL),
     Fault("reset", (RAN, LOST, LOST), reset),
-    Fault("half-open", ("NotSent, unreachable", LOST, LOST), fall_silent, speak, timing=IMPATIENT),
+    Fault("half-open", ("NotSent, no login in time", LOST, LOST), fall_silent, speak, timing=IMPATIENT),
     Fault("max-sessions", (RAN, RAN, RAN), take_the_session, drop_held, cuts=False, options=("MaxSessions 1",)),
     Fault("max-startups", ("NotSent, unreachable", LOST, LOST), hang_in_login, stop_hanging,
           options=("MaxStartups 1",), until_healed=TransportFailure.UNREACHABLE),
