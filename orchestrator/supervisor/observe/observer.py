@@ -146,6 +146,7 @@ class Observer:
     _loads: dict[str, NodeLoad] = field(factory=dict)
     _activity: dict[str, int | None] = field(factory=dict)
     _leases: dict[str, str] = field(factory=dict)
+    _epochs: dict[str, int] = field(factory=dict)
     _followers: dict[str, NodeFollower] = field(factory=dict)
     _followed: set[str] = field(factory=set)
     _reading_counters: set[str] = field(factory=set)
@@ -512,7 +513,10 @@ class Observer:
         before = self._leases.get(message.node, "")
         self._leases[message.node] = message.holder
         self.suspend_looks(SUSPEND_LOOKS_SECONDS if message.holder else 0)
-        if before and not message.holder:  # what it did is seen from here on
+        # a short command can take the lease and give it back between two sweeps
+        passed = self._epochs.get(message.node, message.epoch) != message.epoch
+        self._epochs[message.node] = message.epoch
+        if (before or passed) and not message.holder:  # what it did is seen from here on
             self._looks.end_rests()
             self._looks.request_look(message.node)
 
