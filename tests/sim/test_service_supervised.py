@@ -298,14 +298,18 @@ def test_a_standby_supervisor_does_not_start_older_data(tmp_path):
     supervised(tmp_path, act)
 
 
-@pytest.mark.parametrize(("lasts", "shots"), [(4.5, 0), (5.3, 1), (5.5, 1)])
+@pytest.mark.parametrize(("lasts", "shots"), [(0.4, 0), (1.6, 1), (1.8, 1)])
 def test_a_node_that_is_back_while_it_is_switched_off_is_spared_or_replaced(tmp_path, lasts, shots):
-    """If its agent cannot be called off any more, DRBD has connected again, and takes some seconds to notice."""
+    """If its agent cannot be called off any more, DRBD has connected again, and takes some seconds to notice.
+    `lasts`: seconds from the step that fences."""
 
     async def act(scene, watchman):
         scene.stack.alone.add(0)
         scene.world.reach[0] = False
         scene.wires(False)
+        with anyio.fail_after(30):
+            while not watchman.sent():
+                await sleep(0.05)
         await sleep(lasts)
         scene.stack.alone.clear()
         scene.world.reach[0] = True
