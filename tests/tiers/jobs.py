@@ -17,7 +17,7 @@ from tests.tiers.choice import TEST, listed
 NO_KERNELS, SIM, KERNELS = PARTS = ("no-kernels", "sim", "kernels")
 """They run one after the other, because a node that gets no processor is taken for dead."""
 PYTEST = (sys.executable, "-m", "pytest")
-KEEP_LOGS_OF_FAILURES = ("-o", "tmp_path_retention_policy=failed", "-o", "tmp_path_retention_count=1000")
+KEEP_LOGS_OF_FAILURES = ("-o", "tmp_path_retention_policy=failed")
 
 
 @frozen

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import subprocess
+import tempfile
 import threading
 import time
 from collections.abc import Iterable
@@ -14,7 +16,7 @@ from pathlib import Path
 from attrs import define, field
 
 from fixtures.lab import kernel
-from tests.tiers.jobs import Job
+from tests.tiers.jobs import PYTEST, Job
 from tests.tiers.record import Record, Result
 
 
@@ -40,13 +42,18 @@ class Runner:
             return
         self.logs.mkdir(parents=True, exist_ok=True)
         began, environment = time.monotonic(), os.environ | ({kernel.VARIABLE: job.kernel} if job.kernel else {})
+        # In a common folder, two runs of pytest would delete the same old files at once, and one of them would fail.
+        folder = tempfile.mkdtemp(prefix="tests-")
+        argv = (*job.argv, f"--basetemp={folder}") if job.argv[: len(PYTEST)] == PYTEST else job.argv
         with (
             self.log_of(job).open("w") as log,
-            subprocess.Popen(job.argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment) as process,
+            subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment) as process,
         ):
             self._running.add(process)
             passed = process.wait() == 0
             self._running.remove(process)
+        if passed or not any(Path(folder).iterdir()):  # the files of a failure are kept, and its output names them
+            shutil.rmtree(folder, ignore_errors=True)  # a daemon of a test may still be writing its last line
         if passed or not self.stopped.is_set():
             self._note(job, passed, time.monotonic() - began)
 
