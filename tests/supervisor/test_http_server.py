@@ -22,9 +22,10 @@ from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.supervisor.listeners import http_server
 from orchestrator.supervisor.listeners.http_server import HttpServer
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
+from states.model.state_enums import ConnectionState
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.supervisor.pictures import START, cluster, snapshot
-from tests.support.stack_cluster import OTHER, away, facts_of, off
+from tests.support.stack_cluster import ONE, OTHER, away, facts_of, off, with_side
 
 pytestmark = pytest.mark.anyio
 
@@ -98,7 +99,8 @@ async def test_ready_means_seen_or_known_to_be_off_or_in_maintenance(tmp_path: P
         server.show(gone)
         answer = await server.get("/readyz")
         assert (answer.status_code, answer.text) == (503, f"NASCluster: {OTHER} is not seen: no route\n")
-        for one in (snapshot(config, off(facts_of(config))), evolve(gone, maintenance=frozenset({OTHER}))):
+        fenced = with_side(off(facts_of(config)), ONE, connection=ConnectionState.CONNECTING)
+        for one in (snapshot(config, fenced), evolve(gone, maintenance=frozenset({OTHER}))):
             server.show(one)
             assert (await server.get("/readyz")).status_code == 200
 
