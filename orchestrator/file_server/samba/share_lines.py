@@ -11,12 +11,11 @@ from collections.abc import Iterable, Iterator
 from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, ShareSection
 from orchestrator.config.validate_shares import option_id
+from orchestrator.file_server.samba.vfs_modules import vfs_lines
 
 SHARES_GROUP, SHARES_GID = "smb-shares", 60999
 """The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""
 EVERYONE_SID, AUTHENTICATED_USERS_SID = "S-1-1-0", "S-1-5-11"
-SYNC_LINES = ("strict sync = yes", "sync always = yes", "syncops:onmeta = no")
-"""Changes of names are left to the mount, because the syncops of Samba 4.22 flushes only a share's top folder."""
 
 
 def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
@@ -27,20 +26,12 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
         yield from _access_lines(share)
         yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
         own = _take_option(options, "vfsobjects", "vfsobject").replace(",", " ").split()
-        clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
-        yield f"vfs objects = {' '.join(dict.fromkeys((*clustered, *own, *share_modules(share))))}"
-        yield from SYNC_LINES if share.sync else ()
+        yield from vfs_lines(config, share, own)
     else:
         yield "read only = no"
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
     yield from (f"{key} = {value}" for key, value in options.items())
-
-
-def share_modules(share: ShareSection) -> tuple[str, ...]:
-    """acl_xattr keeps rights as Windows sets them. syncops flushes a file at its close, with its size, its times, and what
-    the server has copied into it."""
-    return ("acl_xattr", *(("syncops",) if share.sync else ())) if share.is_managed else ()
 
 
 def guest_lines(config: Config) -> Iterator[str]:

@@ -1,0 +1,45 @@
+"""The one list of Samba's modules for a described share, each with its options."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from attrs import frozen
+
+from orchestrator.config import Config
+from orchestrator.config.share import ShareSection
+
+
+@frozen
+class VfsPart:
+    """What one subject adds to a share: names for `vfs objects`, and further lines of its section."""
+
+    modules: tuple[str, ...] = ()
+    lines: tuple[str, ...] = ()
+
+
+def _windows_rights(_config: Config, _share: ShareSection) -> VfsPart:
+    return VfsPart(("acl_xattr",))
+
+
+def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
+    """syncops flushes a file at its close, with its size, its times, and what the server has copied into it. Changes of
+    names are left to the mount, because the syncops of Samba 4.22 flushes only a share's top folder."""
+    lines = ("strict sync = yes", "sync always = yes", "syncops:onmeta = no")
+    return VfsPart(("syncops",), lines) if share.sync else VfsPart()
+
+
+PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
+    _windows_rights,
+    _flush_at_close,
+)
+"""In the order in which a request passes them. Each gives an empty part if cluster.toml does not ask for its subject."""
+
+
+def vfs_lines(config: Config, share: ShareSection, own: Sequence[str]) -> Iterator[str]:
+    """`own`: the modules of the share's `options`, which come before ours."""
+    parts = [make(config, share) for make in PARTS]
+    clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
+    modules = dict.fromkeys((*clustered, *own, *(name for part in parts for name in part.modules)))
+    yield f"vfs objects = {' '.join(modules)}"
+    yield from (line for part in parts for line in part.lines)
