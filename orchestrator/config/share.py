@@ -32,7 +32,7 @@ class ShareSection:
     """What everybody may do, also without a password. Empty: nothing. Values: `"read"`, `"write"`."""
     sync: bool = True
     """Samba answers only when a change is on the disks. `false` is faster, and
-    [can damage files](shares.md#what-confirmed-means) at a take-over. Values: boolean."""
+    [can damage files](samba.md#what-confirmed-means) at a take-over. Values: boolean."""
 
     @property
     def is_managed(self) -> bool:

@@ -233,7 +233,7 @@ def test_each_state_in_a_line_of_drbd_is_explained(line: str, states: list[str])
 
 def test_any_sentence_of_a_page_leads_to_its_section() -> None:
     found = search_manual("LVM's text is read off the disk below DRBD", read_manual_pages())
-    assert (found[0].page, found[0].heading) == ("split-brain", "Which files")
+    assert (found[0].page, found[0].heading) == ("split-brain-archive", "Which files")
 
 
 def test_the_first_screen_has_every_command_whole() -> None:
