@@ -147,21 +147,25 @@ def _describe(server: Hardware) -> list[str]:
     bmc = server.bmc_address or ("found, but not its address" if server.has_bmc else "none found")
     return [
         f"{server.node}:",
-        *(f"  disk      {one.device} ({format_size(one.kib)}) {one.used or 'is free'}" for one in server.disks),
+        *(f"  disk      {_name_of(one)} {one.used or one.about.contents}" for one in server.disks),
         *(f"  network   {one.address} on {one.card}" for one in server.addresses),
         f"  BMC       {bmc}",
         f"  watchdog  {server.watchdog or 'none found'}",
     ]
 
 
-def _ask(question: str, option: str, given: str | None, read: Callable[[str], Answer]) -> Answer:
+def _name_of(disk: FoundDisk) -> str:
+    return f"{disk.device} ({', '.join((format_size(disk.kib), *disk.about.traits))})"
+
+
+def _ask(question: str, option: str, given: str | None, read: Callable[[str], Answer], default: str = "") -> Answer:
     """`read` raises ConfigError for a wrong answer. A person is then asked again."""
     if given:
         return read(given)
     _require_terminal(question, option)
     while True:
         try:
-            return read(click.prompt(question, err=True).strip())
+            return read(click.prompt(question, default=default or None, err=True).strip())
         except ConfigError as error:
             _say(str(error))
 
@@ -182,8 +186,14 @@ def _choose_disks(servers: Sequence[Hardware], given: tuple[str, ...]) -> dict[s
         )
     if given or any(len(disks) > 1 for disks in free.values()):
         question = f"The disk that `up` may overwrite; if the names differ, that of {servers[0].node} first"
-        return _ask(question, "--disk DISK", " ".join(given), partial(_named_disks, servers))
-    chosen = _named_disks(servers, " ".join(disks[0].device for disks in free.values()))
+        chosen = _ask(question, "--disk DISK", " ".join(given), partial(_named_disks, servers))
+        if given or all(one.about.is_blank for one in chosen.values()):
+            return chosen
+    else:
+        chosen = _named_disks(servers, " ".join(disks[0].device for disks in free.values()))
+    for node, one in chosen.items():
+        if not one.about.is_blank:
+            _say(f"{_name_of(one)} on {node} {one.about.contents}. It may be an encrypted disk, or an archive.")
     question = f"May `up` overwrite {' and '.join(f'{one.device} on {node}' for node, one in chosen.items())}?"
     _require_terminal(question, " ".join(dict.fromkeys(f"--disk {one.device}" for one in chosen.values())))
     if not click.confirm(question, err=True):
@@ -259,10 +269,15 @@ def _choose_protection(servers: Sequence[Hardware], given: NewPairOptions, *, bo
     if given.bmc and given.witness:
         raise ConfigError("type either --bmc or --witness. You can add the other one to the file")
     found = [one.bmc_address for one in servers]
-    known = given.witness or " ".join(given.bmc or (found if all(found) else ()))
+    # BMCs that were never set up all report their maker's address
+    offered = " ".join(found) if all(found) and len(set(found)) == len(found) else ""
+    is_script = given.bmc_user or not sys.stdin.isatty()
+    known = given.witness or " ".join(given.bmc) or (offered if is_script else "")
+    if not known and all(found) and not offered:
+        _say(f"Both BMCs report the address {found[0]}. Give each one an address of its own in its set-up.")
     options = "--bmc ADDRESS --bmc ADDRESS" + ("" if both_serve else ", or --witness USER@HOST, or --witness none")
     question, read = (FENCING, _named_bmcs) if both_serve else (PROTECTION, _named_protection)
-    chosen = _ask(question.format(first=servers[0].node), options, known, partial(read, servers))
+    chosen = _ask(question.format(first=servers[0].node), options, known, partial(read, servers), offered)
     own = {name for server in servers for name in (server.node, *(str(one.address.ip) for one in server.addresses))}
     for one in filter(None, (chosen.witness, *chosen.bmcs.values())):
         if one.host in own:

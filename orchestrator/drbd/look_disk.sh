@@ -186,12 +186,14 @@ look_contents() { # DISK ZEROS SYS [head]: what a device holds; head: but for it
 	sectors=0
 	read -r sectors <"$3/size" && [ "$sectors" -gt 0 ] || { printf 'zeros not readable\n'; return; }
 	if [ "$2" = 1 ]; then
-		cmp -s -n $((sectors * 512)) "$1" /dev/zero && printf 'zeros all\n' || printf 'zeros not\n'
+		cmp -s -n $((sectors * 512)) "$1" /dev/zero
+		case $? in 0) printf 'zeros all\n' ;; 1) printf 'zeros not\n' ;; *) printf 'zeros not readable\n' ;; esac
 		return
 	fi
 	samples_of "$sectors" "${4:-}"
 	for at in $samples; do
-		cmp -s -n $size -i "$at:0" "$1" /dev/zero || { printf 'zeros not at %s\n' "$at"; return; }
+		cmp -s -n $size -i "$at:0" "$1" /dev/zero
+		case $? in 0) ;; 1) printf 'zeros not at %s\n' "$at"; return ;; *) printf 'zeros not readable\n'; return ;; esac
 	done
 	printf 'zeros sampled\n'
 }

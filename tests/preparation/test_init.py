@@ -16,7 +16,7 @@ from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.drbd.adopt.generate_config import SshDestination
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, UserDeclinedError
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.preparation.plan import new_volume_kib
 from states.model.sizes import MIB, internal_metadata_kib
@@ -31,6 +31,12 @@ asks
 /dev/sdb\t16000900661248\t512\t/dev/disk/by-id/wwn-0x5 /dev/disk/by-path/pci-1 /dev/disk/by-id/ata-MODEL_SERIAL{n}\t
 /dev/sdc\t16000900661248\t4096\t\t
 /dev/sdd\t0\t512\t\tcannot be written
+==about /dev/sdb
+MODEL="ST16000  NM" TRAN="sata" RM="0"
+zeros sampled
+==about /dev/sdc
+MODEL="Stick" TRAN="usb" RM="1"
+zeros not at 0
 ==addresses
 2: eno1    inet 192.0.2.1{n}/24 brd 192.0.2.255 scope global eno1
 2: eno1    inet6 2001:db8::1{n}/64 scope global dynamic
@@ -136,12 +142,46 @@ def test_long_names_ipv6_and_a_taken_group_fit_gfs2_and_samba(ask, tmp_path):
     ],
 )
 def test_the_layout_is_asked_only_if_no_option_decides_it(monkeypatch, options, typed, addresses):
+    pair = at_terminal(monkeypatch, typed, **{"address": ()} | options)
+    assert [str(one.ip) for one in pair.addresses] == ["192.0.2.50", "192.0.2.51"][:addresses]
+
+
+def at_terminal(monkeypatch, typed, servers=SERVERS, **options):
+    """Each typed line has to be asked for."""
     left = list(typed)
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"secret")))
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
-    pair = ask_about_pair(SERVERS, TYPED, evolve(GIVEN, **{"address": ()} | options))
-    assert ([str(one.ip) for one in pair.addresses], left) == (["192.0.2.50", "192.0.2.51"][:addresses], [])
+    pair = ask_about_pair(servers, TYPED, evolve(GIVEN, **options))
+    assert left == []
+    return pair
+
+
+def test_a_disk_with_unknown_data_needs_a_second_yes_and_a_blank_one_does_not(monkeypatch, capsys):
+    assert "/dev/sdb" not in "".join(remarks_on(at_terminal(monkeypatch, ["sdb"], disk=())))
+    with pytest.raises(UserDeclinedError):
+        at_terminal(monkeypatch, ["sdc", ""], disk=())
+    assert "/dev/sdc (14.6 TiB, Stick, USB, removable) on linux-nas01 has unknown data" in capsys.readouterr().err
+    assert at_terminal(monkeypatch, ["sdc", "y"], disk=()).disks["linux-nas02"].device == "/dev/sdc"
+
+
+def test_a_disk_that_an_option_names_is_taken_with_a_remark(ask):
+    remarks = "\n".join(remarks_on(ask(disk=("sdc",))))
+    assert "/dev/sdc on linux-nas02 has unknown data" in remarks
+    assert "/dev/sdc on linux-nas02 is removable or on USB" in remarks
+
+
+def test_the_bmcs_that_were_found_are_only_the_default(monkeypatch):
+    assert at_terminal(monkeypatch, ["", "admin"], bmc_user=None).protection.bmcs["linux-nas02"].host == "192.0.2.22"
+    assert at_terminal(monkeypatch, ["nas@192.0.2.1"], bmc_user=None).protection.witness.host == "192.0.2.1"
+
+
+def test_bmcs_that_report_the_same_address_are_asked_for(ask, monkeypatch, capsys):
+    servers = tuple(evolve(one, bmc_address="192.168.0.120") for one in SERVERS)
+    with pytest.raises(ConfigError, match="Type the same with --bmc"):
+        ask(servers=servers)
+    assert "Both BMCs report the address 192.168.0.120" in capsys.readouterr().err
+    assert len(at_terminal(monkeypatch, ["192.0.2.21 192.0.2.22"], servers).protection.bmcs) == 2
 
 
 def test_names_and_passwords_stay_as_they_were_typed(ask, tmp_path):

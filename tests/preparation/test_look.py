@@ -8,6 +8,7 @@ from pathlib import Path
 import anyio
 import pytest
 
+from orchestrator.abilities.preparation.hardware import parse_description
 from orchestrator.abilities.preparation.look import SCRIPT, read_package_plan
 from orchestrator.config import load
 from orchestrator.text.output_sections import OutputSections
@@ -32,6 +33,33 @@ def test_a_finished_group_is_left_alone_and_an_unfinished_one_goes_on(group, unf
 )
 def test_only_the_user_of_the_file_gets_sudo_without_a_password(typed_by, allowed, gets):
     assert look(f"SUDO_USER={typed_by}", allowed).get("sudo") == gets
+
+
+@pytest.mark.parametrize(
+    ("at", "length", "contents"),
+    [(None, 48, "is blank"), (0, 48, "has unknown data"), (47, 48, "has unknown data"), (None, 0, "could not be read")],
+)
+def test_a_disk_without_a_signature_is_blank_only_if_it_reads_as_zeros(tmp_path, at, length, contents):
+    (tmp_path / "size").write_text(f"{48 * 2048}\n")
+    if length:
+        with (tmp_path / "image").open("wb") as image:
+            image.truncate(length << 20)
+            image.seek((at or 0) << 20)
+            image.write(b"" if at is None else b"old")
+    before = f"""lsblk() {{ echo 'MODEL="A  B" TRAN="nvme" RM="0"'; }}; resolve() {{ disk={tmp_path}/image sys={tmp_path}; }}"""
+    about = parse_description("/dev/no-such-disk", look(before))
+    assert (about.traits, about.contents) == (("A B", "NVME"), contents)
+
+
+def test_a_program_that_has_a_disk_open_is_named(tmp_path):
+    call = f"{SCRIPT}\nprograms_with_open {tmp_path}/image"
+
+    def named():
+        return subprocess.run(["sh"], input=call, capture_output=True, text=True, check=True).stdout.strip()
+
+    with (tmp_path / "image").open("w"):
+        assert named() == Path("/proc/self/comm").read_text().strip()
+    assert named() == ""
 
 
 class ThisMachineAsUser:

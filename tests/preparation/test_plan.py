@@ -4,7 +4,7 @@ import pytest
 from attrs import evolve
 
 from states.abilities.preparation.plan import plan_preparation, preparation_problems
-from states.abilities.preparation.steps import Preparing, ServerFacts
+from states.abilities.preparation.steps import DiskDescription, Preparing, ServerFacts
 from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.model.remedy import UP, Advice
 
@@ -22,6 +22,11 @@ def test_the_volume_follows_the_packages_and_only_it_is_destructive():
     packages, sudo, volume = plan_preparation([evolve(A, missing_packages=("lvm2",), sudo_asks="owner")], "r0").items
     assert (packages.needs, sudo.needs, volume.needs) == ((), (packages.key,), (sudo.key,))
     assert [one.step.destructive for one in (packages, sudo, volume)] == [False, False, True]
+
+
+def test_the_plan_says_which_disk_is_overwritten_and_what_it_holds():
+    (item,) = plan_preparation([evolve(A, disk_description=DiskDescription("Stick", "USB", False, False))], "r0").items
+    assert item.because.startswith("/dev/sdb (Stick, USB) has unknown data")
 
 
 def test_both_volumes_fit_the_smaller_disk():

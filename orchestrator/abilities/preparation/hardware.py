@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface
+from itertools import starmap
 
 from attrs import frozen
 
 from orchestrator.text.output_sections import OutputSections
+from states.abilities.preparation.steps import DiskDescription
 
 Network = IPv4Network | IPv6Network
 STABLE_NAMES = (r"/dev/disk/by-id/(?!wwn-|nvme-eui|nvme-nvme|lvm-)", "/dev/disk/by-id/(?!lvm-)", "/dev/disk/by-path/")
@@ -24,6 +26,7 @@ class FoundDisk:
     sector_bytes: int
     links: tuple[str, ...]
     used: str
+    about: DiskDescription
 
     @property
     def stable_name(self) -> str:
@@ -61,21 +64,30 @@ class Hardware:
         return next(one for one in self.addresses if one.address.network == network)
 
 
+def parse_description(device: str, said: OutputSections) -> DiskDescription:
+    """From `describe_disk`. lsblk writes odd characters of a model as `\\xNN`, and they stay so."""
+    text = said.get(f"about {device}") or ""
+    told = {key: " ".join(value.split()) for key, value in re.findall(r'\b(MODEL|TRAN|RM)="([^"]*)"', text)}
+    is_blank = True if "zeros sampled" in text else False if "zeros not at" in text else None
+    return DiskDescription(told.get("MODEL", ""), told.get("TRAN", "").upper(), told.get("RM") == "1", is_blank)
+
+
 def parse_hardware(node: str, said: OutputSections) -> Hardware:
     """Lines of another form are left out."""
 
     def rows(section: str, pattern: str) -> list[tuple[str, ...]]:
         return [one.groups() for one in re.finditer(pattern, said.get(section) or "", re.MULTILINE)]
 
+    def found_disk(device: str, size: str, sector: str, links: str, used: str) -> FoundDisk:
+        about = parse_description(device, said)
+        return FoundDisk(device, int(size) // 1024, int(sector), tuple(links.split()), used or about.why_unfit, about)
+
     speeds = {card: int(mbit) for card, mbit in rows("speeds", r"/([^/]+)/speed:(\d+)$")}
     return Hardware(
         node,
         said.get("login") or "root",
         bool(said.get("sudo")),
-        tuple(
-            FoundDisk(device, int(size) // 1024, int(sector), tuple(links.split()), used)
-            for device, size, sector, links, used in rows("disks", r"^(\S+)\t([1-9]\d*)\t(\d+)\t(.*)\t(.*)$")
-        ),
+        tuple(starmap(found_disk, rows("disks", r"^(\S+)\t([1-9]\d*)\t(\d+)\t(.*)\t(.*)$"))),
         tuple((said.get("groups") or "").split()),
         tuple(
             FoundAddress(card, ip_interface(address), "dynamic" in rest.split(), speeds.get(card, 0))

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 import anyio
 from attrs import evolve
 
+from orchestrator.abilities.preparation.hardware import parse_description
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.config import Config
 from orchestrator.drbd.step_call import yes_or_no
@@ -115,7 +116,8 @@ def _package(here: Distribution, program: str) -> str:
 
 
 def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
-    here = parse_os_release(said.get("os") or "")
+    here, disk = parse_os_release(said.get("os") or ""), config.prepare.disks.get(node, "")
+    about = parse_description(disk, said) if said.get(f"about {disk}") is not None else None
     missing = [*missing_programs(said.get("packages") or ""), *re.findall(r"lacks (\S+)", said.get("python") or "")]
     return ServerFacts(
         node,
@@ -123,7 +125,8 @@ def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
         said.get("sudo") or "",
         _volume(config, node),
         int(said.get("volume-kib") or 0),
-        config.prepare.disks.get(node, "") if said.get("disk-kib") else "",
+        disk if said.get("disk-kib") else "",
         int(said.get("disk-kib") or 0),
-        said.get("disk-unfit") or "",
+        said.get("disk-unfit") or (about.why_unfit if about else ""),
+        about,
     )

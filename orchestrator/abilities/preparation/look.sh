@@ -6,7 +6,22 @@ why_disk_is_used() { # DISK: prints nothing for an unused one
 	[ "$(blockdev --getro "$1" 2>&1)" = 0 ] || { echo 'cannot be written'; return; }
 	signatures=$(wipefs --noheadings -O TYPE "$1" 2>&1) || { printf 'cannot be read: %s\n' "${signatures##*: }"; return; }
 	[ -z "$signatures" ] || { echo 'has data:' "$(printf '%s\n' "$signatures" | sort -u | xargs)"; return; }
-	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || echo 'is in use'
+	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || { echo 'is in use'; return; }
+	programs=$(programs_with_open "$(readlink -f "$1")")
+	[ -z "$programs" ] || printf 'is in use by %s\n' "$programs"
+}
+
+programs_with_open() { # DEVICE: as a virtual machine or a loop device has it. udev and multipathd open every disk
+	{
+		find /proc/[0-9]*/fd -maxdepth 1 -lname "$1" | while IFS=/ read -r _ _ pid _; do cat "/proc/$pid/comm"; done
+		grep -lxF "$1" /sys/block/loop*/loop/backing_file | cut -d/ -f4
+	} 2>/dev/null | grep -vE 'udev|^multipathd$' | sort -u | paste -sd ' '
+}
+
+describe_disk() { # DISK: its make, and whether it is blank. A closed encrypted disk or a raw archive has no signature
+	lsblk -dnP -o MODEL,TRAN,RM "$1"
+	resolve "$1"
+	look_contents "$disk" 0 "$sys"
 }
 
 group_on_disk() { pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | xargs; } # DISK: its name and its tags
@@ -26,8 +41,15 @@ look_preparation() { # PROGRAMS ON-NODES SUDO-USER DISK GROUP VOLUME
 	elif [ -n "$4" ] && [ "$(group_on_disk "$4")" != "$5" ]; then # a finished group may only be inactive
 		say disk-kib; kib_of_device "$4"
 		say disk-unfit; is_unfinished "$4" "$5" || why_disk_is_used "$4"
+		is_unfinished "$4" "$5" || { say about "$4"; describe_disk "$4"; }
 	fi
 	say end "$uptime"
+}
+
+whole_disks() { # of each: DEVICE BYTES SECTOR
+	lsblk -bnrpo NAME,TYPE,SIZE,LOG-SEC | sort -u | while read -r device type rest; do
+		case $type:${device##*/} in *:zram* | *:ram* | *:drbd* | *:nbd*) ;; disk:* | raid*:* | mpath:*) printf '%s %s\n' "$device" "$rest" ;; esac
+	done
 }
 
 look_hardware() {
@@ -35,11 +57,11 @@ look_hardware() {
 	say login; printf '%s\n' "${SUDO_USER:-$(id -un)}"
 	say sudo; if sudo_asks; then echo asks; fi
 	say disks
-	lsblk -bnrpo NAME,TYPE,SIZE,LOG-SEC | sort -u | while read -r device type bytes sector; do
-		case $type:${device##*/} in *:zram* | *:ram* | *:drbd* | *:nbd*) continue ;; disk:* | raid*:* | mpath:*) ;; *) continue ;; esac
+	whole_disks | while read -r device bytes sector; do
 		printf '%s\t' "$device" "$bytes" "$sector" "$(udevadm info -r -q symlink "$device" 2>/dev/null)"
 		printf '%s\n' "$(why_disk_is_used "$device")"
 	done
+	whole_disks | while read -r device _; do say about "$device"; describe_disk "$device"; done
 	say groups; ! have vgs || vgs --noheadings -o vg_name
 	say addresses; ip -o address show up scope global
 	say speeds; grep -s '' /sys/class/net/*/speed

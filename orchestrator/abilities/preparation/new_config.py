@@ -170,6 +170,15 @@ def _toml_value(value: Value) -> str:
     return quote_toml_string(value) if isinstance(value, str) else str(value).lower()
 
 
+def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:
+    if disk.stable_name == disk.device:
+        yield f"{disk.device} on {node} has no name that outlasts a boot. Type `up` before the next one."
+    if not disk.about.is_blank:
+        yield f"{disk.device} on {node} {disk.about.contents}, and `up` will overwrite it."
+    if disk.about.is_removable or disk.about.bus == "USB":
+        yield f"{disk.device} on {node} is removable or on USB. Make sure that it is the right disk."
+
+
 def remarks_on(pair: NewPair) -> Iterator[str]:
     """What is weaker or goes further than its owner may expect."""
     if pair.replication == pair.clients:
@@ -178,8 +187,7 @@ def remarks_on(pair: NewPair) -> Iterator[str]:
         for found in map(server.address_in, dict.fromkeys((pair.clients, pair.replication))):
             if found.is_dynamic:
                 yield f"{server.node} got {found.address.ip} automatically. Make sure that this address never changes."
-        if (disk := pair.disks[server.node]).stable_name == disk.device:
-            yield f"{disk.device} on {server.node} has no name that outlasts a boot. Type `up` before the next one."
+        yield from _remarks_on_disk(server.node, pair.disks[server.node])
         if pair.protection.witness and not server.watchdog:
             yield f"{server.node} shows no watchdog, so the kernel's softdog is used: orchestrate explain witness"
     if pair.both_serve:

@@ -61,10 +61,12 @@ def _why_too_small(server: ServerFacts, kib: int) -> str:
 
 
 def _items_of(server: ServerFacts, resource: str, kib: int) -> list[PlanItem]:
+    about = server.disk_description
     words = {
         "packages": ", ".join(one.partition("|")[0] for one in server.missing_packages),
         "user": server.sudo_asks,
-        "disk": server.disk,
+        "disk": f"{server.disk} ({', '.join(about.traits)})" if about and about.traits else server.disk,
+        "contents": about.contents if about else "is unused",
         "volume": server.volume,
         "size": format_size(kib),
     }

@@ -13,6 +13,31 @@ from states.model.step_definition import GENERAL_RULES, NONE, StepKind
 
 
 @frozen
+class DiskDescription:
+    """What helps a person to tell the right disk from another one that has no signature either."""
+
+    model: str = ""
+    bus: str = ""
+    is_removable: bool = False
+    is_blank: bool | None = None  # its samples are zeros; None if they could not be read
+
+    @property
+    def traits(self) -> tuple[str, ...]:
+        """Those that the disk reports."""
+        return tuple(filter(None, (self.model, self.bus, "removable" * self.is_removable)))
+
+    @property
+    def contents(self) -> str:
+        """Follows the disk's name in a sentence."""
+        return {True: "is blank", False: "has unknown data", None: "could not be read"}[self.is_blank]
+
+    @property
+    def why_unfit(self) -> str:
+        """A disk that could not be read is never overwritten."""
+        return self.contents if self.is_blank is None else ""
+
+
+@frozen
 class ServerFacts:
     """One server, as far as [prepare] asks about it."""
 
@@ -24,6 +49,7 @@ class ServerFacts:
     disk: str = ""
     disk_kib: int = 0
     disk_unfit: str = ""  # why the volume cannot be made on it
+    disk_description: DiskDescription | None = None  # None for a disk whose volume group is ours already
 
 
 @frozen
@@ -56,7 +82,7 @@ P, US, EACH = Preparation, TransitionTrigger.US, OnNodes.EACH
 TABLE = (
     Row("install_packages", P.NO_PACKAGES, P.SUDO_ASKS, US, INSTALL_PACKAGES, EACH, because="these are missing: {packages}"),
     Row("allow_sudo",       P.SUDO_ASKS,   P.NO_VOLUME, US, ALLOW_SUDO,       EACH, because="the other node logs in as {user}, and cannot type a password"),
-    Row("make_volume",      P.NO_VOLUME,   P.PREPARED,  US, MAKE_VOLUME,      EACH, because="{disk} is unused, and gets {volume} with {size}"),
+    Row("make_volume",      P.NO_VOLUME,   P.PREPARED,  US, MAKE_VOLUME,      EACH, because="{disk} {contents}, and gets {volume} with {size}"),
 )
 # fmt: on
 
