@@ -34,7 +34,7 @@ HELD = {
     "URLs for alerts": "supervisor/test_apprise.py: test_the_url_is_in_no_argument_and_no_error",
     "a bundle for support": "cli/test_support_bundle.py: test_a_bundle_has_what_support_needs_and_no_secret",
     "another host key": "ssh/test_broken.py: test_host_key_changed",
-    "a wish for your SSH agent": "ssh/test_node_gets.py: test_the_agent_stays_here",
+    "a request for your SSH agent": "ssh/test_node_gets.py: test_the_agent_stays_here",
     "commands for your terminal": "project/test_security.py: test_a_node_commands_no_terminal",
     "endless output": "ssh/test_run.py: test_too_much_output",
     "text that no tool prints": "node/test_damaged_answers.py: test_it_is_read_or_refused",
