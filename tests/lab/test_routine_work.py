@@ -93,7 +93,7 @@ def test_the_page_about_backups(pair):
     assert pair.sh(N2, "cd /var/backups/r0 && sha256sum -c SUMS").count("OK") == 3
     failed = pair.run("backup", "r0", "--freeze", "120", "--", "touch", "$(id) --json")
     assert (failed.code, failed.out, "'$(id) --json': Read-only" in failed.err) == (4, "", True), failed
-    assert pair.run("backup", "r0", "--node", N1, "--", "true").code == 3
+    assert pair.run("backup", "r0", "--freeze", "120", "--node", N1, "--", "uname", "-n").out == f"{N1}\n"
     assert "backup-needs-room" in pair.run("backup", "r0", "--size", "1T", "--", "true").err
 
 

@@ -1,4 +1,4 @@
-"""A backup is taken only from a standby that has every write."""
+"""A backup is taken only from a node that has every write."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
 from states.model.state_enums import ConnectionState, DiskState, ReplicationState, Role
-from states.rules.backup import refuse_backup, stayed_in_sync
+from states.rules.backup import node_for_backup, refuse_backup, stayed_in_sync
 
 PRIMARY, STANDBY = NAMES
 
@@ -27,7 +27,6 @@ def with_standby(**values):
         ({"disk": DiskState.INCONSISTENT, "replication": ReplicationState.SYNC_TARGET}, "not in sync"),
         ({"suspended": True}, "suspended"),
         ({"out_of_sync": 8}, "known to differ"),
-        ({"role": Role.PRIMARY}, "no standby"),
         ({"running": (("protocol", "B"),)}, "protocol B"),
     ],
 )
@@ -36,9 +35,17 @@ def test_refused(values, seen):
     assert not stayed_in_sync(with_standby(), with_standby(**values), WANTED, STANDBY)
 
 
-def test_only_on_the_standby():
-    assert refuse_backup(with_standby(), WANTED, STANDBY) is None
-    assert "is Primary" in refuse_backup(with_standby(), WANTED, PRIMARY).evidence
+def test_the_standby_is_preferred_and_a_primary_does_without_it():
+    assert node_for_backup(with_standby(), WANTED) == STANDBY
+    behind = with_standby(disk=DiskState.INCONSISTENT, replication=ReplicationState.SYNC_TARGET)
+    assert node_for_backup(behind, WANTED) == PRIMARY
+    assert stayed_in_sync(with_standby(), behind, WANTED, PRIMARY)
+
+
+def test_one_of_two_primaries_needs_the_writes_of_the_other():
+    assert refuse_backup(pair(), WANTED, STANDBY) is None
+    apart = with_standby(role=Role.PRIMARY, connection=ConnectionState.STAND_ALONE)
+    assert all(refuse_backup(apart, WANTED, node) for node in NAMES)
 
 
 def test_a_resync_between_two_looks_shows_in_the_identifiers():

@@ -1,4 +1,4 @@
-"""Runs a command on a consistent snapshot of the standby's copy. The script on the nodes is `backup.sh`.
+"""A consistent read-only view of a resource's file systems on one node, for a backup. The script on the nodes is `backup.sh`.
 
 The lease is held only until the snapshot exists, so a take-over or a `move` does not wait for a backup.
 """
@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
+from functools import partial
 
 import anyio
 from attrs import define, evolve, frozen
 
+from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
+from orchestrator.abilities.recovery.freeze import NodeShell, failure, while_frozen
 from orchestrator.abilities.recovery.node_disk import SCRIPT as FILES_SCRIPT
 from orchestrator.abilities.recovery.node_disk import (
     CannotInspectError,
@@ -26,21 +29,21 @@ from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, 
 from orchestrator.node import look
 from orchestrator.node.lease import is_holder_dead
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import ask_each
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, WantedResource
 from states.model.size_format import format_size
 from states.model.state_enums import Direction
-from states.model.usual_errors import way_on
-from states.rules.backup import primary_nodes, refuse_backup, stayed_in_sync
+from states.rules.backup import node_for_backup, primary_nodes, refuse_backup, stayed_in_sync
 from states.rules.node_reachability import refuse_unreachable_node
 
-SCRIPT = f"{FILES_SCRIPT}\n{read_scripts('abilities/recovery/backup.sh')}"
+SCRIPT = f"{FILES_SCRIPT}\n{FREEZE_SCRIPT}\n{read_scripts('abilities/recovery/backup.sh')}"
 FIND_ABANDONED = f"{look.SCRIPT}\n{read_scripts('abilities/recovery/look_backup.sh')}"
 PATIENCE_SECONDS, RENEW_SECONDS = 30, 5.0
 """A node removes a backup that was not renewed for the first; it is renewed after the second."""
@@ -54,7 +57,7 @@ RUN_IN_FOLDER = 'cd "$1" || exit; export ORCHESTRATE_BACKUP="$1"; shift; exec "$
 
 @frozen
 class BackupRequest:
-    """`node`: where the snapshot is taken; "" for any standby. `size`: bytes of each snapshot; None: as much as is free
+    """`node`: where the snapshot is taken; "" for the node that suits best. `size`: bytes of each snapshot; None: as much as is free
     and can be of use. `freeze_seconds`: for which clients may wait."""
 
     resource: str
@@ -120,19 +123,20 @@ class BackupNode:
         }
         return "\n".join((*(f"{name}={shlex.quote(text)}" for name, text in known.items()), SCRIPT, shlex.join(call)))
 
-    async def call(self, what: str, *call: str, limit: float = 180.0, stdin: bytes | None = None) -> str:
-        """What a function of `backup.sh` prints. Raises StepFailedError, which says that the node could not `what`."""
-        command = Command(self.node, ("sh", "-c", self._script(*call)), CommandEffect.IDEMPOTENT, limit, stdin=stdin)
-        outcome = await self.remote.transport.run(command)
-        if not isinstance(outcome, CommandExited):
-            seen = describe_outcome(outcome)
-        elif outcome.code:
-            seen = " ".join(decode_and_sanitize(outcome.stderr or outcome.stdout).split()) or f"exit {outcome.code}"
-        else:
-            return outcome.stdout.decode(errors="surrogateescape")
-        raise _failure(
-            f"{self.node} could not {what}", seen, f"on {self.node}, {way_on(seen)}. Then type the same again"
-        )
+    @property
+    def shell(self) -> NodeShell:
+        """With the functions of `backup.sh`."""
+        return NodeShell(self.remote.transport, self.node, self._script())
+
+    async def call(self, what: str, *call: str, stdin: bytes | None = None) -> str:
+        """See NodeShell."""
+        return await self.shell.call(what, *call, stdin=stdin)
+
+    async def leave_to(self, pid: int) -> None:
+        """See ConsistentView."""
+        asks = self._script("alone", "is_valid", str(len(self.disks())))
+        await self.call("keep the snapshot", "alone", "leave_to", str(pid), stdin=asks.encode())
+        self.has_begun = False
 
     async def begin(self) -> None:
         """Remove what an earlier backup has left, and start the guard. Raises LeaseHeldError if that backup runs."""
@@ -163,8 +167,38 @@ class BackupNode:
                 await self.call("remove the backup's snapshot, and tries again by itself", "alone", "end")
 
 
-def _failure(what: str, seen: str, then: str) -> StepFailedError:
-    return StepFailedError(f"{what}.\n  seen: {seen}\n  next: {then}")
+@frozen
+class ConsistentView:
+    """Read-only file systems as they were at one instant. `folders`: where each one is on `node`, by its mount point on
+    the Primary. `frozen_seconds`: None if nothing was mounted."""
+
+    _holder: BackupNode
+    folders: Mapping[str, str]
+    frozen_seconds: float | None
+
+    @property
+    def node(self) -> str:
+        """The node that has it."""
+        return self._holder.node
+
+    @property
+    def folder(self) -> str:
+        """The top of all `folders`. Processes that have it as ORCHESTRATE_BACKUP in their environment end with it."""
+        return f"{FOLDER}/{self._holder.resource}"
+
+    @property
+    def validity_check(self) -> tuple[str, ...]:
+        """After `leave_to`: a command for that process, which ends with 0 if all that it has read so far is right."""
+        return "sh", f"{FOLDER}-notes/{self._holder.resource}/is-valid"
+
+    async def leave_to(self, pid: int) -> None:
+        """Have the node keep the view for as long as this process runs there. Raises StepFailedError."""
+        await self._holder.leave_to(pid)
+
+    async def used_percent(self) -> float | None:
+        """Of the fullest snapshot. None if one has overflowed, so that what was read from it does not count."""
+        said = await self._holder.call("check the snapshot", "alone", "fullness")
+        return _fullest_percent(said, len(self._holder.disks()))
 
 
 @asynccontextmanager
@@ -202,6 +236,52 @@ async def remove_backup(remote: NodeScriptRunner, resource: str, holder: str, wa
             await node.begin()
 
 
+@asynccontextmanager
+async def consistent_view(
+    remote: NodeScriptRunner,
+    resource: str,
+    holder: str,
+    watch: ProgressListener,
+    *,
+    node: str = "",
+    size: int | None = None,
+    freeze_seconds: int = 10,
+) -> AsyncIterator[ConsistentView]:
+    """The arguments are those of BackupRequest. Raises RefusedError, LeaseHeldError and StepFailedError."""
+    wanted = remote.config.wanted_resource_state(resource)
+    async with _guarded_nodes(remote, resource, holder, watch) as nodes:
+        async with hold_lease(remote, holder, watch) as (_, facts):
+            chosen = nodes[_choose_node(remote, facts, wanted, node)]
+            for one in (one for one in nodes.values() if facts.node(one.node).reachable):
+                await one.begin()
+            disks, words = await _plan_snapshots(chosen, size)
+            primary, mounts = await _first_with_mounts([nodes[name] for name in primary_nodes(facts, wanted)])
+            take, seconds = partial(chosen.call, "take the snapshot", "alone", "take", *words), None
+            if primary is None:
+                await take()
+            else:
+                then = f"type the same again, or with --freeze {2 * freeze_seconds}"
+                seconds = await while_frozen(primary.shell, list(mounts.values()), freeze_seconds, take, then)
+            if not stayed_in_sync(facts, await look_again(remote, facts), wanted, chosen.node):
+                seen = "the connection or a role has changed meanwhile"
+                raise failure("The snapshot may lack writes", seen, "type the same again")
+        for one in nodes.values():
+            if one is not chosen:
+                await one.end()
+        async with _explaining_a_full_pool(chosen, disks):
+            folders = await _mount_snapshots(chosen, disks, set(mounts), watch)
+            yield ConsistentView(chosen, {where: folders[name] for name, where in mounts.items()}, seconds)
+
+
+async def look_again(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:
+    """At the nodes that have answered."""
+
+    async def look_at(name: str) -> NodeFacts:
+        return (await remote.look_at_node(name)).facts if facts.node(name).reachable else facts.node(name)
+
+    return ClusterFacts(tuple((await ask_each((one.name for one in facts.nodes), look_at)).values()))
+
+
 async def run_backup(
     remote: NodeScriptRunner,
     request: BackupRequest,
@@ -210,68 +290,55 @@ async def run_backup(
     write: Callable[[bytes], Awaitable[None]],
 ) -> BackupOutcome:
     """`write` gets the command's stdout. Raises RefusedError, LeaseHeldError, StepFailedError, and what `write` does."""
-    wanted = remote.config.wanted_resource_state(request.resource)
-    async with _guarded_nodes(remote, request.resource, holder, watch) as nodes:
-        async with hold_lease(remote, holder, watch) as (_, facts):
-            standby = nodes[_choose_standby(remote, facts, wanted, request.node)]
-            primary = next((nodes[name] for name in primary_nodes(facts, wanted)), None)
-            for node in nodes.values():
-                await node.begin()
-            disks, words = await _plan_snapshots(standby, request.size)
-            mounts = {} if primary is None else await _mounted_file_systems(primary)
-            seconds = await _take_snapshots(standby, words, primary, list(mounts.values()), request.freeze_seconds)
-            after = ClusterFacts(tuple([(await remote.look_at_node(node.name)).facts for node in facts.nodes]))
-            if not stayed_in_sync(facts, after, wanted, standby.node):
-                seen = "the connection or a role has changed meanwhile"
-                raise _failure("The snapshot may lack writes", seen, "type the same again")
-        for node in nodes.values():
-            if node is not standby:
-                await node.end()
-        async with _explaining_a_full_pool(standby, disks):
-            await _mount_snapshots(standby, disks, set(mounts), watch)
-            waited = "" if seconds is None else f" Clients waited for at most {seconds:.1f} s."
-            watch.show_message(f"The snapshot is in {FOLDER}/{request.resource} on {standby.node}.{waited}")
-            ended = await _run_command(standby, request.command, write)
-            used = _fullest_percent(await standby.call("check the snapshot", "alone", "fullness"), len(disks))
-    return BackupOutcome(standby.node, ended.code, decode_and_sanitize(ended.stderr), seconds, used)
+    async with consistent_view(
+        remote,
+        request.resource,
+        holder,
+        watch,
+        node=request.node,
+        size=request.size,
+        freeze_seconds=request.freeze_seconds,
+    ) as view:
+        waited = "" if view.frozen_seconds is None else f" Clients waited for at most {view.frozen_seconds:.1f} s."
+        watch.show_message(f"The snapshot is in {view.folder} on {view.node}.{waited}")
+        ended = await _run_command(remote, view, request.command, write)
+        used = await view.used_percent()
+    return BackupOutcome(view.node, ended.code, decode_and_sanitize(ended.stderr), view.frozen_seconds, used)
 
 
 @asynccontextmanager
-async def _explaining_a_full_pool(standby: BackupNode, disks: list[SnapshotDisk]) -> AsyncIterator[None]:
-    """The standby ends a backup by itself before a thin pool runs full, and whatever is under way then fails."""
+async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk]) -> AsyncIterator[None]:
+    """The node ends a backup by itself before a thin pool runs full, and whatever is under way then fails."""
     try:
         yield
     except StepFailedError as error:
         pools = " or ".join(sorted({disk.pool for disk in disks if disk.pool}))
-        if pools and await standby.call("finish the backup", "ended_by_full_pool"):
-            seen = f"the thin pool {pools} was {FULL_POOL_PERCENT} % full, so {standby.node} removed the snapshot"
-            raise _failure("The backup is not complete", seen, "enlarge the pool with lvextend") from error
+        if pools and await chosen.call("finish the backup", "ended_by_full_pool"):
+            seen = f"the thin pool {pools} was {FULL_POOL_PERCENT} % full, so {chosen.node} removed the snapshot"
+            raise failure("The backup is not complete", seen, "enlarge the pool with lvextend") from error
         raise
 
 
-def _choose_standby(remote: NodeScriptRunner, facts: ClusterFacts, wanted: WantedResource, named: str) -> str:
+def _choose_node(remote: NodeScriptRunner, facts: ClusterFacts, wanted: WantedResource, named: str) -> str:
     """Raises RefusedError if its copy will not do."""
+    node = named or node_for_backup(facts, wanted)
+    if (refused := refuse_backup(facts, wanted, node)) is None:
+        return node
     missing = refuse_unreachable_node(remote.config.build_goal(Direction.UP), facts, wanted)
-    if missing is not None:
-        raise RefusedError(evolve(missing, what=f"backup {wanted.name}"))
-    primaries = primary_nodes(facts, wanted)
-    standby = named or next((node for node in reversed(wanted.nodes) if node not in primaries), wanted.nodes[-1])
-    if (refused := refuse_backup(facts, wanted, standby)) is not None:
-        raise RefusedError(refused)
-    return standby
+    raise RefusedError(refused if missing is None else evolve(missing, what=f"backup {wanted.name}"))
 
 
-async def _plan_snapshots(standby: BackupNode, size: int | None) -> tuple[list[SnapshotDisk], list[str]]:
+async def _plan_snapshots(chosen: BackupNode, size: int | None) -> tuple[list[SnapshotDisk], list[str]]:
     """The snapshots, and the words with which `take` makes them. Raises RefusedError if they have no room."""
-    disks, words = standby.disks(), []
+    disks, words = chosen.disks(), []
 
     def refusal(seen: str, advice: str) -> RefusedError:
-        what = f"backup {standby.resource} on {standby.node}"
+        what = f"backup {chosen.resource} on {chosen.node}"
         return RefusedError(Refused("backup-needs-room", what, seen, advice))
 
     for disk in disks:
         path = disk.volume_config.disk
-        found = VOLUME_LINE.match(await standby.call("ask LVM", "describe", path))
+        found = VOLUME_LINE.match(await chosen.call("ask LVM", "describe", path))
         if found is None:
             raise refusal(f"{path} is no logical volume, so it has no snapshots", "back up the Primary's file system")
         group, volume, share = found[1], found[2], int(found[4]) // len(disks)
@@ -279,14 +346,14 @@ async def _plan_snapshots(standby: BackupNode, size: int | None) -> tuple[list[S
         if found["pool"]:  # with a size, LVM would make a thick snapshot outside the pool
             disk.pool = f"{group}/{found['pool']}"
             wanted = (size or 0) * sum(one.pool == disk.pool for one in disks)
-            if lacks := _why_pool_lacks_room(await standby.call("ask LVM", "watch_pool", disk.pool), wanted):
-                raise refusal(f"the thin pool {disk.pool} {lacks}", f"on {standby.node}, enlarge it with lvextend")
+            if lacks := _why_pool_lacks_room(await chosen.call("ask LVM", "watch_pool", disk.pool), wanted):
+                raise refusal(f"the thin pool {disk.pool} {lacks}", f"on {chosen.node}, enlarge it with lvextend")
             words += [f"{group}/{volume}", f"{volume}{SNAPSHOT_SUFFIX}", "thin"]
             continue
         room = share if size is None else size
         if not 0 < room <= share:
             free = f"the volume group {group} has {format_size(int(found[4]) // 1024)} free"
-            raise refusal(free, f"on {standby.node}, add a disk to {group} with vgextend; or give a smaller --size")
+            raise refusal(free, f"on {chosen.node}, add a disk to {group} with vgextend; or give a smaller --size")
         # LVM takes no more than the snapshot can ever use
         words += [f"{group}/{volume}", f"{volume}{SNAPSHOT_SUFFIX}", str(room // 512 * 512)]
     return disks, words
@@ -311,32 +378,22 @@ async def _mounted_file_systems(primary: BackupNode) -> dict[str, str]:
         try:
             mounts = parse_mount_list(said)
         except CannotInspectError as why:
-            raise _failure(f"{primary.node} could not list its mounts", str(why), "type the same again") from why
+            raise failure(f"{primary.node} could not list its mounts", str(why), "type the same again") from why
         found |= {disk.volume_folder_name(lv_name_from_dm_name(mapped)): where for _, where, mapped, _ in mounts}
     return found
 
 
-async def _take_snapshots(
-    standby: BackupNode, words: list[str], primary: BackupNode | None, mounts: list[str], limit: int
-) -> float | None:
-    """Take all in one freeze. Returns the seconds from asking for the freeze until its end; None without a mount."""
-    if primary is None or not mounts:
-        await standby.call("take the snapshot", "alone", "take", *words)
-        return None
-    began = anyio.current_time()
-    await primary.call("freeze its file system", "freeze", str(limit), *mounts, limit=600.0)
-    await standby.call("take the snapshot", "alone", "take", *words)
-    verdicts = (await primary.call("thaw its file system", "thaw")).splitlines()
-    if [line.partition(" ")[0] for line in verdicts] != ["held"] * len(mounts):
-        seen = f"{primary.node} thawed before the snapshot was taken ({'; '.join(map(str.strip, verdicts))})"
-        raise _failure("The snapshot is not consistent", seen, f"type the same again, or with --freeze {2 * limit}")
-    return anyio.current_time() - began
+async def _first_with_mounts(primaries: list[BackupNode]) -> tuple[BackupNode | None, dict[str, str]]:
+    for primary in primaries:
+        if mounts := await _mounted_file_systems(primary):
+            return primary, mounts
+    return None, {}
 
 
 async def _mount_snapshots(
-    standby: BackupNode, disks: list[SnapshotDisk], needed: set[str], watch: ProgressListener
-) -> None:
-    """`needed`: the folders of the file systems that the Primary has mounted."""
+    chosen: BackupNode, disks: list[SnapshotDisk], needed: set[str], watch: ProgressListener
+) -> dict[str, str]:
+    """Returns the path of each folder. `needed`: the folders of the file systems that the Primary has mounted."""
     views: dict[str, str] = {}
     left_out: list[str] = []
     for disk in disks:
@@ -348,24 +405,25 @@ async def _mount_snapshots(
         views |= {disk.volume_folder_name(volume): one.where for volume, one in disk.mounted.items()}
     if not views or needed - views.keys():
         seen = "; ".join(left_out) or f"it lacks {', '.join(sorted(needed - views.keys())) or 'a file system'}"
-        raise _failure(f"{standby.node} could not mount the snapshot", seen, "orchestrate explain backup")
+        raise failure(f"{chosen.node} could not mount the snapshot", seen, "orchestrate explain backup")
     for why_not in left_out:
         watch.show_message(f"Not in the backup: {why_not}")
     words = (word for folder, where in views.items() for word in (where, folder if len(views) > 1 else ""))
-    await standby.call("mount the snapshot", "alone", "show", *words)
+    await chosen.call("mount the snapshot", "alone", "show", *words)
+    return {folder: f"{FOLDER}/{chosen.resource}{f'/{folder}' if len(views) > 1 else ''}" for folder in views}
 
 
 async def _run_command(
-    standby: BackupNode, command: tuple[str, ...], write: Callable[[bytes], Awaitable[None]]
+    remote: NodeScriptRunner, view: ConsistentView, command: tuple[str, ...], write: Callable[[bytes], Awaitable[None]]
 ) -> CommandExited:
-    argv = ("sh", "-c", RUN_IN_FOLDER, "orchestrate backup", f"{FOLDER}/{standby.resource}", *command)
-    call = Command(standby.node, argv, CommandEffect.READ, COMMAND_TIMEOUT_SECONDS)
-    async with standby.remote.transport.stream_bytes(call, 1 << 62) as output:
+    argv = ("sh", "-c", RUN_IN_FOLDER, "orchestrate backup", view.folder, *command)
+    call = Command(view.node, argv, CommandEffect.READ, COMMAND_TIMEOUT_SECONDS)
+    async with remote.transport.stream_bytes(call, 1 << 62) as output:
         async for piece in output:
             await write(piece)
     if not isinstance(output.outcome, CommandExited):
         seen = describe_outcome(output.outcome)
-        raise _failure(f"The command on {standby.node} did not come to its end", seen, "type the same again")
+        raise failure(f"The command on {view.node} did not come to its end", seen, "type the same again")
     return output.outcome
 
 

@@ -1,13 +1,29 @@
-# A backup: a short freeze on the Primary, and a snapshot below DRBD on the standby. After files.sh, whose views mount it.
+# A backup: a short freeze on the Primary, and a snapshot below DRBD on one node. After freeze.sh, and files.sh, whose views mount it.
 # The caller sets $resource, $token (who asks), $patience (seconds), $views: lines "KEY DISK", one for each volume,
 # and $pool_limit: the percentage at which a thin pool counts as full.
-# A guard on each node undoes everything if the caller has not renewed for $patience seconds.
+# A guard on each node undoes everything if the caller has not renewed for $patience seconds, or if the process has ended that it was left to.
 export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
 notes=$ROOM/backup-notes/$resource files=$ROOM/backup/$resource tag=orchestrate-backup-$resource
 
-seconds() { read -r clock _ </proc/uptime; clock=${clock%.*}; } # into $clock
 is_ours() { [ -r "$notes/token" ] && read -r owner <"$notes/token" && [ "$owner" = "$token" ]; } # sets $owner
-is_renewed() { local last; seconds; [ -r "$notes/renewed" ] && read -r last <"$notes/renewed" && [ $((clock - last)) -lt "$patience" ]; }
+is_renewed() {
+	local last since
+	if [ -r "$notes/keeper" ] && read -r last since <"$notes/keeper"; then start_of "$last" && [ "$clock" = "$since" ]; return; fi
+	seconds
+	[ -r "$notes/renewed" ] && read -r last <"$notes/renewed" && [ $((clock - last)) -lt "$patience" ]
+}
+start_of() { # PID, into $clock: fails if the process has ended
+	local fields
+	[ -r "/proc/$1/stat" ] && read -r fields <"/proc/$1/stat" || return
+	# shellcheck disable=SC2086 # its fields
+	set -- ${fields##*) }
+	[ "$1" != Z ] && clock=${20}
+}
+leave_to() { # PID. On stdin: the script with which that process asks `is_valid`
+	still_ours && cat >"$notes/is-valid" || return
+	start_of "$1" || { printf 'the process %s has ended\n' "$1" >&2; return 1; }
+	printf '%s %s\n' "$1" "$clock" >"$notes/keeper.new" && mv "$notes/keeper.new" "$notes/keeper"
+}
 still_ours() { is_ours || { printf 'the backup was given up here, because it was not renewed\n' >&2; return 1; }; }
 renew() { is_ours && seconds && printf '%s\n' "$clock" >"$notes/renewed.new" && mv "$notes/renewed.new" "$notes/renewed"; }
 
@@ -17,7 +33,7 @@ alone() { # FUNCTION ARGS...: one at a time
 }
 
 begin() { # OVER: a token whose process has ended. On stdin: the script of the guard
-	if [ -r "$notes/token" ] && ! is_ours && [ "$owner" != "$1" ] && is_renewed; then
+	if [ -r "$notes/token" ] && { { ! is_ours && [ "$owner" != "$1" ]; } || [ -e "$notes/keeper" ]; } && is_renewed; then
 		printf 'busy %s\n' "$owner"
 		return
 	fi
@@ -74,61 +90,7 @@ stop_command() { # and all that it has started, known by their environment
 	done
 }
 
-# -- on the Primary ----------------------------------------------------------------------------------------------------
-# fsfreeze cannot be killed, and may freeze long after its caller has given up. So the process that freezes also thaws.
-freezer() { # NUMBER MOUNT DEADLINE
-	local verdict
-	trap '' TERM INT
-	verdict=failed
-	if fsfreeze -f "$2" 2>"$notes/$1.said"; then
-		: >"$notes/$1.frozen"
-		until [ -e "$notes/thaw" ] || { seconds; [ "$clock" -ge "$3" ]; }; do sleep 0.05; done
-		if [ -e "$notes/thaw" ]; then verdict=held; else verdict=late; fi
-		fsfreeze -u "$2" 2>"$notes/$1.said" || verdict=failed # somebody else has thawed it
-	fi
-	printf '%s %s %s\n' "$verdict" "$2" "$(tr '\n' ' ' <"$notes/$1.said")" >"$notes/$1.new" && mv "$notes/$1.new" "$notes/$1.ended"
-}
-
-freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `thaw` or for so many seconds
-	local limit="$1" where deadline number note; shift
-	for where; do sync -f "$where"; done # most of the writing, while clients still go on
-	still_ours || return
-	seconds
-	deadline=$((clock + limit + 1)) number=0
-	for where; do
-		number=$((number + 1))
-		printf '%s\n' "$where" >"$notes/$number.mount" || return
-		freezer "$number" "$where" "$deadline" </dev/null >/dev/null 2>&1 &
-	done
-	for note in "$notes"/*.mount; do
-		until [ -e "${note%.mount}.frozen" ]; do
-			[ ! -e "${note%.mount}.ended" ] || { cut -d' ' -f2- "${note%.mount}.ended" >&2; return 1; }
-			seconds
-			[ "$clock" -lt "$deadline" ] || { printf '%s did not freeze in %s s\n' "$(cat "$note")" "$limit" >&2; return 1; }
-			sleep 0.05
-		done
-	done
-}
-
-thaw() { # says of each mount "held" if it was frozen until now, else "late" or "failed"
-	local note tries where=''
-	[ -d "$notes" ] || return 0
-	: >"$notes/thaw"
-	for note in "$notes"/*.mount; do
-		[ -e "$note" ] || continue
-		tries=0
-		until [ -e "${note%.mount}.ended" ] || [ $tries -ge 100 ]; do
-			tries=$((tries + 1))
-			sleep 0.05
-		done
-		cat "${note%.mount}.ended" 2>/dev/null && continue
-		read -r where <"$note" # its freezer was killed, or hangs
-		timeout -k 1 10 fsfreeze -u "$where" 2>/dev/null
-		printf 'failed %s\n' "$where"
-	done
-}
-
-# -- on the standby ----------------------------------------------------------------------------------------------------
+# -- on the node with the snapshot -------------------------------------------------------------------------------------
 describe() { # DISK: group, volume, its bytes, the group's free bytes, type and pool of each segment; nothing if it is no logical volume
 	local number
 	command -v lvs >/dev/null && number=$(stat -L -c '%t %T' "$1") || return 0
@@ -173,6 +135,10 @@ fullness() { # attributes and percentage of each snapshot; for a thin one, the p
 		[ -z "$pool" ] || used=$(lvs --noheadings -o data_percent "$group/$pool" </dev/null)
 		printf '%s %s\n' "$attributes" "$used"
 	done
+}
+
+is_valid() { # COUNT: so many snapshots are there, and none has overflowed
+	[ "$(fullness | grep -c '^ *[sV]...a')" = "$1" ]
 }
 
 ended_by_full_pool() { ! grep -qsxF -e "$token" "$notes.full" || printf 'yes\n'; }
