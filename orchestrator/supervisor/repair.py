@@ -19,6 +19,7 @@ from states.abilities.history.recorded_step import read_step_key
 from states.abilities.installation.planned_reboot import nodes_in_reboot
 from states.abilities.repair.limits import repair_step_keys_and_targets
 from states.abilities.repair.plan import PlannedRepair
+from states.health.take_over_alarms import cluster_fences_by_itself, lost_node_and_successor
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
@@ -35,7 +36,7 @@ class RepairEnding(Enum):
     """How a repair ended."""
 
     DONE = "done"  # all was sent that could be; what came of it is seen, not said
-    YIELDED = "yielded"  # a command is at work, or asked for the lease
+    YIELDED = "yielded"  # a command is at work or asked for the lease, or a fence has to end first
     FAILED = "failed"
 
 
@@ -131,7 +132,19 @@ async def run_repair(
     except OrchestrateError as error:
         has_left = _has_only_missed_leaving_node(repair, engine.facts, error)
         end, said = RepairEnding.DONE if has_left else RepairEnding.FAILED, str(error)
+        if not has_left and _has_come_before_fence(repair, engine.facts, error):
+            end = RepairEnding.YIELDED
     return RepairResult(end, said, repair_step_keys_and_targets(tuple(watch.steps)))
+
+
+def _has_come_before_fence(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
+    """The repair has met a lost node that the cluster is about to switch off."""
+    return (
+        isinstance(error, RefusedError)
+        and error.refused.rule == "unknown-is-not-down"
+        and cluster_fences_by_itself(repair.goal)
+        and lost_node_and_successor(repair.goal, facts) is not None
+    )
 
 
 def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:

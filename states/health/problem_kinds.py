@@ -44,7 +44,7 @@ LAYER_DOWN = ProblemKind("layer-down", WARNING, reboot_explains=Scope.LAYER)
 LAYER_STARTING = ProblemKind("layer-starting", NOTICE, reboot_explains=Scope.LAYER)
 LAYER_UNSEEN = ProblemKind("layer-unseen", WARNING, reboot_explains=Scope.LAYER)
 LAYER_FAILED = ProblemKind("layer-failed", WARNING)
-LAYER_HUNG = ProblemKind("layer-hung", CRITICAL, immediate=True)
+LAYER_HUNG = ProblemKind("layer-hung", CRITICAL, immediate=True, take_over_ends=True)
 
 _BY_CODE = {kind.code: kind for kind in tuple(globals().values()) if isinstance(kind, ProblemKind)}
 KINDS_OF_STATES = frozenset(_BY_CODE.values()) - {NO_SUPERVISOR, NO_GUARD, UNGUARDED, REFUSED}

@@ -15,15 +15,20 @@ from states.model.state_enums import DiskState
 from states.rules.node_reachability import evidence_node_is_running
 
 
+def cluster_fences_by_itself(goal: Goal) -> bool:
+    """Where both nodes serve, the lock manager switches a lost node off, often before a supervisor misses that node."""
+    return goal.stack is not None and not goal.stack.profile.fails_over and goal.arbiter.is_automatic
+
+
 def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
-    """The node of a service that is lost, and the one that can go on without a person. None if there is no such
-    pair."""
-    if goal.stack is None or not goal.stack.profile.fails_over or not goal.arbiter.is_automatic:
+    """The node that is lost, and the one that can go on without a person. None if there is no such pair."""
+    if goal.stack is None or not goal.arbiter.is_automatic:
         return None
     storage = dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes)
-    lost = [name for name in storage if not facts.node(name).reachable]
+    victims = {one.victim for node in facts.nodes for one in node.fencing if cluster_fences_by_itself(goal)}
+    lost = [name for name in storage if name in victims or not facts.node(name).reachable]
     left = [name for name in storage if name not in lost]
-    if len(lost) != 1 or len(left) != 1 or evidence_node_is_running(facts, lost[0]):
+    if len(lost) != 1 or len(left) != 1 or (lost[0] not in victims and evidence_node_is_running(facts, lost[0])):
         return None
     node = facts.node(left[0])
     served_last = all(has_served_alone(node.side(one.name)) for one in goal.resources if one.needs_ticket)

@@ -16,7 +16,11 @@ from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecis
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NODE_SLOW, NOT_SERVED, SUSPECT
 from states.health.serving_summary import ServingState
-from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
+from states.health.take_over_alarms import (
+    cluster_fences_by_itself,
+    lost_node_and_successor,
+    soften_alarms_during_take_over,
+)
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
 from states.model.goal import RunLedger
@@ -147,7 +151,8 @@ class AlarmTimer:
             return alarms
         at_work = moment.unsettled or decision.repair is not None or decision.look or facts.node(nodes[1]).fencing
         allowed = all(self.policies.of_resource(one.name) == REPAIR for one in goal.resources)
-        if not (at_work and allowed) or any(one.kind is REPAIR_FAILED for one in decision.alarms):
+        repairs = at_work and allowed and not any(one.kind is REPAIR_FAILED for one in decision.alarms)
+        if not (repairs or cluster_fences_by_itself(goal)):
             self._take_over_deadline = moment.now
         elif self._take_over_deadline is None:
             self._take_over_deadline = moment.now + TAKE_OVER_SECONDS
