@@ -162,6 +162,11 @@ class SuperviseSection:
     page: PageSection = Factory(PageSection)
 
     @property
+    def tells_somebody(self) -> bool:
+        """Alarms are sent, or the metrics have a port of the owner's choice, where a monitor may read them."""
+        return self.alerts.has_channel or self.listen not in ("", SuperviseSection().listen)
+
+    @property
     def rehearses(self) -> bool:
         """The nodes' own supervisors make trials."""
         return self.on_nodes and self.rehearse

@@ -170,9 +170,7 @@ def print_cluster_state(
         print_wrapped(out, *_fencing_summary_and_style(config, goal, facts))
     if brief and is_whole and (device := describe_deciding_device(goal, facts)):
         print_wrapped(out, device)
-    watching = supervisor_status(config, facts)
-    if watching.watched is not None:
-        print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
+    _print_supervisor(config, supervisor_status(config, facts), out)
     if (drill := last_drill(facts)) is not None:
         when = dt.datetime.fromtimestamp(drill.at).astimezone()
         style = "" if drill.result is DrillResult.PASSED else "yellow"
@@ -184,9 +182,18 @@ def print_cluster_state(
         hint = " To try a take-over some time: orchestrate drill" if "drill" in untried and goal.on_nodes else ""
         print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.{hint}")
     _print_problems(config, goal, facts, out, {one.kind for one in listed}, why=why)
-    looks_after_itself = config.service and goal.on_nodes and all(node.reachable for node in facts.nodes)
+    looks_after_itself = (
+        (config.service or config.filesystem) and goal.on_nodes and all(node.reachable for node in facts.nodes)
+    )
     if looks_after_itself and build_forecaster(config, facts).is_repair_due():
         print_wrapped(out, "The supervisor does the next repair by itself. Act if this is still so in two minutes.")
+
+
+def _print_supervisor(config: Config, watching: SupervisorStatus, out: Console) -> None:
+    if watching.watched is not None:
+        print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
+    if watching.same_file and not config.supervise.tells_somebody:
+        print_wrapped(out, NOBODY_IS_TOLD, "yellow")
 
 
 def _print_room(rooms: Iterable[FileSystemRoom], out: Console) -> None:
@@ -348,6 +355,7 @@ def _layer_status_table(stack: LayerStack, facts: ClusterFacts) -> Table:
     return table
 
 
+NOBODY_IS_TOLD = "Nobody is told if something fails. To set up alerts: orchestrate explain 'how they are sent'"
 FENCING_OF_TWO_PRIMARIES = {
     NO_ARBITER: "NO FENCING: if the nodes lose contact, both go on writing, and their data differ.",
     BY_HAND: "Fencing: by hand. If the nodes lose contact, both stop until you have switched one off and confirmed that.",
