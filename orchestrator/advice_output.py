@@ -16,6 +16,7 @@ COMMANDS_WITH_CONFIG = (
     "up",
     "down",
     "restart",
+    "update",
     "move",
     "drill",
     "wipe",

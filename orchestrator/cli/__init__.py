@@ -71,6 +71,7 @@ COMMANDS_BY_JOB = {
     "Routine work": {
         "down": ("orchestrator.cli.up_down", "Stop everything on both nodes or on one, in the right order."),
         "restart": ("orchestrator.cli.up_down", "Restart the nodes one after the other, while the other one serves."),
+        "update": ("orchestrator.cli.update", "Install the nodes' updates, one node after the other."),
         "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
         "drill": ("orchestrator.cli.drill", "Rehearse a take-over: crash the node that serves, and time the pause."),
         "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
@@ -101,6 +102,7 @@ COMMAND_SYNONYMS = {
     "stop": "down",
     "shutdown": "down",
     "reboot": "restart",
+    "upgrade": "update",
     "failover": "move",
     "switchover": "move",
     "migrate": "move",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -249,15 +249,27 @@ def _restart_node(
     config: Config, goal: Goal, node: str, before: Outcome, journal: Journal, screen: ProgressScreen, *, reboot: bool
 ) -> Outcome:
     """Stop one node while the other one serves, and reach `goal` again. The steps of `before` count, too."""
-    sent = before[2] + _move_clients_off_node(config, node, before[1], journal, screen)
-    _, stopped, stops = run_to_goal(config, config.build_goal(Direction.DOWN, only=frozenset({node})), journal, screen)
+    _, stopped, stops = stop_node(config, node, before[1], journal, screen)
     if reboot:
-        screen.show_message(f"Rebooting {node}.")
-        anyio.run(_reboot_node, config, node)
+        reboot_node(config, node, screen)
     is_first = node == config.storage_nodes[0]  # its new Samba starts when the second node hands the clients over
     wanted = without_conflicting_layers(goal, stopped) if is_first else goal
     reached, facts, more = run_to_goal(config, wanted, journal, screen)
-    return reached, facts, sent + stops + more
+    return reached, facts, before[2] + stops + more
+
+
+def stop_node(config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen) -> Outcome:
+    """Move its clients to the other node, and stop everything on it. Raises what the engine raises."""
+    moves = _move_clients_off_node(config, node, facts, journal, screen)
+    goal = config.build_goal(Direction.DOWN, only=frozenset({node}))
+    reached, stopped, stops = run_to_goal(config, goal, journal, screen)
+    return reached, stopped, moves + stops
+
+
+def reboot_node(config: Config, node: str, screen: ProgressScreen) -> None:
+    """Reboot a node that is stopped, and wait for it. Raises RefusedError and StepFailedError."""
+    screen.show_message(f"Rebooting {node}.")
+    anyio.run(_reboot_node, config, node)
 
 
 @contextmanager
@@ -446,15 +458,16 @@ def print_run_outcome(
     as_json: bool,
     quiet: bool,
     with_shares: bool = False,
+    more: Mapping[str, Any] | None = None,
 ) -> None:
-    """Print the outcome of a run. `with_shares`: also how to open them."""
+    """Print the outcome of a run. `with_shares`: also how to open them. `more`: further keys of the JSON."""
     copying = list(running_resyncs(config.build_goal(Direction.UP), facts))
     if as_json:
         document: dict[str, Any] = {"reached": True, "steps_sent": sent, "warnings": list(reached.warnings)}
         document["advice"] = advice_to_json(next_step(config.build_goal(Direction.UP), facts), config.path)
         if with_shares and (records := dns_records(config)):
             document["dns_records"] = [asdict(one) for one in records]
-        click.echo(json.dumps(document | ({"copying": copying} if copying else {})))
+        click.echo(json.dumps(document | ({"copying": copying} if copying else {}) | dict(more or {})))
         return
     for warning in reached.warnings:
         print_wrapped(make_console(sys.stderr), f"warning: {warning}")

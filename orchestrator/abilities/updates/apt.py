@@ -1,0 +1,107 @@
+"""Asks a node's apt for updates, and has it fetch and install them. The script on the node is `apt.sh`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+import anyio
+from attrs import evolve
+
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.node.next_kernel import fetch_next_kernels
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import call_node, output_of
+from orchestrator.remote_command import CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited, Outcome
+from states.abilities.updates.plan import SAME_ON_BOTH, NodeUpdates
+from states.model.goal import RefusalKind, Refused
+
+SCRIPT = read_scripts("abilities/updates/apt.sh")
+LOG = "/var/log/orchestrate-updates.log"
+LOOK_SECONDS, WORK_SECONDS = 900.0, 4 * 3600.0
+PROGRESS_SECONDS = 3.0
+NO_APT = 127
+ShowPercent = Callable[[float], None]
+
+
+async def look_for_updates(remote: NodeScriptRunner, node: str) -> NodeUpdates:
+    """Renews the node's package lists. Raises ConfigError, RefusedError and StepFailedError."""
+    call = ("look_for_updates", *SAME_ON_BOTH)
+    outcome = await call_node(remote.transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=LOOK_SECONDS)
+    if isinstance(outcome, CommandExited) and outcome.code == NO_APT:
+        raise ConfigError(
+            f"{node} has no apt-get, and `update` knows no other package manager.\n"
+            "  To update it by hand: orchestrate explain updates"
+        )
+    found = parse_updates(node, _output(outcome, node, "look for updates"))
+    return evolve(found, reboot_due=found.reboot_due or await _boots_another_kernel(remote, node))
+
+
+def parse_updates(node: str, text: str) -> NodeUpdates:
+    """From what `look_for_updates` prints."""
+    sections = OutputSections.parse(text)
+    simulated = sections.get("simulated") or ""
+    kept = re.search(r"(\d+) not upgraded\.", simulated)
+    unfinished = re.findall(r"^ (\S+)", sections.get("unfinished") or "", re.MULTILINE)
+    return NodeUpdates(
+        node,
+        dict(re.findall(r"^Inst ([^\s:]+)\S* (?:\[\S+\] )?\((\S+)", simulated, re.MULTILINE)),
+        dict(re.findall(r"^([^\s:]+)\S*\t(\S+)$", sections.get("installed") or "", re.MULTILINE)),
+        int(kept[1]) if kept else 0,
+        ", ".join(unfinished),
+        sections.get("reboot") is not None,
+    )
+
+
+async def download_updates(remote: NodeScriptRunner, node: str, show: ShowPercent) -> None:
+    """Installs nothing. Raises RefusedError and StepFailedError."""
+    _output(await _call_with_progress(remote, node, ("download_updates",), show), node, "download the updates")
+
+
+async def install_updates(remote: NodeScriptRunner, updates: NodeUpdates, show: ShowPercent) -> bool:
+    """Returns whether the node needs a reboot now. Raises RefusedError and StepFailedError."""
+    node, call = updates.node, ("install_updates", "reboot" if updates.needs_reboot else "")
+    _output(await _call_with_progress(remote, node, call, show), node, "install the updates")
+    marked = output_of(await call_node(remote.transport, node, SCRIPT, ("is_reboot_marked",))) is not None
+    return marked or updates.needs_reboot or await _boots_another_kernel(remote, node)
+
+
+async def _boots_another_kernel(remote: NodeScriptRunner, node: str) -> bool:
+    return any(one.release != one.running for one in await fetch_next_kernels(remote, (node,)))
+
+
+async def _call_with_progress(remote: NodeScriptRunner, node: str, call: tuple[str, ...], show: ShowPercent) -> Outcome:
+    async def follow() -> None:
+        while True:
+            await anyio.sleep(PROGRESS_SECONDS)  # apt writes its progress to a file, which announces nothing
+            line = output_of(await call_node(remote.transport, node, SCRIPT, ("update_progress",))) or ""
+            if found := re.match(r"\w+:.+?:(\d+(?:\.\d+)?):", line):
+                show(float(found[1]))
+
+    async with anyio.create_task_group() as group:
+        group.start_soon(follow)
+        effect = CommandEffect.IDEMPOTENT
+        outcome = await call_node(remote.transport, node, SCRIPT, call, effect=effect, limit=WORK_SECONDS)
+        group.cancel_scope.cancel()
+    return outcome
+
+
+def _output(outcome: Outcome, node: str, what: str) -> str:
+    if not isinstance(outcome, CommandExited):
+        remedy = f"make {node} reachable, and type `orchestrate update` again"
+        raise RefusedError(
+            Refused("unknown-is-not-down", f"{what} on {node}", str(outcome), remedy, RefusalKind.UNREACHABLE)
+        )
+    text = decode_and_sanitize(outcome.stdout)
+    if outcome.code:
+        lines = (text + decode_and_sanitize(outcome.stderr)).strip().splitlines()
+        raise StepFailedError(
+            f"{node} could not {what}.\n  seen: {' '.join(' '.join(lines[-6:]).split()) or f'exit {outcome.code}'}\n"
+            f"  next: on {node}, correct what apt names. Its whole output is in {LOG}. "
+            "Then type `orchestrate update` again"
+        )
+    return text

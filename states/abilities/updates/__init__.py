@@ -1,0 +1,1 @@
+"""Which nodes get updates, in which order, and which ones are rebooted."""

@@ -1,0 +1,59 @@
+"""Plans a month's updates from what the nodes' package managers offer."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from attrs import field, frozen
+
+from states.model.goal import Refused
+
+NEED_A_REBOOT = frozenset({"libc6", "systemd", "dbus", "intel-microcode", "amd64-microcode", "drbd-dkms"})
+"""A kernel needs no entry, because the node tells which one it boots next."""
+SAME_ON_BOTH = ("samba", "ctdb")
+"""With ctdb, nodes serve together only if they have the same version of these."""
+
+
+@frozen
+class NodeUpdates:
+    """`new`: the version that each package would get. `installed`: the versions of SAME_ON_BOTH. `kept_back`: how many
+    updates apt leaves out. `unfinished`: what dpkg says of an installation that was broken off. `reboot_due`: an
+    earlier update waits for a reboot."""
+
+    node: str
+    new: Mapping[str, str] = field(factory=dict)
+    installed: Mapping[str, str] = field(factory=dict)
+    kept_back: int = 0
+    unfinished: str = ""
+    reboot_due: bool = False
+
+    @property
+    def needs_reboot(self) -> bool:
+        """After these updates, even if they bring no kernel."""
+        return self.reboot_due or bool(NEED_A_REBOOT & self.new.keys())
+
+    def version_afterwards(self, package: str) -> str:
+        """Empty if the node does not have the package."""
+        return self.new.get(package) or self.installed.get(package, "")
+
+
+def nodes_to_update(found: Sequence[NodeUpdates], serving: Collection[str], *, reboot: bool) -> list[NodeUpdates]:
+    """Those that serve come last, so that clients move only once. `reboot`: every node is to be rebooted."""
+    due = (one for one in found if one.new or one.reboot_due or reboot)
+    return sorted(due, key=lambda one: one.node in serving)
+
+
+def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> Refused | None:
+    """Why no node should be stopped. `clustered`: the nodes that run ctdb."""
+    for one in found:
+        if one.unfinished:
+            seen = f"an earlier installation on {one.node} was not finished: {one.unfinished}"
+            remedy = f"on {one.node}, type `sudo dpkg --configure -a`. Then type `orchestrate update` again"
+            return Refused("packages-installed", f"update {one.node}", seen, remedy)
+    for package in SAME_ON_BOTH:
+        versions = {one.node: one.version_afterwards(package) for one in found if one.node in clustered}
+        if len(set(versions.values()) - {""}) > 1:
+            seen = " and ".join(f"{node} would have {package} {version}" for node, version in versions.items())
+            remedy = "give both nodes the same package sources, and the same packages in `apt-mark showhold`"
+            return Refused("same-version", "update the nodes", f"{seen}, so they could not serve together", remedy)
+    return None

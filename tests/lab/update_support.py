@@ -1,0 +1,67 @@
+"""A month's updates in the office: the packages of Samba with the next patch level, and a reboot."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import subprocess
+
+from fixtures.lab.layout import CLIENT
+from fixtures.lab.office import MIRROR
+from tests.lab.cluster import N1, N2
+from tests.lab.office import Writer
+from tests.lab.task_pages import type_here
+
+REPACK = r"""
+mkdir old new && tar -xC old
+for deb in old/*.deb; do
+    name=${deb#old/} && dpkg-deb -R "$deb" tree
+    grep -rlF -- "$1" tree | while read -r file; do perl -0777 -pi -e "s/\\Q$1\\E/$2/g" "$file"; done
+    dpkg-deb -Zgzip -z1 -b tree "new/$name" >/dev/null && rm -r tree
+    { dpkg-deb -f "new/$name"; echo "Filename: ./$name"; echo "Size: $(stat -c %s "new/$name")"
+        echo "SHA256: $(sha256sum <"new/$name" | cut -c -64)"; echo; } >>new/Packages
+done
+tar -cC new .
+"""
+"""Each package gets the new version in its description and in its programs, and keeps its scripts."""
+UPDATES = "/var/local/updates"
+
+
+def offer_new_samba(pair):
+    """Returns the new version."""
+    old = pair.sh(N1, "dpkg-query -Wf '${Version}' samba").partition(":")[2]
+    new = re.sub(r"\d$", lambda last: chr(ord(last[0]) + 1).replace(":", "a"), old)
+    installed = pair.sh(N1, "dpkg-query -Wf '${db:Status-Status} ${source:Package} ${Package}.deb\n'")
+    debs = " ".join(re.findall(r"^installed samba (\S+)$", installed, re.MULTILINE))
+    packed = pair.lab.run(N1, f"tar -cC {MIRROR} {debs} | base64", timeout=300, check=True).stdout
+    (folder := pair.folder / "repacked").mkdir()
+    argv = ["sh", "-ec", REPACK, "sh", old, new]
+    made = subprocess.run(argv, cwd=folder, input=base64.b64decode(packed), stdout=subprocess.PIPE, check=True).stdout
+    source = f"echo 'deb [trusted=yes] file:{UPDATES} ./' >/etc/apt/sources.list.d/updates.list"
+    for node in (N1, N2):
+        unpack = f"mkdir {UPDATES} && base64 -d | tar -xC {UPDATES} && {source} && sync"
+        pair.lab.run(node, unpack, stdin=base64.encodebytes(made).decode(), timeout=300, check=True)
+    return new
+
+
+def update_while_a_client_writes(pair):
+    """The client has the share at /mnt. Its writes may wait, and none may fail."""
+    version = offer_new_samba(pair)
+    pair.both("touch /run/reboot-required")
+    pair.lab.run(CLIENT, "mkdir -p /mnt/month /month && mount --bind /mnt/month /month", timeout=300, check=True)
+    since, boots = pair.sh(CLIENT, "date +%s").strip(), [pair.lab.boots(node) + 1 for node in (N1, N2)]
+    writer = Writer(pair, "/month")
+    writer.start()
+    said = type_here(pair, "orchestrate update --json", timeout=1500)
+    print(said.err, f"the client's longest pause: {writer.longest_pause():.1f} s")
+    assert said.code == 0, said
+    assert sorted(json.loads(said.out)["rebooted"]) == [N1, N2]
+    assert [pair.lab.boots(node) for node in (N1, N2)] == boots
+    assert all(version in one for one in pair.both("smbd --version").values())
+    writer.assert_nothing_is_lost(next(node for node in (N1, N2) if pair.sh(node, "findmnt -n /srv/files")))
+    assert pair.sh(CLIENT, f"journalctl -q -S @{since} -t python3 -g month-") == ""
+    raised = pair.both(f"journalctl -q -S @{since} -g 'alarm_raised|orchestrate-fence.* is off' | grep -v notice")
+    assert raised == {N1: "", N2: ""}
+    again = type_here(pair, "orchestrate update")
+    assert (again.code, again.out) == (0, f"{N1} has no updates.\n{N2} has no updates.\n")

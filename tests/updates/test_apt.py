@@ -1,0 +1,97 @@
+"""Updates with Debian's own apt and dpkg, in a container that has a package source of its own."""
+
+from types import SimpleNamespace
+
+import anyio
+import pytest
+from attrs import evolve
+
+from orchestrator.abilities.updates.apt import download_updates, install_updates, look_for_updates
+from orchestrator.errors import ConfigError, StepFailedError
+from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
+from tests.support.container_transport import ContainerTransport
+from tests.support.containers import started
+
+NODE = "linux-nas01"
+OFFER = r"""
+mkdir -p /srv/debs "/tmp/$1/DEBIAN" && cd /srv/debs
+printf 'Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: lab\nDescription: a test\n%b' "$1" "$2" "$3" >"/tmp/$1/DEBIAN/control"
+printf '#!/bin/sh\n%s\n' "$4" >"/tmp/$1/DEBIAN/postinst" && chmod 755 "/tmp/$1/DEBIAN/postinst"
+dpkg-deb -Znone -b "/tmp/$1" "$1.deb"
+for deb in *.deb; do
+    dpkg-deb -f $deb
+    printf 'Filename: ./%s\nSize: %s\nSHA256: %.64s\n\n' $deb "$(stat -c %s $deb)" "$(sha256sum <$deb)"
+done >Packages
+echo 'deb [trusted=yes] file:/srv/debs ./' >/etc/apt/sources.list
+"""
+
+
+@pytest.fixture
+def node(tmp_path):
+    """It has `tool` and `old-tool` in version 1."""
+    with started(tmp_path, (NODE,), flavour="office-blank") as (machine,):
+
+        def offer(name, version, fields="", script="true"):
+            machine.run(OFFER, name, version, fields, script, check=True)
+
+        offer("tool", "1")
+        offer("old-tool", "1")
+        machine.run("dpkg -i /srv/debs/*.deb", check=True)
+        config = SimpleNamespace(cluster=SimpleNamespace(wants_drbd_9=False))
+        remote = SimpleNamespace(
+            transport=ContainerTransport([machine]), expected_resources=lambda _: (), config=config
+        )
+        yield SimpleNamespace(
+            offer=offer,
+            run=machine.run,
+            look=lambda: anyio.run(look_for_updates, remote, NODE),
+            download=lambda: anyio.run(download_updates, remote, NODE, print),
+            install=lambda updates: anyio.run(install_updates, remote, updates, print),
+        )
+
+
+def test_new_packages_come_and_none_is_removed(node):
+    node.offer("new-kernel", "7", script="touch /run/reboot-required")
+    node.offer("tool", "1:2+deb13u1", "Depends: new-kernel\n")
+    node.offer("old-tool", "2", "Conflicts: sudo\n")
+    found = node.look()
+    assert found == NodeUpdates(NODE, {"new-kernel": "7", "tool": "1:2+deb13u1"}, kept_back=1)
+    node.download()
+    assert node.run("dpkg-query -W tool").stdout == "tool\t1\n"
+    assert node.install(found) is True
+    assert node.look() == NodeUpdates(NODE, kept_back=1, reboot_due=True)
+
+
+def test_a_package_that_fails_is_named_and_keeps_the_next_run_from_stopping_a_node(node):
+    node.offer("tool", "2", script="exit 1")
+    with pytest.raises(StepFailedError, match=r"could not install the updates.\n  seen: .*tool"):
+        node.install(node.look())
+    refused = refuse_updates([node.look()], ())
+    assert (refused.rule, refused.evidence.endswith(": tool")) == ("packages-installed", True)
+
+
+def test_a_source_that_cannot_be_reached_is_not_taken_for_one_without_updates(node):
+    node.run("echo 'deb http://127.0.0.1:9/debian trixie main' >/etc/apt/sources.list", check=True)
+    node.run("echo 'Acquire::Retries 0;' >/etc/apt/apt.conf.d/no-retries", check=True)
+    with pytest.raises(StepFailedError, match=r"could not look for updates.\n  seen: .*127.0.0.1:9"):
+        node.look()
+    node.run("rm /usr/bin/apt-get", check=True)
+    with pytest.raises(ConfigError, match="has no apt-get"):
+        node.look()
+
+
+ONE, OTHER = (NodeUpdates(name, {"samba": "2"}, {"samba": "1", "ctdb": "1"}) for name in "ab")
+
+
+def test_the_node_that_serves_comes_last_and_one_without_updates_is_left_alone():
+    assert nodes_to_update([ONE, OTHER], ["a"], reboot=False) == [OTHER, ONE]
+    done = evolve(OTHER, new={})
+    assert nodes_to_update([ONE, done], ["a"], reboot=False) == [ONE]
+    assert nodes_to_update([ONE, done], ["a"], reboot=True) == [done, ONE]
+
+
+def test_a_samba_that_only_one_node_would_get_is_refused_where_both_serve():
+    held, ahead = evolve(OTHER, new={}), evolve(OTHER, new={}, installed={"samba": "2", "ctdb": "1"})
+    assert refuse_updates([ONE, held], "ab").evidence.startswith("a would have samba 2 and b would have samba 1")
+    assert refuse_updates([ONE, held], ()) is None
+    assert refuse_updates([ONE, ahead], "ab") is None
