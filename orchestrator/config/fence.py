@@ -85,8 +85,8 @@ class FenceSection:
     action: str = "off"
     """`reboot` brings the node back without you. Values: `"off"`, `"reboot"`."""
     timeout: float = 0.0
-    """Limit for one try. 0: the agent's own limits (`delay`, `login_timeout`, `shell_timeout`, `power_timeout`,
-    `power_wait`), from its metadata and `options`, plus 10 s. Values: seconds, up to 300."""
+    """The time limit for one attempt. 0: the agent's own limits (`delay`, `login_timeout`, `shell_timeout`,
+    `power_timeout`, `power_wait`), from its metadata and `options`, plus 10 s. Values: seconds, up to 300."""
     device: dict[str, FenceDeviceSection] = field(factory=dict)
 
     @property

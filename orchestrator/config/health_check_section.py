@@ -21,18 +21,18 @@ class CheckSection:
     `address`."""
 
     ports: list[int] = Factory(list)
-    """Each has to take a connection. On 445 and 2049, Samba and NFS also have to answer. Values: TCP ports."""
+    """Each port has to accept a connection. On 445 and 2049, Samba and NFS also have to answer. Values: TCP ports."""
     urls: list[str] = Factory(list)
     """Each has to answer with a status from 200 to 399. Values: `http://` or `https://` URLs."""
     commands: list[str] = Factory(list)
-    """Each has to end with 0. It runs as root on the other node, with the address in `$ADDRESS`. Values: shell
+    """Each command has to exit with 0. It runs as root on the other node, with the address in `$ADDRESS`. Values: shell
     commands."""
     timeout: int = 5
-    """Limit for each answer. Values: seconds, 1 to 120."""
+    """The time limit for each answer. Values: seconds, 1 to 120."""
     grace: int = 60
     """How long the units may need after their start until the checks pass. Values: seconds, 0 to 86400."""
     automatic: bool = True
-    """Also ask the address itself, and Samba and NFS if they are among the `units`. Values: boolean."""
+    """Also ping the address, and test Samba and NFS if they are among the `units`. Values: boolean."""
 
     @property
     def has_explicit_checks(self) -> bool:

@@ -78,14 +78,14 @@ class ClusterSection:
     profile: str = "modern"
     """`rhcs`: [cman, clvmd, rgmanager](rhcs.md) of Fedora 14 and RHEL 6. Values: `"modern"`, `"rhcs"`."""
     accept_no_fencing: bool = False
-    """Allow two Primaries without fencing, with a warning at every `up`. A lost link then becomes a split brain.
+    """Allows two Primaries without fencing, with a warning at every `up`. A lost link then becomes a split brain.
     Required for two Primaries without a `[filesystem.NAME]`. Values: boolean."""
     journal: str = ""
     """The journal file. Empty: `$XDG_STATE_HOME/orchestrate/NAME/journal.jsonl`; without that variable, below
     `~/.local/state`. Values: path."""
     shared: str = ""
-    """A file in the same folder with [settings that several clusters share](many-clusters.md#shared-settings). A key
-    of this file wins. Values: file name."""
+    """A file in the same folder with [settings that several clusters share](many-clusters.md#shared-settings). A key in
+    cluster.toml overrides the shared one. Values: file name."""
     own_files: tuple[str, ...] = ()
     """Files of a [file server that you made yourself](adopting.md#a-file-server-with-gfs2). `up` never changes them.
     Values: paths on the nodes."""
@@ -122,7 +122,7 @@ class SshSection:
     proxy_command: str = ""
     """Reaches sshd through a bastion: `"ssh -W %h:%p bastion"`. Values: shell command."""
     connect_timeout: float = 10.0
-    """Limit for the TCP connection or the proxy command. Values: seconds."""
+    """The time limit for the TCP connection or the proxy command. Values: seconds."""
     keepalive: float = 5.0
     """How often a silent connection is tested. Values: seconds."""
     agent: bool = False
@@ -138,7 +138,7 @@ class SshSection:
 @frozen
 class NodeSection:
     """[node.NAME]: `NAME` is what `uname -n` prints on the node. The first node is promoted first and is the source of
-    the first sync. With a `[filesystem.NAME]`, it also survives if the two lose each other
+    the first sync. With a `[filesystem.NAME]`, it is also the node that survives if the two lose contact
     ([`fence_delay`](#corosync))."""
 
     address: str
@@ -147,8 +147,8 @@ class NodeSection:
     replication_address: str = ""
     """The address for DRBD and corosync. Empty: the same as `address`. Values: address."""
     address_on_nodes: str = ""
-    """With `on_nodes`: where the other node reaches this one's sshd, on port 22, if `address` works only on your
-    machine. It should not use the cable for replication. Values: name or address."""
+    """With `on_nodes`: the address at which the other node reaches this node's sshd, on port 22. Set it if `address`
+    works only on your machine. It should not be on the replication link. Values: name or address."""
     port: int = 22
     """The port of sshd. Values: TCP port."""
     legacy: bool = False
@@ -171,18 +171,19 @@ class ResyncSection:
     c_plan_ahead: int = 20
     """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0.1 s, 0 to 300."""
     rate: str = "100M"
-    """`resync-rate`: the fixed rate, or the controller's first. Values: per second, 1K to 4G."""
+    """`resync-rate`: the fixed rate, or the rate at which the controller starts. Values: per second, 1K to 4G."""
     c_max_rate: str = "4G"
     """The highest rate. Values: per second, 250K to 4G."""
     c_min_rate: str = "10M"
     """The rate while applications write. Values: per second, 0 to 4G."""
     c_fill_target: str = "1M"
-    """How much may be in flight. Values: 0 to 512M."""
+    """How much resync data may be in flight. Values: 0 to 512M."""
     max_buffers: int = 80000
-    """Buffers of the receiving node. With DRBD 8.4, each 1000 allow some 20 MiB/s. Values: pages, 32 to 131072."""
+    """Buffers of the receiving node. With DRBD 8.4, each 1000 buffers allow about 20 MiB/s. Values: pages, 32 to
+    131072."""
     rs_discard_granularity: str = "0"
     """Zeros are discarded on the target in pieces of this size, so that a thin volume stays thin. 0: they are written.
-    It counts from the next start of the resource. Values: bytes, 0 to 1M."""
+    It takes effect when the resource is next started. Values: bytes, 0 to 1M."""
 
 
 @frozen
@@ -224,7 +225,8 @@ class ResourceSection:
     protocol: str = "C"
     """As in drbd.conf(5). Values: `"A"`, `"B"`, `"C"`."""
     skip_initial_sync: bool = False
-    """Skip the first copy. `up` first reads both disks to the end: they have to be all zeros. Values: boolean."""
+    """Skip the first copy. Both disks have to be all zeros, and `up` first reads them to the end to check that. Values:
+    boolean."""
     shared_secret: str = field(default="", repr=False)
     """DRBD's password between the nodes (cram-hmac-alg sha1), which `up` writes on both. Never shown or logged.
     Values: up to 63 bytes (DRBD 8.4: 64), a [secret](security.md#secrets-outside-clustertoml)."""
@@ -244,7 +246,7 @@ class ResourceSection:
     connect_deadline: float = 60.0
     """How long `up` waits for the nodes to connect. Values: seconds."""
     stall_after: float = 60.0
-    """A resync without progress for so long is SyncStalled. Values: seconds."""
+    """A resync that makes no progress for this long counts as SyncStalled. Values: seconds."""
     manage_firewall: bool = True
     """Open the [firewall](firewalls.md) for the other node. Values: boolean."""
     ping_timeout: int = 5
@@ -260,23 +262,24 @@ class ResourceSection:
     [tie-breaker](tie-breaker.md#a-third-node-that-votes) or [three copies](three-copies.md), else `"off"`.
     Values: `"majority"`, `"off"`."""
     on_no_quorum: str = "io-error"
-    """DRBD 9: what becomes of writes [without quorum](tie-breaker.md#quorum). Values: `"io-error"`, `"suspend-io"`."""
+    """DRBD 9: what happens to writes [without quorum](tie-breaker.md#quorum). Values: `"io-error"`, `"suspend-io"`."""
     fencing: str = ""
-    """For a service with fence agents or a witness: whether [DRBD freezes a node without its peer](two-servers.md#drbd-is-the-lock).
-    Empty: it does with `on_nodes`. Values: `"resource-and-stonith"`, `"dont-care"`."""
+    """For a service with fence agents or a witness: whether
+    [DRBD freezes a node without its peer](two-servers.md#drbd-is-the-lock). Empty: DRBD does that if `on_nodes` is set.
+    Values: `"resource-and-stonith"`, `"dont-care"`."""
     size: str = ""
-    """The least size of each backing disk. With it, `up` [grows](growing.md) the resource to all the room that its
+    """The minimum size of each backing disk. With it, `up` [grows](growing.md) the resource to all the room that its
     disks have. Empty: nothing grows. Values: a size in M, G or T, such as `"500G"`."""
     sizes: dict[str, str] = Factory(dict)
     """The same for further volumes. Values: table: number of the volume to size."""
     data_on: str = ""
-    """The node whose disk [has data already](existing-data.md). It counts only until the first copy has begun.
+    """The node whose disk [has data already](existing-data.md). The key has no effect once the first copy has begun.
     Values: node name."""
     al_extents: int = 1237
     """The size of the activity log. A larger one makes scattered writes faster, and the resync after a crash longer.
     Values: extents of 4 MiB, 67 to 6433."""
     max_epoch_size: int = 2048
-    """The most writes between two barriers. Values: 1 to 20000."""
+    """The maximum number of writes between two barriers. Values: 1 to 20000."""
     sndbuf_size: str = "0"
     """TCP's send buffer, from the next connection on. 0: the kernel tunes it. Values: bytes, 0 to 10M."""
     rcvbuf_size: str = "0"

@@ -32,27 +32,30 @@ class ServiceSection:
     mount: str = ""
     """Where its file system is mounted. Delete its line from `/etc/fstab`. Values: absolute path."""
     address: str = ""
-    """The address that moves with the service. The neighbours are told. Values: address/prefix, IPv4 or IPv6."""
+    """The address that moves with the service. Each move is announced to the other machines in that network. Values:
+    address/prefix, IPv4 or IPv6."""
     units: list[str] = Factory(list)
-    """Started in this order, stopped in reverse. Without an ending, `.service` is meant.
+    """Started in this order, stopped in reverse. A name without a suffix means a `.service`.
     [Some names differ](layers.md#packages-and-units-of-each-distribution) between distributions. Values: systemd
     units."""
     prefer: str = ""
-    """Where it starts if it runs nowhere. Empty: the first node. Values: node name."""
+    """The node on which the service starts if it is not running anywhere. Empty: the first node. Values: node name."""
     options: str = ""
     """As in mount(8). Values: mount options."""
     type: str = "ext4"
-    """The file system that `up` makes on a blank disk. One that is there is used as it is.
-    Values: `"ext4"`, `"xfs"`, `"btrfs"`."""
+    """The file system that `up` makes on a blank disk. An existing file system is used as it is. Values: `"ext4"`,
+    `"xfs"`, `"btrfs"`."""
     interface: str = ""
-    """The interface for the address. Empty: the one whose network it is in. Values: network interface."""
+    """The interface for the address. Empty: the interface that is in the address's network. Values: network
+    interface."""
     vg: str = ""
     """A group that lies [on DRBD's device](services.md#lvm-above-drbd). All its volumes are active where the service
     runs. Values: volume group."""
     lv: str = ""
     """The volume of `vg` that is mounted on `mount`. Values: logical volume."""
     size: str = ""
-    """The least size of `lv`. `up` [grows](growing.md) the volume and its file system. Values: a size in M, G or T."""
+    """The minimum size of `lv`. `up` [grows](growing.md) the volume and its file system. Values: a size in M, G or
+    T."""
     address_first: bool = False
     """Add the address before the units start, for [programs that listen on it](services.md#the-address).
     Values: boolean."""
@@ -61,8 +64,8 @@ class ServiceSection:
     """Keep the list of the address's connections in the mount, and [reset them](services.md#old-connections) after a
     move or a take-over. Values: boolean."""
     trials: list[str] = Factory(list)
-    """With `on_nodes`, the standby is [ready](readiness.md) only if each ends with 0 there, as root. Values: shell
-    commands."""
+    """With `on_nodes`, the standby is [ready](readiness.md) only if each command exits with 0 there. They run as root.
+    Values: shell commands."""
 
     def device_to_mount(self, minor: int) -> str:
         """What is mounted, as the kernel lists it."""
