@@ -51,6 +51,7 @@ from states.rules.other_cluster_managers import find_resource_manager
 @click.option("--bmc-user", metavar="USER", help="The user of the BMCs.")
 @password_option
 @click.option("--witness", metavar="USER@HOST", help="A witness in place of the BMCs, or `none`.")
+@click.option("--alerts", metavar="URL", help="Where alerts go: a URL of Apprise, a webhook, or `nowhere`.")
 @click.option("--replication", metavar="NETWORK", help="The network for the copy. Default: the fastest other one.")
 @click.option("--share", metavar="NAME", help="The name of the share. Default: files.")
 @click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")

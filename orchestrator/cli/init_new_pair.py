@@ -31,6 +31,7 @@ from orchestrator.abilities.preparation.new_config import (
     remarks_on,
     render_new_pair,
 )
+from orchestrator.cli import init_alerts
 from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
 from orchestrator.cli.passwords import read_password
@@ -75,6 +76,7 @@ class NewPairOptions:
     witness: str | None = None
     name: str | None = None
     share: str | None = None
+    alerts: str | None = None
 
 
 def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
@@ -84,9 +86,10 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
     for server in servers:
         _say(*_describe(server))
     pair = ask_about_pair(servers, typed, given)
+    alerts = ask_about_alerts(given)
     try:
         with owner_only_umask(), path.open("x", encoding="utf-8") as file:
-            file.write(render_new_pair(pair))
+            file.write(render_new_pair(pair) + alerts)
     except OSError as error:
         raise ConfigError(f"{path} cannot be written: {error.strerror}") from error
     try:
@@ -95,7 +98,17 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
         path.unlink()
         raise ConfigError(f"nothing was written, because an answer does not fit:\n{error}") from error
     size = format_size(pair.share_kib)
-    return [f"The share {pair.share} gets {size}, and its copy goes over {pair.replication}.", *remarks_on(pair)]
+    return [
+        f"The share {pair.share} gets {size}, and its copy goes over {pair.replication}.",
+        *remarks_on(pair),
+        init_alerts.remark_on_alerts(alerts),
+    ]
+
+
+def ask_about_alerts(given: NewPairOptions) -> str:
+    """The lines for cluster.toml. A command line with an address is not asked, so that scripts never wait here."""
+    answer = given.alerts or (init_alerts.NOWHERE if given.address else None)
+    return _ask(init_alerts.QUESTION, "--alerts URL", answer, init_alerts.alerts_table, init_alerts.NOWHERE)
 
 
 def ask_about_pair(

@@ -11,14 +11,16 @@ from attrs import evolve
 from orchestrator.abilities.preparation.hardware import parse_hardware
 from orchestrator.abilities.preparation.look import needed_programs
 from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
-from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_pair
+from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_alerts, ask_about_pair
 from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError, UserDeclinedError
+from orchestrator.probes.set_up import missing_alert_findings
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.preparation.plan import new_volume_kib
+from states.model.facts import ClusterFacts
 from states.model.sizes import MIB, internal_metadata_kib
 
 PRINTED = """
@@ -182,6 +184,27 @@ def test_bmcs_that_report_the_same_address_are_asked_for(ask, monkeypatch, capsy
         ask(servers=servers)
     assert "Both BMCs report the address 192.168.0.120" in capsys.readouterr().err
     assert len(at_terminal(monkeypatch, ["192.0.2.21 192.0.2.22"], servers).protection.bmcs) == 2
+
+
+@pytest.mark.parametrize(
+    ("typed", "webhook", "apprise"),
+    [
+        ([""], "", ()),
+        (["https://chat.example.com/a"], "https://chat.example.com/a", ()),
+        (["me@example.com", "my phone", 'mailtos://me:a"b#@example.com'], "", ('mailtos://me:a"b#@example.com',)),
+    ],
+)
+def test_alerts_go_where_the_answer_says_and_check_tells_if_that_is_nowhere(
+    ask, monkeypatch, tmp_path, typed, webhook, apprise
+):
+    text, left = render_new_pair(ask()), list(typed)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
+    assert (ask_about_alerts(GIVEN), left) == ("", typed)
+    config = loaded(tmp_path, text + ask_about_alerts(NewPairOptions()))
+    assert (config.supervise.alerts.webhook, config.supervise.alerts.apprise, left) == (webhook, apprise, [])
+    found = [one.code for one in missing_alert_findings(config, ClusterFacts(()))]
+    assert found == ([] if webhook or apprise else ["no-alerts"])
 
 
 def test_names_and_passwords_stay_as_they_were_typed(ask, tmp_path):

@@ -1,0 +1,37 @@
+"""The question of `orchestrate init` about alerts, and the lines of cluster.toml for its answer."""
+
+from __future__ import annotations
+
+import re
+
+from orchestrator.drbd.adopt.generate_config import quote_toml_string
+from orchestrator.errors import ConfigError
+
+NOWHERE = "nowhere"
+MAIL_URL = "mailtos://USER:PASSWORD@HOST:587?from=nas@example.com&to=you@example.com"
+QUESTION = f"""\
+The servers can tell you when something fails. Type one of these, or `nowhere`:
+  ntfys://HOST/TOPIC for a phone, or another URL of Apprise
+  {MAIL_URL} for mail
+  https://HOST/PATH for a webhook
+Where shall alerts go"""
+
+
+def alerts_table(answer: str) -> str:
+    """Empty for `nowhere`. Raises ConfigError, without the answer, which may hold a password."""
+    if answer.lower() in (NOWHERE, "none"):
+        return ""
+    if re.fullmatch(r"[^\s:@]+@[^\s:@]+", answer):
+        raise ConfigError(f"a new server has no program that sends mail. Name your mail server: {MAIL_URL}")
+    if not re.fullmatch(r"[A-Za-z0-9]{1,32}://\S+", answer):
+        raise ConfigError("a URL without spaces, such as ntfys://HOST/TOPIC, or `nowhere` was expected")
+    url = quote_toml_string(answer)
+    line = f"webhook = {url}" if answer.startswith(("http://", "https://")) else f"apprise = [{url}]"
+    return f"\n[supervise.alerts]\n{line}\n"
+
+
+def remark_on_alerts(table: str) -> str:
+    """What its owner should know or do."""
+    if table:
+        return "After `up`, try the alerts: orchestrate test-alert"
+    return "Nobody is told if something fails. To add alerts later: orchestrate explain 'how they are sent'"
