@@ -30,7 +30,7 @@ TIME_OF_DAY = "([01]?[0-9]|2[0-3]):([0-5][0-9])"
 @frozen
 class AlertsSection:
     """[supervise.alerts]: Where `supervise` sends its [alarms](alarms.md#how-they-are-sent). You can set several
-    ways."""
+    channels."""
 
     command: tuple[str, ...] = ()
     """A program that gets the alerts as [JSON](alarms.md#the-document) on stdin. Values: words."""
@@ -49,7 +49,7 @@ class AlertsSection:
     """[Chat rooms, pagers and mail servers](alarms.md#chat-pagers-and-mail-servers), such as `"ntfys://HOST/TOPIC"`.
     Never shown. Values: up to 20 URLs of Apprise, each a [secret](security.md#secrets-outside-clustertoml)."""
     heartbeat: str = field(default="", repr=False)
-    """[Asked for](alarms.md#the-heartbeat) by GET while the cluster is watched. Never shown. Values: URL, a
+    """[Requested](alarms.md#the-heartbeat) with GET while the cluster is watched. Never shown. Values: URL, a
     [secret](security.md#secrets-outside-clustertoml)."""
     heartbeat_every: float = 60.0
     """The time between two heartbeats. Values: seconds, 5 to 86400."""
@@ -85,7 +85,7 @@ class NamesSection:
     ttl: int = 10
     """dns: how long clients may remember an answer. Values: seconds, 0 to 86400."""
     timeout: float = 2.0
-    """Limit for one attempt. Values: seconds, 0.1 to 60."""
+    """The time limit for one attempt. Values: seconds, 0.1 to 60."""
     command: tuple[str, ...] = ()
     """exec: runs in the folder of cluster.toml, with the records as JSON on stdin. Values: words."""
     file: str = ""
@@ -114,8 +114,8 @@ class PageSection:
     is used at once."""
 
     token_file: str = ""
-    """Holds the password that the page asks for, of at least 12 characters. Then it is asked for on this machine, too.
-    Values: path."""
+    """Holds the password that the page asks for, of at least 12 characters. With this key, the page also asks for it on
+    the supervisor's own machine. Values: path."""
     certificate: str = ""
     """PEM file with the certificate for TLS. Then the whole port speaks TLS, also for `/metrics`. Values: path."""
     key: str = ""
@@ -130,23 +130,25 @@ class SuperviseSection:
     """`up` installs a supervisor on both nodes, so that [the pair looks after itself](two-servers.md). Values:
     boolean."""
     rehearse: bool = True
-    """With `on_nodes`, each node [tries its part in a take-over](readiness.md), again and again. Values: boolean."""
+    """With `on_nodes`, each node regularly runs [trials](readiness.md) of its part in a take-over. Values: boolean."""
     hand_over: bool = False
     """`up` installs a unit on both nodes that [stops everything in order](two-servers.md#reboot-and-shutdown) before a
     reboot. With `on_nodes`, or a service's `fencing`, it always does. Values: boolean."""
     policy: str = "repair"
     """`observe`: raise alarms, repair nothing. `off`: not even alarms. Values: `"repair"`, `"observe"`, `"off"`."""
     resources: dict[str, str] = Factory(dict)
-    """Where a resource differs from `policy`. Values: table: resource to policy."""
+    """Overrides `policy` for single resources. Values: table: resource to policy."""
     layers: dict[str, str] = Factory(dict)
-    """Where a [layer](layers.md) differs: `samba`, `"mount data"`. Values: table: layer to policy."""
+    """Overrides `policy` for single [layers](layers.md), such as `samba` or `"mount data"`. Values: table: layer to
+    policy."""
     sweep: float = 1.0
-    """How often a node compares its processes, mounts and locks. Values: seconds, 0.2 to 5."""
+    """How often a node checks its processes, mounts and locks for changes. Values: seconds, 0.2 to 5."""
     look_every: float = 300.0
-    """How often each node is looked at in full, even if nothing has changed. With `on_nodes`, at least every 90 s.
+    """How often the full state of each node is read, even if nothing has changed. With `on_nodes`, at least every 90 s.
     Values: seconds, from 5."""
     flaps: int = 3
-    """After so many equal repairs within `flap_window`, it gives up and raises `flapping`. Values: number, from 1."""
+    """If the same repair was needed this many times within `flap_window`, the supervisor gives up and raises
+    `flapping`. Values: number, from 1."""
     flap_window: float = 600.0
     """The time within which `flaps` are counted. Values: seconds, from 1."""
     verify_days: float = 0.0

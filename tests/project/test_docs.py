@@ -251,8 +251,7 @@ def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]
 
 
 def test_the_snippets_of_the_walk_through_are_the_code() -> None:
-    page = (DOCS / "layers.md").read_text()
-    walk = page.partition("## Adding a layer")[2]
+    walk = (DOCS / "adding-a-layer.md").read_text()
     paths = [
         ROOT / "states/model/profiles.py",
         *(path for path in (ROOT / "orchestrator/file_server/nfs").iterdir() if path.is_file()),
