@@ -41,6 +41,7 @@ from states.abilities.verify.record import last_verifies
 from states.abilities.verify.rules import VerifyResult
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
+from states.health.last_tests import last_successes
 from states.health.resync_summary import RunningResync, running_resyncs
 from states.health.room import file_system_rooms
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
@@ -110,7 +111,13 @@ def print_status(
     layers: bool = False,
 ) -> None:
     """The output for people. The arguments are those of `status_to_json`."""
-    from orchestrator.render import print_cluster_state, print_next_step, print_problems_of_status
+    from orchestrator.render import (
+        make_console,
+        print_cluster_state,
+        print_next_step,
+        print_problems_of_status,
+        print_wrapped,
+    )
 
     advice = _next_step_advice(config, facts, typed, probed)
     unprepared = {one.about for one in probed if one.kind is UNPREPARED}
@@ -124,6 +131,11 @@ def print_status(
     for name in config.resource:
         if name in verified and is_verify_result_current(verified[name], config, facts):
             click.echo(add_current_config_flag(format_last_verify(verified[name])))
+    if successes := last_successes(facts):
+        times = {job.replace("-", " "): datetime.fromtimestamp(at).astimezone() for job, at in successes.items()}
+        print_wrapped(
+            make_console(sys.stdout), " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items())
+        )
     print_problems_of_status(alarms, probed, sys.stdout)
     print_next_step(advice, sys.stdout)
 
@@ -347,6 +359,7 @@ def status_to_json(
             for one in cluster_health(config, facts, probed).alarms
         ],
         "room": {one.name: {"node": one.node, **asdict(one.room)} for one in file_system_rooms(goal, facts)},
+        **({"last_success": successes} if (successes := last_successes(facts)) else {}),
         **({"symptoms": [finding_to_json(one, config.path) for one in probed]} if probed else {}),
         "advice": advice,
     }

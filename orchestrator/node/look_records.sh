@@ -1,10 +1,14 @@
-# The records of services, of peers that run without their guards, and of the last drill and verify. After look.sh and look_managers.sh. Reads only.
+# The records of services, of peers that run without their guards, and of the last drill, verify and backup. After look.sh and look_managers.sh. Reads only.
 look_kept() { # $named: " RESOURCE:KIND:NAME ... ", the parts that cluster.toml names. Only the others are asked whether they run
 	say kept
 	[ ! -r $DRILL_FILE ] || { printf 'drill '; first $DRILL_FILE || echo; }
 	for record in "$VERIFIED_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'verified %s ' "${record##*/}"; first "$record" || echo; }
+	done
+	for record in "$STATE"/last/*; do
+		case $record in *.new) continue ;; esac
+		[ -r "$record" ] && { printf 'last %s ' "${record##*/}"; first "$record" || echo; }
 	done
 	for record in "$UNGUARDED_DIR"/*; do
 		case $record in *.new) continue ;; esac

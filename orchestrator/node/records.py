@@ -29,6 +29,7 @@ def parse_node_records(text: str | None) -> RecordsOnNode | None:
         tuple((words[1], words[2], words[3]) for words in lines if len(words) == 4 and words[0] == "unguarded"),
         _parse_drill_record(notes),
         tuple(re.findall(r"^verified (\S+) (.*)$", notes, re.MULTILINE)),
+        tuple((job, int(at)) for job, at in re.findall(r"^last ([a-z-]+) ([0-9]{1,11})\b", notes, re.MULTILINE)),
     )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from importlib import import_module
 
 import anyio
 from attrs import evolve
@@ -115,7 +116,10 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-PROBES = (
+ABILITIES_WITH_PROBES: tuple[str, ...] = ()
+"""Folders of `orchestrator/abilities` whose `probe.py` has `PROBES`."""
+
+PROBES: tuple[Probe, ...] = (
     Probe(
         "symptoms",
         _ask_symptoms,
@@ -166,6 +170,7 @@ PROBES = (
         slow=True,
     ),
     Probe("set-up", _ask_set_up, slow=True),
+    *(one for name in ABILITIES_WITH_PROBES for one in import_module(f"orchestrator.abilities.{name}.probe").PROBES),
 )
 
 

@@ -68,6 +68,8 @@ class AlarmRule:
     """In place of `every_seconds`, so that an alarm ends soon after its cause."""
     only_at_rest: bool = False
     """Not asked while a command or a repair is at work."""
+    gives_way: bool = False
+    """The probe may hold the lease. It is cancelled when a node is lost, because a take-over would wait for that."""
 
     def select(self, problems: Iterable[Problem]) -> tuple[Problem, ...]:
         """Those of its kinds. A stored alarm has kept only the code of its kind."""

@@ -32,6 +32,7 @@ class ProbeAlarms(WithoutCounts):
     _snapshot: ClusterSnapshot | None = None
     _applies: bool = True
     _reachable: frozenset[str] = frozenset()
+    _asking: anyio.CancelScope | None = None
     _due: float = math.inf
     _due_changed: anyio.Event = field(factory=anyio.Event)
 
@@ -44,6 +45,8 @@ class ProbeAlarms(WithoutCounts):
         """See SnapshotListener."""
         applies = self.rule.applies(self.config, snapshot.facts)
         reachable = frozenset(node.name for node in snapshot.facts.nodes if node.reachable)
+        if self.rule.gives_way and self._asking is not None and self._reachable - reachable:
+            self._asking.cancel()
         if not applies:
             self.lasting, self._due = LastingProblems(self.rule.must_last_seconds), math.inf
         elif not self._applies or reachable - self._reachable:
@@ -59,8 +62,10 @@ class ProbeAlarms(WithoutCounts):
             if self._snapshot is not None and anyio.current_time() >= self._due:
                 self._due = math.inf
                 try:
-                    await self._ask_once(self._snapshot)
+                    with anyio.CancelScope() as self._asking:
+                        await self._ask_once(self._snapshot)
                 finally:  # after an error, too
+                    self._asking = None
                     self._ask_within(self._pause_seconds() if self._applies else math.inf)
 
     async def _ask_once(self, snapshot: ClusterSnapshot) -> None:

@@ -207,6 +207,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},
         "drill": drill_to_json(snapshot.health.tests.drill),
         "verified_at": snapshot.health.tests.verified_at,
+        "last_success": dict(snapshot.health.tests.successes),
         **_trouble_json(shown),
     }
 

@@ -1,4 +1,4 @@
-"""When the take-over and the copies were last put to the test."""
+"""When the take-over and the copies were last put to the test, and when routine jobs last succeeded."""
 
 from __future__ import annotations
 
@@ -13,10 +13,12 @@ from states.model.goal import Goal
 
 @frozen
 class LastTests:
-    """`verified_at`: of the resource that has waited longest; None if one was never verified."""
+    """`verified_at`: of the resource that has waited longest; None if one was never verified. `successes`: see
+    `last_successes`."""
 
     drill: DrillRecord | None = None
     verified_at: float | None = None
+    successes: tuple[tuple[str, int], ...] = ()
 
 
 def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
@@ -24,4 +26,9 @@ def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
     kept = last_verifies(facts)
     verifies = [kept[one.name] for one in goal.resources if one.name in kept]
     oldest = min((one.at for one in verifies), default=None) if len(verifies) == len(goal.resources) else None
-    return LastTests(last_drill(facts), oldest)
+    return LastTests(last_drill(facts), oldest, tuple(last_successes(facts).items()))
+
+
+def last_successes(facts: ClusterFacts) -> dict[str, int]:
+    """Seconds since the epoch, by jobs such as "version", "backup" and "trial-restore"."""
+    return dict(sorted(one for node in facts.nodes if node.records for one in node.records.successes))

@@ -97,3 +97,4 @@ class RecordsOnNode:
     unguarded: tuple[tuple[str, str, str], ...] = ()
     drill: DrillRecord | None = None
     verifies: tuple[tuple[str, str], ...] = ()  # a resource, and the text of its record
+    successes: tuple[tuple[str, int], ...] = ()  # a routine job, such as "backup", and when it last succeeded

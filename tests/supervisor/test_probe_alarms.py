@@ -16,8 +16,10 @@ from orchestrator.probes.probe_alarms import ProbeAlarms
 from states.abilities.symptoms.problems import PACKETS_LOST, STEP_FAILED
 from states.health.next_kernel import NEXT_KERNEL
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
+from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity
 from states.model.remedy import Advice
+from states.model.state_enums import Node
 from states.watch.alarm_timing import LastingProblems
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_limit import LimitKind, ResyncLimit
@@ -88,6 +90,30 @@ def test_the_alarm_of_an_earlier_supervisor_stays_until_its_node_answers_without
     answers = (Answer(silent=frozenset({OTHER})), Answer([KERNEL]), Answer())
     asked = questions("next kernel", answers, standing=(stored, LOST))
     assert [raised for _, raised in asked[:4]] == [[stored], [stored], [KERNEL], []]
+
+
+def test_a_probe_that_may_hold_the_lease_is_cancelled_when_a_node_is_lost():
+    ended = []
+
+    async def ask(_):
+        try:
+            await anyio.sleep_forever()
+        finally:
+            ended.append(anyio.current_time())
+
+    async def live():
+        listener, whole = listener_of("next kernel", ask), snapshot_of("there")
+        listener.rule = evolve(listener.rule, gives_way=True)
+        async with anyio.create_task_group() as group:
+            group.start_soon(listener.run)
+            for facts in (whole.facts, whole.facts, whole.facts.with_node(NodeFacts(OTHER, Node.UNREACHABLE))):
+                assert not ended
+                listener.on_snapshot(evolve(whole, facts=facts))
+                await anyio.sleep(1)
+            assert ended
+            group.cancel_scope.cancel()
+
+    on_virtual_clock(0, live)
 
 
 def test_a_probe_that_has_failed_is_asked_again():

@@ -76,6 +76,10 @@ GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
     "orchestrate_verify_different_blocks": ("Blocks of 4 KiB that differed in that verify", RESOURCE_LABELS),
     "orchestrate_take_over_ready": ("1 if the other node would take over by itself", ("cluster",)),
     "orchestrate_drill_timestamp_seconds": ("When the last drill began", ("cluster", "result")),
+    "orchestrate_last_success_timestamp_seconds": (
+        "When the last `version`, `backup` or `trial-restore` succeeded",
+        ("cluster", "work"),
+    ),
     "orchestrate_alarms": ("Number of raised alarms", ("cluster", "severity")),
     "orchestrate_alarm": ("1 for each raised alarm", ("cluster", "alarm", "about", "severity")),
 }
@@ -342,6 +346,8 @@ def _add_readiness_samples(families: MetricCollector, shown: PublishedSnapshot) 
         )
     if (drill := last_drill(snapshot.facts)) is not None:
         families.add_gauge_sample("orchestrate_drill_timestamp_seconds", drill.at, snapshot.cluster, drill.result.value)
+    for work, at in snapshot.health.tests.successes:
+        families.add_gauge_sample("orchestrate_last_success_timestamp_seconds", at, snapshot.cluster, work)
 
 
 def _in_bytes(kib: float | None) -> float | None:

@@ -57,6 +57,7 @@ function answers(head, alarms, now) {
     (head.room ?? []).map((one) => h("p", { key: one.name, class: `answer room ${one.low ? "soon" : "tests"}` }, one.low && sign("warning"), h("span", {}, prose(one.words)))),
     !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
+    Object.keys(head.last_success ?? {}).length > 0 && h("p", { class: "answer tests" }, h("span", {}, lastSuccesses(head.last_success, now))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))
       : calm && h("p", { class: "answer rest" }, h("span", {}, head.need === "busy" ? "Nothing to do: it moves by itself." : "Nothing to do.")),
   ];
@@ -64,6 +65,8 @@ function answers(head, alarms, now) {
 
 const lastTests = ({ drill, verified_at: verified }) =>
   `${drill ? `Last drill: ${day(drill.at)}, ${drill.result}. ` : ""}Last verify: ${verified ? day(verified) : "never"}.`;
+
+const lastSuccesses = (times, now) => Object.entries(times).map(([job, at]) => `Last ${job.replace("-", " ")}: ${moment(at, now)}.`).join(" ");
 
 /** The headline's class and sign. The worst state sets them: only a cluster without trouble has the green tick. */
 function worst(head) {
