@@ -23,8 +23,9 @@ class ResyncProgress:
     moved_at: float | None = None
 
     def with_sample(self, now: float, left: int) -> ResyncProgress:
-        """With one more reading. More out of sync than before is a new resync: it starts again from there."""
-        if not self.samples or left > self.left:
+        """With one more reading. More out of sync than before is a new resync: it starts again from there. A little
+        more is not, because the two nodes count at different moments."""
+        if not self.samples or left > (self.samples[0][1] if self.left else 0):
             return ResyncProgress(max(left, 1), left, ((now, left),), now)
         moved = now if left < self.left else self.moved_at
         return evolve(self, left=left, samples=(*self.samples, (now, left))[-RATE_WINDOW_SAMPLES:], moved_at=moved)

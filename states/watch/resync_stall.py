@@ -32,8 +32,9 @@ from states.watch.resync_progress import ResyncProgress
 
 RESYNC_STUCK = ProblemKind("resync-stuck", Severity.WARNING, only_leader_knows=True)
 R = ReplicationState
-SYMPTOM_GRACE_SECONDS = 10.0
-"""Seconds that an odd look of both sides may last before it counts."""
+SYMPTOM_GRACE_SECONDS = 30.0
+"""Seconds that an odd look of both sides may last before it counts. A busy node has told of the end of a resync 13 s
+after its peer."""
 
 
 class StallSymptom(Enum):

@@ -78,7 +78,12 @@ def test_a_sign_that_goes_away_in_between_starts_anew() -> None:
     for now, both in ((0.0, odd), (9.0, fine), (10.0, odd), (19.0, odd)):
         stalls = stalls.with_current_symptoms((both,), {}, now)
     assert stalls.lasting_symptoms(odd, 19.0) == ()
-    assert stalls.with_current_symptoms((odd,), {}, 20.0).lasting_symptoms(odd, 20.0) != ()
+    assert (
+        stalls.with_current_symptoms((odd,), {}, 10.0 + SYMPTOM_GRACE_SECONDS).lasting_symptoms(
+            odd, 10.0 + SYMPTOM_GRACE_SECONDS
+        )
+        != ()
+    )
 
 
 def test_counters_that_do_not_move_for_as_long_as_the_configuration_says() -> None:
@@ -129,3 +134,9 @@ def test_a_paused_resync_is_only_mentioned() -> None:
     assert alarm is not None
     assert alarm.severity is Severity.NOTICE
     assert "resume-sync" in alarm.remedy
+
+
+def test_a_count_that_is_a_little_older_than_the_last_does_not_begin_the_progress_again():
+    progress = ResyncProgress().with_sample(0.0, 1000).with_sample(1.0, 500).with_sample(2.0, 510)
+    assert (progress.percent, progress.rate) == (49.0, 245.0)
+    assert progress.with_sample(3.0, 0).with_sample(4.0, 300) == ResyncProgress().with_sample(4.0, 300)
