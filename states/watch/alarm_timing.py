@@ -14,7 +14,7 @@ from states.abilities.installation.planned_reboot import (
 )
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
-from states.health.problem_kinds import NODE_SLOW, NOT_SERVED, SUSPECT
+from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT
 from states.health.serving_summary import ServingState
 from states.health.take_over_alarms import (
     cluster_fences_by_itself,
@@ -134,6 +134,8 @@ class AlarmTimer:
         if alarm.is_outage:
             planned = moment.command or may_hand_over(facts, alarm.about)
             return age >= (TYPED_OUTAGE_SECONDS if planned else OUTAGE_SECONDS)
+        if alarm.kind is FROZEN and cluster_fences_by_itself(moment.health.goal):
+            return age >= OUTAGE_SECONDS  # DRBD freezes before anybody knows which node is lost
         if alarm.kind is NODE_SLOW:
             return age >= SLOW_NODE_SECONDS
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
