@@ -38,7 +38,7 @@ def offer_new_samba(pair):
     (folder := pair.folder / "repacked").mkdir()
     argv = ["sh", "-ec", REPACK, "sh", old, new]
     made = subprocess.run(argv, cwd=folder, input=base64.b64decode(packed), stdout=subprocess.PIPE, check=True).stdout
-    source = f"echo 'deb [trusted=yes] file:{UPDATES} ./' >/etc/apt/sources.list.d/updates.list"
+    source = f"echo 'deb [trusted=yes] file:{UPDATES} ./' >>/etc/apt/sources.list"
     for node in (N1, N2):
         unpack = f"mkdir {UPDATES} && base64 -d | tar -xC {UPDATES} && {source} && sync"
         pair.lab.run(node, unpack, stdin=base64.encodebytes(made).decode(), timeout=300, check=True)
