@@ -49,7 +49,7 @@ def report(text: str, document: Mapping[str, object], warnings: list[str], as_js
 
 
 def open_shares(config: Config, pair: Accounts, name: str) -> dict[str, str]:
-    """Each share that the user can open, with "read" or "write"."""
+    """Each share that the user can open, with "read", "write" or "admin"."""
     return {one.share: str(one.right) for one in access_of_user(config, name, pair.groups_of(name)) if one.right}
 
 

@@ -45,6 +45,7 @@ from orchestrator.config.service_move_goal import goal_for_service_move, service
 from orchestrator.config.share_addresses import dns_records, lines_for_clients
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.file_server.shares.findings import finish_shares
 from orchestrator.file_server.shares.trial import find_refusing_shares
 from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import find_account_problems
@@ -383,13 +384,14 @@ async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, 
 
 
 async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
-    """Give the standby the pair's users, have connections recorded, and find addresses and numbers that are taken,
+    """Give the standby the pair's users, have connections recorded, finish the shares, and find addresses and numbers that are taken,
     and shares that do not open."""
     accounts = await find_account_problems(AccountNodes(remote.config, remote.transport), facts, repair=True)
     unrecorded = await record_connections(remote.config, remote.transport, facts)
+    unfinished = await finish_shares(remote.config, remote.transport, facts)
     shares = await find_refusing_shares(remote.config, remote.transport, facts)
     refusing = (one for one in shares if one.kind is SHARE_REFUSES)
-    return [*refusing, *await find_taken_addresses(remote, facts), *accounts, *unrecorded]
+    return [*refusing, *await find_taken_addresses(remote, facts), *accounts, *unrecorded, *unfinished]
 
 
 async def _run_engine(config: Config, engine: Engine) -> GoalReached:

@@ -260,7 +260,7 @@ def _describe_shares(name: str, opened: Mapping[str, str]) -> str:
         return f"No list of a share admits {name}. To see why: orchestrate user shares {name}"
     parts = (
         f"{words} {', '.join(shares)}"
-        for right, words in (("write", "write to"), ("read", "read"))
+        for right, words in (("admin", "administer"), ("write", "write to"), ("read", "read"))
         if (shares := [share for share, has in opened.items() if has == right])
     )
     return f"{name} may {' and '.join(parts)}."

@@ -7,13 +7,25 @@ from attrs import Factory, frozen
 STATE_FOLDER = ".orchestrate"
 """At the top of a mount. It has the file server's own state, which no client may reach."""
 HIDDEN_FOLDERS = (STATE_FOLDER, ".ctdb", "lost+found")
+SHARES_GROUP, SHARES_GID = "smb-shares", 60999
+"""The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""
 EVERY_USER = "*"
+USUAL_ADMINS = "@admins"
+"""What `init` writes, before there is such a group."""
+NEW_PAIR_SAMBA_KEYS = {
+    "admins": f'["{USUAL_ADMINS}"]',
+    "streams": "true",
+    "guest_fallback": "false",
+    "multichannel": "false",
+    "announce": "true",
+}
+"""Keys of [samba], with their values as TOML. `init` writes them, and `check` offers them to an older cluster.toml."""
 
 
 @frozen
 class ShareSection:
-    """[share.NAME]: A folder that Samba [serves](shares.md) as `NAME`. A share of a `[filesystem.NAME]` without `read`,
-    `write` and `guests` gets only its `options`: its folder, its rights and its safety are left to you."""
+    """[share.NAME]: A folder that Samba [serves](shares.md) as `NAME`. A share of a `[filesystem.NAME]` that has only
+    `path` and `options` gets only these: its folder, its rights and its safety are left to you."""
 
     filesystem: str = ""
     """The file system that has the folder. Empty: the only one. Values: a [filesystem.NAME]."""
@@ -33,11 +45,19 @@ class ShareSection:
     sync: bool = True
     """Samba answers only when a change is on the disks. `false` is faster, and
     [can damage files](samba.md#what-confirmed-means) at a take-over. Values: boolean."""
+    admins: list[str] = Factory(list)
+    """Its [administrators](samba.md#administrators), beside those of `[samba]`. Values: `"USER"` or `"@GROUP"`."""
+    private: bool = False
+    """Each user gets [a folder of their own](samba.md#private-folders) in it, and sees only that. Values: boolean."""
+    time_machine: str = ""
+    """Macs [back up to it](samba.md#time-machine), and take it for a disk of this size. It needs `streams` in `[samba]`.
+    Values: a size such as `"500G"` or `"2T"`."""
 
     @property
     def is_managed(self) -> bool:
         """`up` makes its folder, and sets its rights and its safety."""
-        return bool(self.service or self.read or self.write or self.guests)
+        lists = self.read or self.write or self.guests or self.admins
+        return bool(self.service or lists or self.private or self.time_machine)
 
     @property
     def folder_names(self) -> tuple[str, ...]:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from enum import IntEnum
+from fnmatch import fnmatchcase
+from ipaddress import ip_network
 from itertools import permutations
 
 from attrs import frozen
 
 from orchestrator.config.export import ExportSection
 from orchestrator.config.sections import Config
-from orchestrator.config.share import EVERY_USER, ShareSection
+from orchestrator.config.share import EVERY_USER, SHARES_GID, ShareSection
 
 
 class Right(IntEnum):
@@ -19,6 +21,7 @@ class Right(IntEnum):
     NONE = 0
     READ = 1
     WRITE = 2
+    ADMIN = 3
 
     def __str__(self) -> str:
         return self.name.lower()
@@ -34,6 +37,22 @@ class ShareAccess:
     entries: tuple[str, ...] = ()
 
 
+def admins_of(config: Config, share: ShareSection) -> tuple[str, ...]:
+    """A share of private folders has none, because they too would see only their own folder."""
+    listed = (*(config.samba.admins or ()), *share.admins) if share.is_managed and not share.private else ()
+    return tuple(dict.fromkeys(listed))
+
+
+def listed_names(config: Config, share: ShareSection) -> tuple[str, ...]:
+    """The entries of all its lists."""
+    return *share.read, *share.write, *admins_of(config, share)
+
+
+def has_writers(share: ShareSection) -> bool:
+    """Its lists let somebody write."""
+    return bool(share.write or share.guests == "write" or not (share.read or share.guests))
+
+
 def admits_every_user(share: ShareSection) -> bool:
     """Whoever has a password gets in, which includes each account of a domain."""
     named = (*share.read, *share.write)
@@ -42,7 +61,7 @@ def admits_every_user(share: ShareSection) -> bool:
 
 def shares_naming(config: Config, entry: str) -> list[str]:
     """The shares whose lists have this "USER" or "@GROUP"."""
-    return [name for name, one in config.share.items() if _matching(config, (*one.read, *one.write), [entry])]
+    return [name for name, one in config.share.items() if _matching(config, listed_names(config, one), [entry])]
 
 
 def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[ShareAccess]:
@@ -52,7 +71,9 @@ def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[S
     found = dict(direct)
     for outer, inner in permutations(config.share, 2):
         right, known = direct[outer].right, found[inner].right
-        if right and known is not None and right > known and lies_in(config, config.share[inner], config.share[outer]):
+        wide, strict = config.share[outer], config.share[inner]
+        reaches = not wide.private and (right is Right.ADMIN or not strict.private) and lies_in(config, strict, wide)
+        if reaches and right and known is not None and right > known:
             found[inner] = ShareAccess(inner, right, f"its folder lies in the share {outer}", direct[outer].entries)
     return list(found.values())
 
@@ -63,37 +84,83 @@ def lies_in(config: Config, inner: ShareSection | ExportSection, outer: ShareSec
     return own[: len(above)] == above
 
 
+@frozen
+class Overlap:
+    """`outer` leads into the files of the stricter `inner`. Both are headings of sections, such as "share.hr"."""
+
+    outer: str
+    inner: str
+    key: str
+    what: str
+    remedy: str = "Put the two folders side by side"
+
+    def __str__(self) -> str:
+        return f"{self.key}: {self.what}. {self.remedy}"
+
+
 def overlap_warnings(config: Config) -> Iterator[str]:
-    """Shares and exports that lead into a share with stricter lists, each as `key: what is wrong`."""
+    """Each as `key: what is wrong`."""
+    return map(str, find_overlaps(config))
+
+
+def find_overlaps(config: Config) -> Iterator[Overlap]:
+    """Shares and exports that lead into one with stricter lists."""
     managed = {name: one for name, one in config.share.items() if one.is_managed}
     for name, inner in managed.items():
         for outer in (key for key, one in managed.items() if key != name and lies_in(config, inner, one)):
             if gains := _who_gains(config, outer, name):
-                yield (
-                    f"share.{name}.path: it lies in the share {outer}, which gives {gains} more rights to these files. "
-                    "Put the two folders side by side"
-                )
+                what = f"it lies in the share {outer}, which gives {gains} more rights to these files"
+                yield Overlap(f"share.{outer}", f"share.{name}", f"share.{name}.path", what)
         for key, export in config.export.items():
-            if lies_in(config, export, inner):
-                yield f"export.{key}.path: NFS users cannot enter the folder of the share {name}. Export another folder"
-            elif export.write and lies_in(config, inner, export):
-                yield (
-                    f"share.{name}.path: it lies in the export {key}, whose clients could replace it with a link to "
-                    "other files. Put the two folders side by side"
-                )
+            yield from _overlap_with_export(config, name, key, export)
+    for (outer, wide), (name, strict) in permutations(config.export.items(), 2):
+        further = [one for one in wide.read if not any(_covers(own, one) for own in (*strict.read, *strict.write))]
+        if further and lies_in(config, strict, wide):
+            what = f"it lies in the export {outer}, through which {', '.join(further)} can read these files"
+            yield Overlap(f"export.{outer}", f"export.{name}", f"export.{name}.path", what)
+
+
+def _overlap_with_export(config: Config, name: str, key: str, export: ExportSection) -> Iterator[Overlap]:
+    """An NFS client chooses its own group, so the share's lists do not hold for it. Two options say that this is meant."""
+    share, pair = config.share[name], (f"export.{key}", f"share.{name}")
+    is_meant = not {"no_root_squash", f"anongid={SHARES_GID}"}.isdisjoint(export.option_list)
+    if lies_in(config, export, share):
+        if not is_meant:
+            what = f"NFS users cannot enter the folder of the share {name}, unless they pose as its group"
+            remedy = f'Export another folder, or let all of them in with options = "all_squash,anongid={SHARES_GID}"'
+            yield Overlap(*pair, f"export.{key}.path", what, remedy)
+    elif lies_in(config, share, export) and export.write:
+        what = f"it lies in the export {key}, whose clients could replace it with a link to other files"
+        yield Overlap(*pair, f"share.{name}.path", what)
+    elif lies_in(config, share, export) and not is_meant and not share.guests:
+        yield Overlap(*pair, f"share.{name}.path", f"it lies in the export {key}, whose clients can read its files")
+
+
+def _covers(wide: str, client: str) -> bool:
+    """Both are entries of an export's lists. Names are not looked up."""
+    try:
+        outer, inner = ip_network(wide), ip_network(client)
+    except ValueError:
+        return fnmatchcase(client.lower(), wide.lower())
+    return inner.network_address in outer and inner.prefixlen >= outer.prefixlen
 
 
 def _who_gains(config: Config, outer: str, inner: str) -> str:
     """cluster.toml does not know the members of a group, so a user counts as being in none."""
     wide, strict = config.share[outer], config.share[inner]
+    if wide.private:
+        return "" if strict.folder_names == wide.folder_names else "the user of that folder"
     if _right_of_guests(wide) > _right_of_guests(strict):
         return "guests"
 
     def gains(*own: str) -> bool:
         outside, inside = (_access_by_lists(config, name, own).right or Right.NONE for name in (outer, inner))
+        if strict.private:  # a writer could rename the folders of others, and an administrator is meant to reach them
+            return outside is Right.WRITE
         return outside > inside
 
-    return "every user" if gains() else ", ".join(filter(gains, dict.fromkeys((*wide.read, *wide.write))))
+    named = dict.fromkeys((*wide.read, *wide.write, *admins_of(config, wide)))
+    return "every user" if gains() else ", ".join(filter(gains, named))
 
 
 def _right_of_guests(share: ShareSection) -> Right:
@@ -104,6 +171,8 @@ def _access_by_lists(config: Config, name: str, own: Collection[str]) -> ShareAc
     share = config.share[name]
     if not share.is_managed:
         return ShareAccess(name, None, "it has no lists, so its `options` and smb.conf decide")
+    if entries := _matching(config, admins_of(config, share), own):
+        return ShareAccess(name, Right.ADMIN, f"`admins` has {', '.join(entries)}", entries)
     for right, listed in ((Right.WRITE, share.write), (Right.READ, share.read)):
         if entries := _matching(config, listed, own):
             return ShareAccess(name, right, f"`{right}` has {', '.join(entries)}", entries)

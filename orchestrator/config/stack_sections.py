@@ -89,6 +89,19 @@ class SambaSection:
     smb_conf: str = "/etc/samba/smb.conf"
     """Your own file. `up` adds `include = /etc/samba/orchestrate.conf` at its end, and keeps the old file as `.before`.
     Values: path on the nodes."""
+    admins: list[str] | None = field(default=None, kw_only=True)
+    """The [administrators](samba.md#administrators) of each share that has lists. No ACL holds them back, and nobody
+    else can change the rights of a share's top folder. Values: `"USER"` or `"@GROUP"`."""
+    streams: bool | None = field(default=None, kw_only=True)
+    """`true`: each share has [streams and Apple's extensions](samba.md#windows-and-macos), and ext4 gets room for them and
+    for large ACLs. Values: boolean."""
+    guest_fallback: bool | None = field(default=None, kw_only=True)
+    """`false`: an unknown user is refused, so that Windows asks for a password. It has no effect while a share of this
+    file admits guests. Values: boolean."""
+    multichannel: bool | None = field(default=None, kw_only=True)
+    """`false`: clients open no further connections to a node's own addresses, which do not move. Values: boolean."""
+    announce: bool | None = field(default=None, kw_only=True)
+    """`true`: Explorer and Finder [find the pair by its name](samba.md#finding-the-pair-by-its-name). Values: boolean."""
 
 
 @frozen

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from orchestrator.config.fence import CONTROL
 from orchestrator.config.file_server import place_problems
 from orchestrator.config.sections import Config
 from orchestrator.config.server_name import server_name_problems
 from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, ShareSection
-from orchestrator.config.share_access import overlap_warnings
+from orchestrator.config.share_access import admins_of, overlap_warnings
 from orchestrator.config.unfit_characters import describe_unfit_character
 
 SMB_SPECIAL = ("global", "homes", "printers", "ipc$")
@@ -20,6 +20,7 @@ PLAIN_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9 ._$-]{0,79}")
 NOT_IN_SHARE_NAMES = '%<>*?|/\\+=;:",[]'
 """Windows and Samba forbid these."""
 NOT_IN_USER_NAMES = '%<>*?|/=;:",[]'
+SIZE = re.compile(r"[1-9][0-9]{0,8}[MGT]")
 MOST_NAME_CHARACTERS, MOST_FOLDER_BYTES = 80, 255
 SMB_OPTION = re.compile(r"[A-Za-z][A-Za-z0-9 :_-]*")
 KEY_OF_OPTION = {
@@ -46,6 +47,7 @@ def share_problems(config: Config) -> Iterator[str]:
         if unfit := why_no_share_name(name, managed=share.is_managed):
             yield f"share.{name}: the name of a share was expected, {unfit}"
         found = [*place_problems(config, share), *_rights_problems(share), *_option_problems(share)]
+        found += _feature_problems(config, share)
         found += () if unfit and share.path == name else _path_problems(share)
         if share.service in config.service and share.service != config.samba_service:
             found.append(f"service: {config.samba_service} has shares already, and a node runs only one Samba")
@@ -54,6 +56,7 @@ def share_problems(config: Config) -> Iterator[str]:
             why = "profile rhcs" if config.cluster.uses_cman else "smb.conf among `own_files`"
             yield f"share.{name}: `read`, `write` and `guests` are not possible with {why}"
     yield from server_name_problems(config)
+    yield from (f"samba.{text}" for text in _name_problems("admins", config.samba.admins or ()))
     if config.samba_service and config.samba.clustering != "plain":
         yield "samba.clustering: one node serves the shares of a service. Remove this key"
     if config.samba_service and config.samba.serve_on:
@@ -95,14 +98,40 @@ def _path_problems(share: ShareSection) -> Iterator[str]:
         yield f"path: the name of a folder has at most {MOST_FOLDER_BYTES} bytes"
 
 
+def _name_problems(key: str, names: Iterable[str]) -> Iterator[str]:
+    for name in names:
+        bare = name.removeprefix("@")
+        if name == EVERY_USER:
+            yield from ["admins: no ACL would hold anybody back. Name a user or a group"] * (key == "admins")
+        elif unfit := describe_unfit_character(bare, NOT_IN_USER_NAMES):
+            yield f"{key}: the name of a user or group cannot have {unfit}, found {name!r}"
+        elif not bare or bare[0] in "@+&-" or bare.endswith("\\"):
+            yield f'{key}: "USER", "@GROUP" or "*" was expected, found {name!r}'
+
+
+def _feature_problems(config: Config, share: ShareSection) -> Iterator[str]:
+    """Of `admins`, `private` and `time_machine`."""
+    options = {option_id(key): key for key in share.options}
+    if "adminusers" in options and admins_of(config, share):
+        yield f"options.{options['adminusers']!r}: say this with `admins` in the share's section"
+    if share.private:
+        if share.guests or share.admins:
+            yield f"private: each user sees only the own folder, so remove `{'guests' if share.guests else 'admins'}`"
+        if not share.folder_names:
+            yield "private: the top of a mount has the server's own state. Name a folder in `path`"
+        for key in (options[one] for one in ("forceuser", "rootpreexec", "rootpreexecclose") if one in options):
+            yield f"options.{key!r}: it would undo `private`. Remove one of the two"
+    if share.time_machine and not SIZE.fullmatch(share.time_machine):
+        yield f'time_machine: a size such as "500G" or "2T" was expected, found {share.time_machine!r}'
+    elif share.time_machine and not config.samba.streams:
+        yield "time_machine: it needs Apple's extensions. Write streams = true into [samba]"
+    if config.samba.streams and "streams_depot" in share.options.get(options.get("vfsobjects", ""), ""):
+        yield f"options.{options['vfsobjects']!r}: streams_depot cannot be used with `streams` of [samba]"
+
+
 def _rights_problems(share: ShareSection) -> Iterator[str]:
-    for key, names in (("read", share.read), ("write", share.write)):
-        for name in (one for one in names if one != EVERY_USER):
-            bare = name.removeprefix("@")
-            if unfit := describe_unfit_character(bare, NOT_IN_USER_NAMES):
-                yield f"{key}: the name of a user or group cannot have {unfit}, found {name!r}"
-            elif not bare or bare[0] in "@+&-" or bare.endswith("\\"):
-                yield f'{key}: "USER", "@GROUP" or "*" was expected, found {name!r}'
+    for key, names in (("read", share.read), ("write", share.write), ("admins", share.admins)):
+        yield from _name_problems(key, names)
     if share.guests not in ("", "read", "write"):
         yield f'guests: "read" or "write" was expected, found {share.guests!r}'
     elif share.read and (share.guests == "write" or EVERY_USER in share.write):

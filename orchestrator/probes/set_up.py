@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import anyio
 from attrs import evolve
 
+from orchestrator.abilities.comparison.offers import offer_findings
 from orchestrator.abilities.comparison.run import compare_nodes
 from orchestrator.config import Config
 from orchestrator.config.fence import unsafe_agent_problems
@@ -14,7 +15,7 @@ from orchestrator.config.shared_settings import files_with_any_text
 from orchestrator.config.tolerated_mistakes import unexpanded_variable_warnings
 from orchestrator.file_server.domain.membership import domain_findings, serving_by_node
 from orchestrator.file_server.domain.node_calls import DomainNodes
-from orchestrator.file_server.shares.unknown_names import unknown_name_findings
+from orchestrator.file_server.shares.findings import share_findings
 from orchestrator.names import NamePublishError, our_addresses, sorted_addresses
 from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor
@@ -52,8 +53,9 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tupl
         *await stray_dns_address_findings(config),
         *await upkeep_findings(remote, facts),
         *await as_found_findings(remote, facts),
-        *await unknown_name_findings(config, remote.transport, facts),
+        *await share_findings(config, remote.transport, facts),
         *await compare_nodes(remote.transport, config, facts),
+        *await offer_findings(config, remote.transport, facts),
         *await domain_findings(DomainNodes(config, remote.transport, serving_by_node(config, facts))),
         *corosync_token_findings(config, boots),
         *collect_findings(config.build_goal(Direction.UP), facts, boots),

@@ -43,6 +43,8 @@ PACKAGES: dict[str, Names] = {
     "ssh": ("openssh-client", "openssh-clients", "openssh-clients"),
     "ipmitool": ("ipmitool", "ipmitool", "ipmitool"),
     "smbclient": ("smbclient", "samba-client", "samba-client"),
+    "avahi-daemon": ("avahi-daemon", "avahi", "avahi"),
+    "wsdd2": ("wsdd2", "", ""),  # no package is known
     "mkfs.xfs": ("xfsprogs", "xfsprogs", "xfsprogs"),
     "tar": ("tar", "tar", "tar"),
     "gzip": ("gzip", "gzip", "gzip"),
@@ -111,6 +113,8 @@ VOLUME_SERVICES = frozenset(
 SAMBA_HELPER_UNITS = all_unit_names("nmb", "winbind", "domain controller")
 """They open no file of a share. With ctdb, they need its databases."""
 SAMBA_UNITS = (*all_unit_names("samba"), *SAMBA_HELPER_UNITS)
+DISCOVERY_UNITS = ("avahi-daemon.socket", "avahi-daemon.service", "wsdd2.service")
+"""Of the daemons for mDNS and WS-Discovery."""
 FILE_SERVER_SERVICES = frozenset(all_unit_names("ctdb", "nfs", "samba"))
 """Services that serve mounted file systems. They matter only if the cluster has a stack."""
 MEMBERSHIP_SERVICES = frozenset({"cman", "corosync", "openais", "dlm", "rgmanager", "pacemaker"})

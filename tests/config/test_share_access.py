@@ -22,10 +22,26 @@ PAIR = CLUSTER[: CLUSTER.index("[share.")] + 'address = "10.99.0.50/24"\n[share.
         ('[share.beside]\npath = "a/hrx"', ""),
         ('[export.a]\nwrite = ["10.0.0.1"]', "could replace it with a link"),
         ('[export.hr]\npath = "a/hr"\nread = ["10.0.0.1"]', "NFS users cannot enter"),
+        ('[export.hr]\npath = "a/hr"\nread = ["10.0.0.1"]\noptions = "all_squash,anongid=60999"', ""),
+        ('[export.a]\nread = ["10.0.0.1"]', "can read its files"),
+        (
+            '[export.b]\nread = ["10.0.0.0/16"]\n[export.c]\npath = "b/c"\nread = ["10.0.0.0/24"]',
+            "10.0.0.0/16 can read",
+        ),
+        ('[export.b]\nread = ["10.0.0.1"]\n[export.c]\npath = "b/c"\nwrite = ["10.0.0.0/24"]', ""),
+        ('[share.a]\nread = ["anna"]\nadmins = ["anna"]', "gives anna more"),
+        ('[samba]\nadmins = ["boss"]\n[share.a]\nread = ["anna"]', ""),
+        ('[share.home]\nprivate = true\n[share.all]\npath = "home"', "gives every user more"),
+        ('[share.home]\nprivate = true\n[share.all]\npath = "home"\nwrite = ["x"]\n[samba]\nadmins = ["x"]', ""),
     ],
 )
 def test_an_overlap_is_named(tmp_path, more, words):
     assert [words in one for one in overlap_warnings(loaded(tmp_path, PAIR + more))] == [True] * bool(words)
+
+
+def test_an_administrator_is_named_as_one(tmp_path):
+    (found,) = access_of_user(loaded(tmp_path, f'{PAIR}[samba]\nadmins = ["@admins"]'), "boss", ["admins"])
+    assert (found.right, found.because) == (Right.ADMIN, "`admins` has @admins")
 
 
 def test_a_share_above_counts_for_a_user(tmp_path):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from orchestrator.abilities.installation.settings import config_as_toml
@@ -9,7 +11,9 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.mount_options import mount_options
+from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.file_server.samba.files import render_samba_conf
+from orchestrator.file_server.shares.newer_defaults import newer_default_findings
 from tests.support.stack_cluster import FENCED, SERVICE, loaded
 
 PAIR = SERVICE[: SERVICE.index("[service.files]")] + '[service.files]\nresource = "r0"\nmount = "/srv/files"\n'
@@ -56,6 +60,14 @@ def test_samba_is_among_the_units_once(tmp_path, written, units):
         ('[share.a]\noptions = {"sync always" = "no"}', "share.a.options.'sync always'", "sync = false"),
         ('[share.a]\nfilesystem = "files"', "share.a.filesystem", "service"),
         ('[share.a]\nservice = "other"', "share.a.service", "files"),
+        ('[share.a]\nadmins = ["*"]', "share.a.admins", "ACL"),
+        ('[share.a]\n[samba]\nadmins = ["a,b"]', "samba.admins", "comma"),
+        ('[share.a]\nadmins = ["a"]\noptions = {"admin users" = "b"}', "share.a.options.'admin users'", "admins"),
+        ('[share.a]\nprivate = true\nguests = "read"', "share.a.private", "guests"),
+        ('[share.a]\nprivate = true\npath = "."', "share.a.private", "path"),
+        ('[share.a]\ntime_machine = "500 GB"', "share.a.time_machine", "500G"),
+        ('[share.a]\ntime_machine = "500G"', "share.a.time_machine", "streams"),
+        ("[share.a]\n[samba]\nannounce = true", "samba.announce", "address"),
     ],
 )
 def test_a_mistake_has_its_key_its_line_and_its_cause(tmp_path, text, key, named):
@@ -63,6 +75,25 @@ def test_a_mistake_has_its_key_its_line_and_its_cause(tmp_path, text, key, named
     assert mistake.key == key
     assert mistake.line > PAIR.count("\n")
     assert named in mistake.what
+
+
+def test_an_older_file_keeps_its_smb_conf_and_is_offered_each_key_that_it_does_not_mention(tmp_path):
+    older = f'{PAIR}address = "10.99.0.50/24"\n[share.a]\n'
+    config = loaded(tmp_path, older)
+    assert not re.search("fruit|admin users|map to guest|multi", render_samba_conf(config))
+    (offer,) = newer_default_findings(config)
+    lines = re.findall(r"`(\w+ = .*?)`", offer.remedy)
+    assert len(lines) == len(NEW_PAIR_SAMBA_KEYS)
+    declined = ["admins = []", *(f"{key} = false" for key in NEW_PAIR_SAMBA_KEYS if key != "admins")]
+    for chosen in (lines, declined):
+        config = loaded(tmp_path, "\n".join((f"{older}[samba]", *chosen)))
+        assert not list(newer_default_findings(config))
+        assert config_digest(loaded(tmp_path, config_as_toml(config))) == config_digest(config)
+
+
+def test_streams_reach_a_share_without_lists_in_the_order_that_works(tmp_path):
+    own = '[share.a]\npath = "a"\noptions = {"vfs objects" = "streams_xattr recycle"}\n[samba]\nstreams = true'
+    assert "vfs objects = recycle fruit streams_xattr\n" in render_samba_conf(loaded(tmp_path, f"{FENCED}\n{own}"))
 
 
 def test_a_mount_takes_any_letter_and_names_what_it_does_not_take(tmp_path):

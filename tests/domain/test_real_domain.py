@@ -14,12 +14,12 @@ from fixtures.domain_controller import PASSWORD, REALM, WORKGROUP, DomainControl
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
 from orchestrator.cli import domain as command
+from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.file_server.domain.membership import JoinRequest, domain_findings, find_joining_node, join_domain
 from orchestrator.file_server.domain.node_calls import DomainNodes
 from orchestrator.file_server.domain.settings import start_domain_argv
 from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.samba.share_lines import SHARES_GID, SHARES_GROUP
 from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
 from orchestrator.remote_command import RUN_STDIN_SCRIPT
 from orchestrator.text.read_shell_scripts import read_scripts

@@ -84,6 +84,8 @@ def section(page: str, heading: str) -> str:
 
 def default_words(value: object) -> str:
     """A default as the tables write it."""
+    if value is None:
+        return "not set"
     if isinstance(value, bool):
         return f"`{str(value).lower()}`"
     return f'`"{value}"`' if isinstance(value, str) else f"`{value}`"
@@ -109,6 +111,7 @@ def key_tables() -> str:
         lines += ["| key | default | unit, values | meaning |", "|---|---|---|---|"]
         for name, key in one.keys.items():
             default = "required" if key.default is NOTHING else f"`{json.dumps(key.default)}`"
+            default = default_words(None) if key.default is None else default
             lines.append(f"| `{name}` | {default} | {key.values} | {key.meaning} |")
     return "\n".join(lines) + "\n"
 
@@ -270,7 +273,8 @@ def names_table() -> str:
     rows += [(f"unit: {kind}", *names) for kind, names in main.items() if len(set(names)) > 1]
     rows.append(("options of the services", *distributions.DAEMON_OPTION_FOLDERS))
     head = f"\n| | {' | '.join(distributions.FAMILIES)} |\n|{'---|' * 4}\n"
-    return head + "".join(f"| {' | '.join(cell or '(the kernel)' for cell in row)} |\n" for row in rows) + "\n"
+    filled = ([cell or ("(the kernel)" if ".ko" in row[0] else "(none)") for cell in row] for row in rows)
+    return head + "".join(f"| {' | '.join(row)} |\n" for row in filled) + "\n"
 
 
 def test_the_table_of_names_is_the_data() -> None:

@@ -14,8 +14,8 @@ import pytest
 
 from orchestrator.cli import main
 from orchestrator.config import load
+from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.samba.share_lines import SHARES_GID, SHARES_GROUP
 from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
 from orchestrator.file_server.users.spread import compare_accounts

@@ -32,7 +32,7 @@ def parse_node_setup(node: str, sections: OutputSections) -> NodeSetup:
         _accounts(sections, "group"),
         _unit_users(sections.get("units") or ""),
         frozenset((int(uid), int(gid)) for uid, gid in owners),
-        None if samba is None else _samba_sections(samba),
+        None if samba is None else parse_samba_sections(samba),
         _logins(sections),
         None if exports is None else parse_exports(exports),
         {part: Place(text.partition(" ")[2], text.startswith("replicated ")) for part, text in places},
@@ -65,7 +65,8 @@ def _unit_users(text: str) -> dict[str, Settings]:
     return found
 
 
-def _samba_sections(text: str) -> dict[str, dict[str, str]]:
+def parse_samba_sections(text: str) -> dict[str, dict[str, str]]:
+    """What `testparm -s` prints, with names in lower case."""
     section: dict[str, str] = {}
     found = {"global": section}
     for line in text.splitlines():

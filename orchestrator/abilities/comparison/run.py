@@ -49,13 +49,13 @@ async def compare_nodes(
 ) -> tuple[Problem, ...]:
     """What clients of these services would notice; by default, all clients."""
     found: list[Problem] = []
-    for served in _what_is_served(config, facts, services):
+    for served in what_is_served(config, facts, services):
         if served.nodes:
             found += await compare_served(transport, config, served)
     return worst_first(dict.fromkeys(found))
 
 
-def _what_is_served(config: Config, facts: ClusterFacts, services: Collection[str]) -> Iterator[Served]:
+def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str]) -> Iterator[Served]:
     """A node on which something hangs is left out, because a move away from it must not wait."""
     nodes = [
         node
@@ -71,7 +71,8 @@ def _what_is_served(config: Config, facts: ClusterFacts, services: Collection[st
         works = serving and facts.node(serving).layer(f"mount {name}").state is Layer.UP
         yield Served(names, tuple(section.units), serving, section.mount if works else "")
     if config.filesystem and config.share and config.samba.clustering != "none":
-        yield Served(tuple(name for name in names if name in (config.samba.serve_on or names)), ("smbd",))
+        units = ("smbd", "nfs-server") if config.nfs_address else ("smbd",)
+        yield Served(tuple(name for name in names if name in (config.samba.serve_on or names)), units)
 
 
 async def compare_served(transport: Transport, config: Config, served: Served) -> list[Problem]:
@@ -97,12 +98,13 @@ async def compare_served(transport: Transport, config: Config, served: Served) -
     one_identity = bool(config.server_name) and served.has_unit("samba")
     found: list[Problem] = []
     for other in list(setups.values()) or [model]:
-        pair = Comparison(model, other, _mounts(config), bool(served.serving), described, one_identity)
+        pair = Comparison(model, other, replicated_mounts(config), bool(served.serving), described, one_identity)
         found += (*comparison_problems(pair), *early_confirmation_problems(pair, managed))
     return list(dict.fromkeys(found))
 
 
-def _mounts(config: Config) -> tuple[str, ...]:
+def replicated_mounts(config: Config) -> tuple[str, ...]:
+    """Of services and of shared file systems."""
     of_services = (one.mount for one in config.service.values() if one.mount)
     return *of_services, *(one.mount for one in config.filesystem.values())
 
@@ -118,7 +120,7 @@ def _script(config: Config, served: Served, node: str) -> str:
         ("look_samba_state",): served.has_unit("samba") and not config.server_name,
         ("look_exports",): served.has_unit("nfs"),
     }
-    replicated = "\n".join(_mounts(config))
+    replicated = "\n".join(replicated_mounts(config))
     return "\n".join(
         (
             SCRIPT,

@@ -88,6 +88,9 @@ def needed_programs(config: Config, node: str) -> list[str]:
     programs += ["smbclient"] * ("smbd" in programs) + ["ipmitool"] * ("fence_ipmilan" in programs)
     # Debian's ctdb only recommends it, and without it finds no link on any card that has an address of the clients
     programs += ["ethtool"] * ("ctdbd" in programs and bool(config.samba.addresses))
+    if "smbd" in programs:  # no layer needs these, so that a node serves without them
+        programs += ["avahi-daemon", "wsdd2"] * bool(config.samba.announce)
+        programs += ["python3"] * bool(config.samba.announce or config.samba.admins)
     return [one for one in dict.fromkeys(programs) if one in PACKAGES or one.startswith("fence_")]
 
 
@@ -121,7 +124,7 @@ def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
     missing = [*missing_programs(said.get("packages") or ""), *re.findall(r"lacks (\S+)", said.get("python") or "")]
     return ServerFacts(
         node,
-        tuple(sorted({_package(here, one) for one in missing})) if here is not None else (),
+        tuple(sorted({_package(here, one) for one in missing} - {""})) if here is not None else (),
         said.get("sudo") or "",
         _volume(config, node),
         int(said.get("volume-kib") or 0),

@@ -11,6 +11,7 @@ from os.path import commonprefix
 from attrs import field, frozen
 
 from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Network
+from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination, quote_toml_key, quote_toml_string
 from states.abilities.preparation.plan import EXTENT_KIB, new_volume_kib
@@ -101,6 +102,7 @@ def render_new_pair(pair: NewPair) -> str:
 def _tables_if_one_serves(pair: NewPair) -> Iterator[str]:
     yield _resource_table(pair)
     yield _table("service.files", resource="r0", mount="/srv/files", address=str(pair.addresses[0]))
+    yield _samba_table()
     yield _share_table(pair)
 
 
@@ -119,7 +121,7 @@ def _tables_if_both_serve(pair: NewPair) -> Iterator[str]:
         size=f"{mib}M" if mib % 1024 else f"{mib // 1024}G",
         journal=max(LEAST_JOURNAL_MIB, min(JOURNAL_MIB, mib // 16)),
     )
-    yield _table("samba", clustering="ctdb", name=server_name_from(pair.name), addresses=list(map(str, pair.addresses)))
+    yield _samba_table(clustering="ctdb", name=server_name_from(pair.name), addresses=list(map(str, pair.addresses)))
     yield _share_table(pair, path=pair.share)
 
 
@@ -130,6 +132,10 @@ def _unused_group(pair: NewPair, wished: str) -> str:
 
 def _resource_table(pair: NewPair, **keys: Value) -> str:
     return _table("resource.r0", disk=f"/dev/{_unused_group(pair, 'pair')}/r0", verify_alg="crc32c", **keys)
+
+
+def _samba_table(**keys: Value) -> str:
+    return _table("samba", **keys) + "".join(f"{key} = {value}\n" for key, value in NEW_PAIR_SAMBA_KEYS.items())
 
 
 def _share_table(pair: NewPair, **keys: Value) -> str:

@@ -6,10 +6,15 @@ from collections.abc import Callable
 
 from orchestrator.drbd.step_call import StepCall
 from states.abilities.preparation import steps as kinds
-from states.model.distributions import SAMBA_UNITS, all_unit_names
+from states.model.distributions import DISCOVERY_UNITS, SAMBA_UNITS, all_unit_names
 
 SCRIPTS = ("abilities/growth/steps.sh", "abilities/preparation/look.sh", "abilities/preparation/steps.sh")
-NOT_STARTED_UNITS = (*all_unit_names("corosync", "dlm", "lvmlockd", "ctdb"), "lvmlocks", *SAMBA_UNITS)
+NOT_STARTED_UNITS = (
+    *all_unit_names("corosync", "dlm", "lvmlockd", "ctdb"),
+    "lvmlocks",
+    *SAMBA_UNITS,
+    *(unit.removesuffix(".service") for unit in DISCOVERY_UNITS),
+)
 """`up` starts those that are needed, when their files are written."""
 
 

@@ -64,10 +64,19 @@ def render_exports(config: Config) -> str:
     return NOTICE + "".join(_export_line(config, export) for export in config.export.values())
 
 
+def _path(config: Config, export: ExportSection) -> bytes:
+    return "/".join((config.mount_of(export), *export.folder_names)).encode()
+
+
+def escaped_path(config: Config, export: ExportSection) -> str:
+    """As its lines begin."""
+    return NEEDS_ESCAPE.sub(lambda found: b"\\%03o" % found[0][0], _path(config, export)).decode()
+
+
 def _export_line(config: Config, export: ExportSection) -> str:
     """Each file handle has the fsid, so it depends only on the path that clients mount."""
     mount = config.mount_of(export)
-    path = "/".join((mount, *export.folder_names)).encode()
+    path = _path(config, export)
     flavours = [one for one in export.option_list if one.startswith("sec=")]  # rw and squashing count only behind it
     options = ["sync", "no_subtree_check"]
     if not NEEDS_ESCAPE.search(mount.encode()):  # exportfs passes an option on without its escapes
@@ -80,7 +89,7 @@ def _export_line(config: Config, export: ExportSection) -> str:
         for right, listed in (("ro", export.read), ("rw", export.write))
         for client in listed
     )
-    escaped = NEEDS_ESCAPE.sub(lambda found: b"\\%03o" % found[0][0], path).decode()
+    escaped = escaped_path(config, export)
     return "".join(f"{escaped} {client}({','.join((*flavours, right, *options))})\n" for _, client, right in clients)
 
 

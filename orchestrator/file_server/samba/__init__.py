@@ -21,10 +21,11 @@ def _look_calls(expected: ExpectedStack) -> Iterator[Call]:
 
 def _boot_links(expected: ExpectedStack) -> tuple[str, ...]:
     """A service names its own units. Beside them, nmbd would claim the server's name for a node that does not serve,
-    and winbind would use databases that only the serving node has."""
+    and winbind would use databases that only the serving node has. The unit of wsdd2 would start smbd."""
     units = (
         all_unit_names("nmb", "winbind") if expected.config.samba_service else () if expected.moving else SAMBA_UNITS
     )
+    units += ("wsdd2",) if expected.config.samba.announce else ()
     return systemd_wants_symlink_patterns(*(f"{unit}.service" for unit in units))
 
 

@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterable, Iterator
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import durable_handle_lines
 from orchestrator.file_server.domain.settings import domain_global_lines
-from orchestrator.file_server.samba.share_lines import guest_lines, share_lines
+from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
 from orchestrator.file_server.users.settings import identity_global_lines, restricting_section
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
+from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.read_shell_scripts import read_scripts
 
 SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
 CLUSTERED = (
@@ -25,10 +26,20 @@ def _clustering_lines(config: Config) -> Iterable[str]:
     return CLUSTERED if config.samba.clustering == "ctdb" else ()
 
 
+def _desktop_lines(config: Config) -> Iterator[str]:
+    if config.samba.streams:
+        yield "fruit:nfs_aces = no"  # a Mac would set its own modes, and so shut the other users of a share out
+    if config.samba.multichannel is not None:
+        yield f"server multi channel support = {'yes' if config.samba.multichannel else 'no'}"
+    if config.samba.announce:
+        yield "multicast dns register = no"  # smbd would announce the node's own name
+
+
 GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
     _clustering_lines,
     durable_handle_lines,
     guest_lines,
+    _desktop_lines,
     domain_global_lines,
     identity_global_lines,
 )
@@ -50,6 +61,9 @@ def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
         yield NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config))
+        if any(share.private for share in config.share.values()):
+            script = read_scripts("file_server/samba/private_folder.sh")
+            yield NodeFile(PRIVATE_FOLDER_SCRIPT, f"# {GENERATED_FILE_NOTICE}\n{script}", ours=True)
 
 
 def samba_programs(config: Config, node: str) -> tuple[str, ...]:

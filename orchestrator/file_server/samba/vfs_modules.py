@@ -8,6 +8,7 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
+from orchestrator.config.share_access import admins_of
 
 
 @frozen
@@ -16,6 +17,20 @@ class VfsPart:
 
     modules: tuple[str, ...] = ()
     lines: tuple[str, ...] = ()
+
+
+def _streams(config: Config, share: ShareSection) -> VfsPart:
+    """A Mac asks for Apple's extensions only at its first share, so all shares have them. Samba would otherwise refuse
+    names that begin with `._`, which ZIP archives from a Mac have. And it would confirm a change of nothing but the
+    owner without making it, so that an administrator could not take a file over (seen with Samba 4.22)."""
+    if not config.samba.streams:
+        return VfsPart()
+    lines = ["fruit:veto_appledouble = no"]
+    if admins_of(config, share):
+        lines.append("fruit:ignore_zero_aces = no")
+    if share.time_machine:
+        lines += ("fruit:time machine = yes", f"fruit:time machine max size = {share.time_machine}")
+    return VfsPart(("fruit", "streams_xattr"), tuple(lines))
 
 
 def _windows_rights(_config: Config, _share: ShareSection) -> VfsPart:
@@ -30,6 +45,7 @@ def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
 
 
 PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
+    _streams,
     _windows_rights,
     _flush_at_close,
 )
@@ -37,8 +53,9 @@ PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
 
 
 def vfs_lines(config: Config, share: ShareSection, own: Sequence[str]) -> Iterator[str]:
-    """`own`: the modules of the share's `options`, which come before ours."""
-    parts = [make(config, share) for make in PARTS]
+    """`own`: the modules of the share's `options`, which come before ours. A share without lists gets only streams."""
+    parts = [make(config, share) for make in (PARTS if share.is_managed else (_streams,))]
+    own = [name for name in own if name not in _streams(config, share).modules]  # these two work only in our order
     clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
     modules = dict.fromkeys((*clustered, *own, *(name for part in parts for name in part.modules)))
     yield f"vfs objects = {' '.join(modules)}"

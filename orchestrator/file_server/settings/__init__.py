@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.file_server.samba.share_lines import SHARES_GID, SHARES_GROUP
+from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.file_server.shares import tidy_stock_prefix
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDriver, LayerStep, Profile, Subject
 from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.config.mount_options import options_for_shares
-from orchestrator.config.share import ShareSection
+from orchestrator.config.share import SHARES_GID, SHARES_GROUP, ShareSection
+from orchestrator.config.share_access import admins_of, has_writers
 from orchestrator.config.validate_shares import option_id
 from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.samba.share_lines import SHARES_GID, SHARES_GROUP
 from orchestrator.layers.layer_driver_types import Call, Subject
 from orchestrator.layers.once_per_mount import once_per_mount_driver
 
@@ -25,7 +25,9 @@ def apply_shares_argv(config: Config, node: str, service: str) -> Call:
     )
     clustered = (one.mount for one in config.filesystem.values() if config.samba.clustering == "ctdb")
     own = (version, SHARES_GROUP, str(SHARES_GID), config.samba.smb_conf, " ".join(clustered))
-    return *(() if service else _prefix_on_gfs2(config)), "apply_shares", *own, *shares
+    admins = "".join(f"\n{name}|admin {who}\n" for name, one in config.share.items() for who in admins_of(config, one))
+    prefix = *(() if service else _prefix_on_gfs2(config)), *(("with_admins", admins) if admins else ())
+    return *prefix, "apply_shares", *own, *shares
 
 
 def tidy_stock_prefix(config: Config) -> Call:
@@ -45,9 +47,10 @@ def _prefix_on_gfs2(config: Config) -> Iterator[str]:
 def _care_of_folder(share: ShareSection) -> str:
     if not share.is_managed:
         return "leave"
-    has_writers = share.write or share.guests == "write" or not (share.read or share.guests)
+    if share.private:
+        return "private"
     may_be_root = {"forceuser", "adminusers"} & set(map(option_id, share.options))
-    return "writable" if has_writers and not may_be_root else "make"
+    return "writable" if has_writers(share) and not may_be_root else "make"
 
 
 def _needed_modules(config: Config, node: str) -> list[str]:

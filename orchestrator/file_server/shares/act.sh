@@ -1,25 +1,29 @@
 # Makes the folders of the shares, and tells a running smbd what has changed. After group.sh and folders.sh.
 
-# VERSION GROUP GID SMB_CONF CTDB-MOUNTS [NAME MOUNT PATH writable|make|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
+# VERSION GROUP GID SMB_CONF CTDB-MOUNTS [NAME MOUNT PATH writable|make|private|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
 # A folder that cannot be made holds back neither the others nor a withdrawn right.
 # The functions below read $shares_gid and $shares_now.
 apply_shares() {
-	local shares_gid="$3" shares_code=0 shares_now=''
+	local shares_gid="$3" shares_code=0 shares_now="${admin_lines:-}" below
 	make_shares_group "$2" "$3" || shares_code=1
 	# shellcheck disable=SC2086 # several words
 	[ -z "$5" ] || include_shares "$4" $5 || shares_code=1
 	shift 5
 	while [ $# -ge 4 ]; do
 		[ "$4" = leave ] || (make_share_folder "$2" "$3" "$4") || { printf 'so the share %s is not ready\n' "$1"; shares_code=1; }
+		if [ "$4" = private ]; then below=/%u; else below=''; fi
 		shares_now="$shares_now
-$1|$2/$3
+$1|$2/$3$below
 "
 		shift 4
 	done
 	reload_shares && return $shares_code
 }
 
-make_share_folder() { # MOUNT PATH writable|make
+# LINES FUNCTION ARGUMENT...: a line NAME|admin ENTRY for each administrator. One who is connected stays root, so a share is closed if it loses such a line.
+with_admins() { local admin_lines="$1"; shift; "$@"; }
+
+make_share_folder() { # MOUNT PATH writable|make|private
 	local mode
 	enter_folder "$1" "$2" || return
 	if ! is_unused_folder; then

@@ -7,7 +7,7 @@ Samba loads a share's modules, finds its forced user and opens its folder only w
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Container, Iterator, Mapping
 
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
@@ -43,6 +43,7 @@ APART_FROM_THE_REAL_SERVER = (
     *("load printers = no", "disable spoolss = yes", "usershare max shares = 0"),
     *("guest account = root", "restrict anonymous = 0", "server signing = default"),
 )
+NOBODY_FORCED = ("force user =", "force group =")
 NO_COMMANDS = ("preexec =", "postexec =", "root preexec =", "root postexec =")
 
 
@@ -83,18 +84,47 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
 
 def trial_call(config: Config, *, serves: bool, thorough: bool) -> Call:
     """The call of SCRIPT. `serves`: the node has the shares' folders, and their users."""
-    paths = {name: _path_to_try(config, share, serves=serves) for name, share in config.share.items()}
+    shares = {
+        name: (_path_to_try(config, share, serves=serves), tuple(_lines_of_share(config, share, serves=serves)))
+        for name, share in config.share.items()
+    }
+    return _call(config, shares, thorough=thorough)
+
+
+def _call(config: Config, shares: Mapping[str, tuple[str, tuple[str, ...]]], *, thorough: bool) -> Call:
+    """`shares`: the folder of each, and the lines that the trial adds to it."""
     settings = join_nonempty_lines(
         ini_section("global", f"include = {config.samba.smb_conf}"),
         ini_section("global", *APART_FROM_THE_REAL_SERVER, *OPEN_DOOR),
-        *(
-            ini_section(name, f"path = {paths[name]}", *_lines_of_share(config, share, serves=serves))
-            for name, share in config.share.items()
-        ),
+        *(ini_section(name, f"path = {path}", *lines) for name, (path, lines) in shares.items()),
     )
     version = hashlib.sha256(settings.encode()).hexdigest()[:16]
     head = ("always" if thorough else "if-changed", SMBD_SCRIPT, FOLDER, settings, version, config.samba.smb_conf)
-    return "try_shares", *head, *(word for pair in paths.items() for word in pair)
+    return "try_shares", *head, *(word for name, (path, _) in shares.items() for word in (name, path))
+
+
+async def try_own_shares(
+    config: Config, transport: Transport, node: str, shares: Mapping[str, Mapping[str, str]], folders: Container[str]
+) -> tuple[dict[str, str], str]:
+    """Returns why each share of smb.conf refuses, and why they could not be tried, if so. `shares`: as testparm prints
+    them. `folders`: those that the node has; an empty one stands in for the others."""
+    tried = {}
+    for name, settings in (one for one in shares.items() if one[0] != "homes"):
+        is_there = settings.get("path", "") in folders
+        of_modules = (f"{key} = {value}" for key, value in settings.items() if ":" in key)
+        forced = settings.get("force user", "") + settings.get("force group", "")
+        has_accounts = (
+            is_there and not config.domain.realm and "realm" not in settings and not set(forced) & set("%\\@")
+        )
+        lines = (*of_modules, "guest ok = yes", *OPEN_DOOR, *NO_COMMANDS, *(() if has_accounts else NOBODY_FORCED))
+        tried[name] = (settings["path"] if is_there else f"{FOLDER}/empty", lines)
+    if not tried:
+        return {}, ""
+    limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(tried)
+    said = output_of(await call_node(transport, node, SCRIPT, _call(config, tried, thorough=True), limit=limit))
+    sections = OutputSections.parse("==untried" if said is None else said)
+    refusals = {name: "; ".join(filter(None, found)) for name in tried if (found := _refusal(sections, name))}
+    return refusals, _why_untried(sections)
 
 
 def _path_to_try(config: Config, share: ShareSection, *, serves: bool) -> str:
@@ -112,15 +142,28 @@ def _lines_of_share(config: Config, share: ShareSection, *, serves: bool) -> Ite
     yield from ("guest ok = yes", *OPEN_DOOR, *NO_COMMANDS)
     forced = (value for key, value in share.options.items() if option_id(key) in ("forceuser", "forcegroup", "group"))
     if not serves or config.domain.realm or any(set(name) & set("%\\@") for name in forced):
-        yield from ("force user =", "force group =")
+        yield from NOBODY_FORCED
 
 
 def parse_trial(config: Config, node: str, said: str, *, serves: bool) -> Iterator[Problem]:
     """What the call has printed."""
     sections = OutputSections.parse(said)
-    if (why := sections.get("untried")) is not None:
-        yield untried_shares_problem(node, " ".join(why.split()) or "the trial did not end in time")
+    if why := _why_untried(sections):
+        yield untried_shares_problem(node, why)
     for name in config.share:
-        if refusal := sections.get(f"refuses {name}"):
-            status, *logged = filter(None, map(str.strip, refusal.splitlines()))
-            yield refusing_share_problem(name, node, status, "; ".join(logged[:QUOTED_LINES]), serves=serves)
+        if found := _refusal(sections, name):
+            yield refusing_share_problem(name, node, *found, serves=serves)
+
+
+def _why_untried(sections: OutputSections) -> str:
+    why = sections.get("untried")
+    return "" if why is None else " ".join(why.split()) or "the trial did not end in time"
+
+
+def _refusal(sections: OutputSections, name: str) -> tuple[str, str] | None:
+    """The status that the client got, and what Samba has logged."""
+    if not (refusal := sections.get(f"refuses {name}")):
+        return None
+    status, *logged = filter(None, map(str.strip, refusal.splitlines()))
+    causes = [line for line in logged if "unknown parameter" not in line.lower()]  # Samba skips those, and goes on
+    return status, "; ".join(causes[:QUOTED_LINES])

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable
 
 from attrs import evolve
 
-from orchestrator.file_server.samba.share_lines import SHARES_GID
+from orchestrator.config.share import SHARES_GID
 from orchestrator.file_server.users.node_calls import (
     MANY_ACCOUNTS_SECONDS,
     AccountCall,

@@ -65,9 +65,17 @@ def service_step_argv(kind: str, to: LayerStep) -> Call:
     units, mount = list(map(full_systemd_unit_name, section.units)), section.mount or NONE
     address = section.address.partition("/")[0]
     vetoed = not forced and not (section.address_first and units)  # only the first step may refuse
+    has_streams = to.config.samba.streams and to.instance == to.config.samba_service
+    roomy = ("with_large_attributes", device) if has_streams else ()
     starts: dict[str, Call] = {
         "sealed": ("seal", mount),
-        "formatted": ("make_file_system", minor, section.type, str(_largest_sector_bytes(to, section.resource))),
+        "formatted": (
+            *roomy,
+            "make_file_system",
+            minor,
+            section.type,
+            str(_largest_sector_bytes(to, section.resource)),
+        ),
         "group": ("activate_group", minor, section.vg, device),
         "mount": ("mount_service", minor, mount, mount_options(to.config, to.instance), device),
         "units": ("start_units", device, mount, *units),
@@ -78,7 +86,7 @@ def service_step_argv(kind: str, to: LayerStep) -> Call:
     }
     stops: dict[str, Call] = {
         "group": ("deactivate_group", minor, section.vg),
-        "mount": ("free_device", device) if forced else ("unmount_service", mount, device),
+        "mount": ("free_device", device) if forced else (*roomy, "unmount_service", mount, device),
         "units": ("force_units", *units) if forced else ("stop_units", mount, *units),
         "address": ("remove_address", address, *((mount, *units) if vetoed else (NONE,))),
     }

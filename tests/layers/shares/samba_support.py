@@ -6,16 +6,18 @@ import re
 import shlex
 import subprocess
 from contextlib import contextmanager
+from unittest import mock
+
+from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
-from orchestrator.file_server.samba.share_lines import guest_lines, share_lines
+from orchestrator.config.stack_sections import SambaSection
+from orchestrator.file_server.samba import files
 from orchestrator.file_server.settings import write_settings_argv
-from orchestrator.file_server.shares import apply_shares_argv, trial
-from orchestrator.layers.node_file import NodeFile
-from orchestrator.layers.own_files import OUR_SHARES
+from orchestrator.file_server.shares import apply_shares_argv, top_folders, trial
+from orchestrator.file_server.users.settings import identity_global_lines
 from orchestrator.layers.profiles import SERVICE_PROFILE
 from orchestrator.node import look, steps
-from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
 from orchestrator.text.read_shell_scripts import read_scripts
 
 OWN = read_scripts(*(path for name in ("settings", "shares") for path in SERVICE_PROFILE.drivers[name].scripts))
@@ -30,7 +32,10 @@ class Samba:
     """Its users are the container's own."""
 
     def __init__(self, node):
-        self.node = node
+        self.node, self.settings = node, SambaSection()
+
+    def config(self, shares):
+        return evolve(file_server_config(**shares), samba=self.settings)
 
     def sh(self, script):
         return self.node.run(script, check=True).stdout.strip()
@@ -39,11 +44,12 @@ class Samba:
         self.sh(f"useradd {' '.join(options)} {name} && printf 'word\\nword\\n' | smbpasswd -sa {name}")
 
     def apply(self, **shares):
-        config = file_server_config(**shares)
-        sections = (ini_section(name, *share_lines(config, one)) for name, one in config.share.items())
-        file = NodeFile(OUR_SHARES, join_nonempty_lines(ini_section("global", *guest_lines(config)), *sections))
+        config = self.config(shares)
+        without_identity = tuple(one for one in files.GLOBAL_LINES if one is not identity_global_lines)
+        with mock.patch.object(files, "GLOBAL_LINES", without_identity):
+            written = tuple(files.samba_files(config, config.storage_nodes[0]))
         calls = (
-            shlex.join(write_settings_argv(config, (file,))),
+            shlex.join(write_settings_argv(config, written)),
             "{ smbd_listens || smbd; } && await 60 smbd_listens",
             shlex.join(apply_shares_argv(config, self.node.name, "files")),
         )
@@ -55,10 +61,23 @@ class Samba:
 
     def refusals(self, shares, *, serves=True, thorough=False):
         """What the trial of the shares finds."""
-        config = file_server_config(**shares)
+        config = self.config(shares)
         call = shlex.join(trial.trial_call(config, serves=serves, thorough=thorough))
         said = self.node.run("sh", stdin=f"{trial.SCRIPT}\n{call}", check=True).stdout
         return list(trial.parse_trial(config, self.node.name, said, serves=serves))
+
+    def tops(self, *, mends=False, **shares):
+        """What `check` finds at the top folders, or what `up` says."""
+        config = self.config(shares)
+        call = shlex.join(top_folders.top_folders_call(config, mends=mends))
+        said = self.node.run("sh", stdin=f"{top_folders.SCRIPT}\n{call}", check=True).stdout
+        return list(top_folders.parse_top_folders(config, self.node.name, said, mends=mends))
+
+    def acl(self, user, share, path, *change):
+        """The errors that a client gets."""
+        done = self.node.run('smbcacls "$@" 2>&1', f"//127.0.0.1/{share}", path, "-U", f"{user}%word", *change)
+        assert bool(done.returncode) == bool(statuses(done.stdout)), done.stdout
+        return statuses(done.stdout)
 
     def ask(self, user, share, commands):
         """The errors that a client gets."""

@@ -1,0 +1,37 @@
+# What Samba and NFS would offer on this node, by their own programs. Changes nothing. After look.sh.
+look_offered_shares() { # SMB_CONF. One on the replicated disk cannot be read on a standby
+	have testparm && [ -r "$1" ] || return 0
+	say testparm; { timeout -k 1 10 testparm -s "$1" >/dev/null; } 2>&1
+	say shares; timeout -k 1 10 testparm -s "$1" 2>/dev/null
+	for usershare in "$(timeout -k 1 10 testparm -s --parameter-name='usershare path' "$1" 2>/dev/null || printf /nonexistent)"/*; do
+		[ ! -f "$usershare" ] || { say usershares; timeout -k 1 10 net -s "$1" usershare info --long 2>/dev/null; }
+		break
+	done
+}
+
+# exportfs has no dry run. So it gets an empty folder for its tables, and no /proc through which it could reach the kernel's server.
+# shellcheck disable=SC2016 # the script is for another shell
+look_offered_exports() {
+	have exportfs || return 0
+	tables=$(nfsconf --get mountd state-directory-path 2>/dev/null)
+	say exported; [ ! -r "${tables:-/var/lib/nfs}/etab" ] || cat "${tables:-/var/lib/nfs}/etab"
+	say exportfs
+	timeout -k 1 15 unshare --mount sh -c '
+		{ [ -z "$0" ] || [ ! -d "$0" ] || mount -t tmpfs tables "$0"; } && mount -t tmpfs tables /var/lib && mkdir /var/lib/nfs &&
+			mount -t tmpfs nothing /proc || exit
+		: >"${0:-/var/lib/nfs}/etab" || exit
+		LC_ALL=C exportfs -r
+		printf "\n==exports\n"; cat "${0:-/var/lib/nfs}/etab"' "$tables" 2>&1
+}
+
+look_folders() { # PATH...: a line for each, with replicated|bound|own and yes|no
+	say folders
+	for path; do
+		real=$(readlink -m -- "$path")
+		if (mounted='' && is_replicated "$real"); then printf replicated
+		elif is_replicated "$real" || is_on_drbd "$real"; then printf bound
+		else printf own; fi
+		if [ -d "$real" ]; then printf ' yes\n'; else printf ' no\n'; fi
+	done
+}
+is_on_drbd() { source=$(findmnt -nvo SOURCE -T "$1" 2>/dev/null) && lsblk -snlo NAME "$source" 2>/dev/null | grep -q '^drbd'; } # PATH
