@@ -1,0 +1,84 @@
+"""Types docs/old-nas.md for a hand-made Samba, whose users have other numbers and other SIDs."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+import anyio
+import pytest
+
+from fixtures.lab.containers import NAMES
+from orchestrator.config import load
+from orchestrator.file_server.shares.top_folders import tend_top_folders
+from orchestrator.text.read_shell_scripts import PACKAGE
+from tests.support.containers import started
+from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the image may have to be built
+
+PAGE = (PACKAGE / "docs/old-nas.md").read_text()
+USERS = ("anna", "bob", "carl")
+TABLE = 'user,password,groups\nanna,word,"staff, sales"\nbob,word,"staff, sales"\ncarl,word,staff\n'
+OLD_NAS = """set -e
+mkdir /volume1 /srv/files/old && mount --bind /srv/files/old /volume1 && groupadd sales
+install -d -m 2777 -g users /volume1/office
+for user in carl bob anna gone; do useradd -g users $user && printf 'word\\nword\\n' | smbpasswd -sa $user; done
+gpasswd -M anna,bob sales
+printf '[office]\\npath = /volume1/office\\nread only = no\\nvfs objects = streams_xattr acl_xattr\\n' >/etc/samba/smb.conf
+printf 'create mask = 660\\ndirectory mask = 770\\n' >>/etc/samba/smb.conf
+smbd && until ss -Hltn sport 445 | grep -q .; do sleep 0.1; done
+as() { smbclient //127.0.0.1/office -U $1%word -c "$2"; }
+acl() { smbcacls //127.0.0.1/office "$1" -U anna%word --set "$2"; }
+as anna 'mkdir hr; mkdir sales; put /etc/hosts "für alle"; put /etc/hosts doc; put /etc/hosts doc:note; put /etc/hosts .plan'
+acl hr 'ACL:anna:ALLOWED/OI|CI/FULL'
+acl .plan 'ACL:anna:ALLOWED/0/FULL,ACL:bob:ALLOWED/0/READ'
+acl sales "ACL:S-1-22-2-$(getent group sales | cut -d: -f3):ALLOWED/OI|CI/FULL"
+as anna 'put /etc/hosts hr/pay; put /etc/hosts sales/offer'
+as gone 'put /etc/hosts left'
+ssh-keygen -A && mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && /usr/sbin/sshd
+"""
+KEY = """rm -f /root/key; ssh-keygen -qt ed25519 -N '' -f /root/key && mkdir -p /root/.ssh && cat /root/key.pub &&
+printf 'IdentityFile /root/key\\nStrictHostKeyChecking accept-new\\n' >/root/.ssh/config"""
+FILES = ("für alle", ".plan", "hr/pay", "sales/offer", "left")
+
+
+def rights(node):
+    """For each user, "r" and "w" for each file."""
+    found = {}
+    for user in USERS:
+        commands = ";".join(f'get "{name}" /dev/null; put /etc/hosts "{name}"' for name in FILES)
+        said = node.run('smbclient //127.0.0.1/office -U "$1%word" -c "$2" 2>&1', user, commands).stdout
+        said = said.replace("\\", "/")
+        found[user] = ["r" * (f"getting file /{name} " in said) + "w" * (f" as /{name} " in said) for name in FILES]
+    return found
+
+
+def test_everybody_has_the_rights_of_before(tmp_path):
+    with started(tmp_path, (*NAMES, "old-nas")) as (first, second, old):
+        for node in (first, second):
+            node.run(PREPARE, stdin=OWN_SHARES, check=True)
+        old.run(OLD_NAS, stdin=first.run(KEY, check=True).stdout, check=True)
+        before = rights(old)
+        assert [one[1:4] for one in before.values()] == [["rw", "rw", "rw"], ["r", "", "rw"], ["", "", ""]]
+        pair = Pair(tmp_path, (first, second))
+        (share,) = re.findall(r"```toml\n(.*?)```", PAGE, re.DOTALL)
+        pair.path.write_text(f'{CLUSTER}{share}\n[samba]\nadmins = ["@admins"]\nstreams = true\n')
+        (tmp_path / "users.csv").write_text(TABLE)
+        pair.serve(first)
+        first.run("install -d -m 2770 -g smb-shares /srv/files/office", check=True)
+        up = partial(anyio.run, partial(tend_top_folders, load(pair.path), pair, first.name, mends=True))
+        said = ""
+        for line in re.findall(r"^ {7}(\S.*)", PAGE, re.MULTILINE):
+            if line.startswith("orchestrate up"):  # containers have no DRBD, so this is only the end of `up`
+                assert not up()
+            elif line.startswith("orchestrate "):
+                pair.type(line.removeprefix("orchestrate ").replace("users.csv", str(tmp_path / "users.csv")))
+            else:
+                said = first.run(line, check=True).stdout
+        assert said.split() == ["/srv/files/office/left"]
+        assert pair.can("anna", "word", "get doc:note /dev/null", share="office")
+        assert rights(first) == before
+        assert pair.can("anna", "word", "put /etc/hosts hr/new", share="office")
+        assert not pair.can("bob", "word", "get hr/new /dev/null", share="office")
+        assert first.run("smbcacls //127.0.0.1/office / -U anna%word --set ACL:anna:ALLOWED/0/FULL").returncode
