@@ -24,13 +24,13 @@ class CorosyncSection:
     """[corosync]: The membership of a cluster with a `[filesystem.NAME]`."""
 
     token: int = 3000
-    """A node that is silent for 2.2 times as long is fenced. Raise it if
+    """A node that is silent for 2.2 times this value is fenced. Raise it if
     [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: milliseconds, 300 to 60000."""
     port: int = 5405
     """The port of corosync on the replication addresses. Values: UDP port."""
     fence_delay: float = 10.0
-    """How long the other nodes wait before they fence the first one with storage, unless its power switch says that it
-    is off. Values: seconds, 0 to 60."""
+    """How long the other nodes wait before they fence the first node with storage. They do not wait if its fence agent
+    reports that it is off. Values: seconds, 0 to 60."""
 
 
 @frozen
@@ -79,13 +79,14 @@ class SambaSection:
     names."""
     name: str = field(default="", kw_only=True)
     """Both nodes are one server of this name, with one SID and [the same users](users.md). GFS2 needs `ctdb` for it.
-    Empty: beside a service the cluster's name; with GFS2 each node has its own. Values: up to 15 letters, digits, `-`,
-    `_`."""
+    Empty: a service uses the cluster's name, and with GFS2 each node has its own. Values: up to 15 letters, digits,
+    `-`, `_`."""
     addresses: list[str] = field(factory=list, kw_only=True)
     """Addresses for clients, which [ctdb keeps on nodes that serve](ctdb.md). They need `name`. Values: each
     address/prefix."""
     interface: str = field(default="", kw_only=True)
-    """The interface for `addresses`. Empty: the one whose network each is in. Values: network interface."""
+    """The interface for `addresses`. Empty: for each address, the interface that is in its network. Values: network
+    interface."""
     smb_conf: str = "/etc/samba/smb.conf"
     """Your own file. `up` adds `include = /etc/samba/orchestrate.conf` at its end, and keeps the old file as `.before`.
     Values: path on the nodes."""
