@@ -35,6 +35,16 @@ if TYPE_CHECKING:
 SUDO_PASSWORD = SudoPassword()
 """For every transport of this process, so that a command that makes several asks once."""
 
+VERBOSE = "verbose"
+verbose_option = click.option(
+    "-v",
+    "--verbose",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda context, _, value: context.meta.update({VERBOSE: value}),
+    help="For a file server, print each step with its reason, in place of the stages.",
+)
+
 NO_CONFIG_MESSAGE = """\
 cluster.toml cannot be read: No such file or directory
   To write one for blank servers or a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
@@ -198,3 +208,9 @@ def add_next_step_to_refusal(error: RefusedError, config: Config, facts: Cluster
     return RefusedError(
         evolve(refused, evidence=refused.evidence.replace(dark.why, why_unreachable(dark)), remedy=advice)
     )
+
+
+def shows_stages(config: Config) -> bool:
+    """The running command has --verbose, which was not typed, and the cluster is a file server."""
+    context = click.get_current_context(silent=True)
+    return context is not None and context.meta.get(VERBOSE) is False and bool(config.share or config.export)

@@ -18,6 +18,7 @@ from orchestrator.cli.common import (
     read_config,
     require_known_node,
     require_known_service,
+    verbose_option,
 )
 from orchestrator.cli.differences import warn_of_differences
 from orchestrator.cli.move_addresses import move_addresses
@@ -180,6 +181,7 @@ def _require_addresses_to_move(config: Config, *, is_told_where: bool) -> None:
 @click.option("--open-files", "only_lists", is_flag=True, help="List the open and locked files, and move nothing.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def move(
     obj: dict[str, Path | None],

@@ -37,6 +37,8 @@ from orchestrator.cli.common import (
     new_holder_and_run_id,
     read_config,
     require_known_node,
+    shows_stages,
+    verbose_option,
     wall_clock,
 )
 from orchestrator.cli.resync_wait import wait_for_resync
@@ -102,6 +104,7 @@ MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate statu
 @click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def up(
     obj: dict[str, Path | None],
@@ -175,6 +178,7 @@ def _confirm_old_data_risk(refused: Refused) -> None:
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json: bool, quiet: bool) -> int:
     """Stop everything on both nodes, in the right order: the shares first, DRBD last. Your data stay as they are.
@@ -218,6 +222,7 @@ async def _look_after_freeze(config: Config) -> ClusterFacts:
 @click.option("--reboot", is_flag=True, help="Also reboot each node.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: bool, quiet: bool) -> int:
     """Restart one node after the other, while the other one serves.
@@ -282,7 +287,7 @@ def open_journal_and_screen(
 
     with ExitStack() as stack:
         stack.enter_context(owner_only_umask())
-        screen = kind(quiet=quiet, log=open_log(obj["log"]))
+        screen = kind(quiet=quiet, log=open_log(obj["log"]), in_stages=shows_stages(config))
         journal = stack.enter_context(Journal(journal_path(config), wall_clock))
         if left := close_unfinished_steps(journal):
             steps = ", ".join(intent.key for intent in left)

@@ -13,7 +13,7 @@ import click
 
 from orchestrator.abilities.updates.apt import ShowPercent, download_updates, install_updates, look_for_updates
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config
+from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config, verbose_option
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.cli.up_down import (
     Outcome,
@@ -41,6 +41,7 @@ NAMED_PACKAGES = 12
 @click.option("--reboot", is_flag=True, help="Reboot each node, also if no update needs that.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def update(obj: dict[str, Path | None], only_plan: bool, reboot: bool, as_json: bool, quiet: bool) -> int:
     """Install the updates of apt on one node after the other, while the other one serves.

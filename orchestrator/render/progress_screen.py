@@ -15,6 +15,7 @@ from states.machines.state_tracker import StateChanged
 from states.model.goal import Step
 from states.model.state_enums import Layer, Resource
 from states.planning.plan import describe_step
+from states.planning.stages import stage_of
 from states.watch.cluster_snapshot import StateTransition
 from states.watch.resync_progress import ResyncProgress
 
@@ -33,9 +34,12 @@ class BrokenPipeSafeConsole(Console):
 
 class ProgressScreen:
     """A `ProgressListener` that writes to stderr: a line per event, and a bar while blocks are copied (on a
-    terminal)."""
+    terminal). `in_stages`: usual steps get one line for each stage, and changes of state get none."""
 
-    def __init__(self, *, quiet: bool, log: Any) -> None:
+    def __init__(self, *, quiet: bool, log: Any, in_stages: bool = False) -> None:
+        self._in_stages = in_stages
+        self._stages_told: set[str] = set()
+        self._steps: dict[str, Step] = {}
         self._out = make_console(sys.stderr, BrokenPipeSafeConsole)
         self._quiet = quiet
         self._log = log
@@ -44,6 +48,7 @@ class ProgressScreen:
         self._told: dict[str, ResyncProgress] = {}
 
     def __enter__(self) -> Self:
+        self._stages_told.clear()
         if self._out.is_terminal and not self._quiet:
             self._bars = Bars(
                 TextColumn("{task.description}", markup=False),
@@ -77,12 +82,21 @@ class ProgressScreen:
     def on_step_sent(self, step: Step) -> None:
         """See ProgressListener."""
         self._log.info("step", key=step.key, because=step.because)
-        self._print_unless_quiet(f"  {step.node}: {step.resource or step.layer}: {describe_step(step)}: {step.because}")
+        self._steps[step.key] = step
+        stage = stage_of(step) if self._in_stages else None
+        if stage is None:
+            about = step.resource or step.layer
+            self._print_unless_quiet(f"  {step.node}: {about}: {describe_step(step)}: {step.because}")
+        elif stage and stage not in self._stages_told:
+            self._stages_told.add(stage)
+            self._print_unless_quiet(f"{stage} ...")
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
         """See ProgressListener."""
         self._log.info("done", key=key, code=code, seconds=round(seconds, 2))
-        if code:
+        if code and self._in_stages and (step := self._steps.get(key)):
+            self._print_unless_quiet(f"  {step.node}: {describe_step(step)}: exit {code}", "yellow")
+        elif code:
             self._print_unless_quiet(f"  {key}: exit {code}", "yellow")
 
     def on_state_change(self, moved: StateChanged) -> None:
@@ -100,7 +114,8 @@ class ProgressScreen:
         words = f"{machine}: {before.value + ' -> ' if before else ''}{after.value}"
         # The table shows the first state of nodes and layers. A person has just read the step that moves a layer.
         repeats_step = self._out.is_terminal and isinstance(after, Layer) and not moved.is_unexpected
-        if before is not after and ((before is not None and not repeats_step) or isinstance(after, Resource)):
+        is_news = (before is not None and not repeats_step) or isinstance(after, Resource)
+        if before is not after and is_news and not self._in_stages:
             self._print_unless_quiet(words + (" (unexpected)" if moved.is_unexpected else ""), colour_of_state(after))
         if after is not Resource.SYNCING:
             self._remove_bar(machine)

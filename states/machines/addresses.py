@@ -50,6 +50,7 @@ TAKE_ADDRESSES = StepKind(
     takes=AddressMove,
     effect=_after_taking,
     history_words=("moved addresses to {node}", "move addresses to {node}"),
+    stage="Moving addresses to {node}",
     plain_name="take the addresses",
 )
 

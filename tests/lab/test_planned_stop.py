@@ -111,7 +111,7 @@ def test_down_after_a_failed_disk(server):
         return task is not None and (task["kind"], task["node"]) == ("replace-disk", N1)
 
     until(advises_new_disk, "the advice to replace the disk")
-    said = server.type("down", "--node", N1)
+    said = server.type("down", "--node", N1, "--verbose")
     assert (said.code, "r0: Down" in said.err, "unexpected" in said.err) == (0, False, False), said.err
     stop = server.pauses("down --node")
     server.pair.sh(N1, FAULTS.format(0))

@@ -50,7 +50,7 @@ def _after_removal(planned: PlannedStep) -> ClusterFacts:
     return planned.with_node(installation=Installation(found.cluster, found.resources, hand_over=found.hand_over))
 
 
-installing_kind = partial(StepKind, acts_on=NONE, installs=True, takes=ForCluster)
+installing_kind = partial(StepKind, acts_on=NONE, installs=True, takes=ForCluster, stage="Setting up the supervisors")
 COPY_PROGRAM = installing_kind("copy-program", 300, effect=_after_copy)  # Python compiles it on the node
 ADMIT_NODES = installing_kind(
     "exchange-keys",
