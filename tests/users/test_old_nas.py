@@ -71,7 +71,7 @@ def test_everybody_has_the_rights_of_before(tmp_path):
         said = ""
         for line in re.findall(r"^ {7}(\S.*)", PAGE, re.MULTILINE):
             if line.startswith("orchestrate up"):  # containers have no DRBD, so this is only the end of `up`
-                assert not up()
+                assert {one.code for one in up()} <= {"share-top-mended"}
             elif line.startswith("orchestrate "):
                 pair.type(line.removeprefix("orchestrate ").replace("users.csv", str(tmp_path / "users.csv")))
             else:

@@ -29,20 +29,21 @@ SCRIPT = strip_shell_comments(
 )
 TESTPARM_COMPLAINT = re.compile(r"^.*(?:Unknown parameter encountered|invalid value|Error loading).*", re.MULTILINE)
 EXPORTFS_REMARK = re.compile(
-    r"Failed to stat|subtree_check|Assuming default|default has changed|No file systems exported"
+    r"Failed to stat|subtree_check|Assuming default|default has changed|No file systems exported|open /etc/exports"
 )
-"""Missing folders are judged apart, because a standby lacks the replicated ones."""
+"""Missing folders are judged apart, because a standby lacks the replicated ones. /etc/exports may be among them."""
 
 
 async def offer_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
     """Of each service, or of the shared file systems."""
+    mounted = [
+        node
+        for node in config.storage_nodes
+        if all(facts.node(node).layer(f"mount {name}").state is Layer.UP for name in config.filesystem)
+    ]
+    fixed_nfs = [Served((config.nfs.node,), ("nfs-server",))] if config.nfs.node in mounted else []
     found: list[Problem] = []
-    for served in what_is_served(config, facts, ()):
-        mounted = [
-            node
-            for node in served.nodes
-            if all(facts.node(node).layer(f"mount {name}").state is Layer.UP for name in config.filesystem)
-        ]
+    for served in (*what_is_served(config, facts, ()), *fixed_nfs):
         found += await check_offers(config, transport, served, mounted if config.filesystem else [served.serving])
     return found
 

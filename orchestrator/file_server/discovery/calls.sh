@@ -25,8 +25,8 @@ write_announcer_files() { # [PATH CONTENT]...: the daemons read them without bei
 # shellcheck disable=SC2086 # several words
 mask_replaced_units() {
 	local one
-	for one in $replaced; do [ ! -e "/lib/systemd/system/$one" ] || systemctl -q --no-reload disable "$one" || return; done
-	systemctl -q --no-reload mask --now $replaced
+	for one in $replaced; do [ ! -e "/lib/systemd/system/$one" ] || systemctl -q --no-reload disable --now "$one" || return; done
+	systemctl -q --no-reload mask $replaced
 }
 
 # shellcheck disable=SC2086 # several words

@@ -20,7 +20,7 @@ from states.model.remedy import APPLY_CONFIG, UP, Advice, advise_decision, advis
 
 TOP_CHANGEABLE = ProblemKind("share-top-changeable", Severity.WARNING)
 TOP_OPEN = ProblemKind("share-top-open", Severity.WARNING)
-TOP_NARROW = ProblemKind("share-top-narrow", Severity.WARNING)
+TOP_NARROW = ProblemKind("share-top-narrow", Severity.NOTICE)
 TOP_UNREAD = ProblemKind("share-top-unread", Severity.WARNING)
 TOP_MENDED = ProblemKind("share-top-mended", Severity.NOTICE)
 NO_PYTHON = "python3 is not installed"
@@ -76,7 +76,7 @@ def parse_top_folders(config: Config, node: str, said: str, *, mends: bool) -> I
     for name, share in _shares_with_top(config).items():
         faults, error = rows.get(name, ((), " ".join(said.split()) or "no answer"))
         if not admins_of(config, share):
-            yield from _without_admins(name, config.folder_of(share), faults)
+            yield from _without_admins(name, config.folder_of(share), faults, mends=mends)
         elif error:
             what = f"users may be able to change the rights of the share {name}"
             words = (
@@ -87,31 +87,36 @@ def parse_top_folders(config: Config, node: str, said: str, *, mends: bool) -> I
             yield from _with_admins(name, config.folder_of(share), faults, mends=mends)
 
 
-def _without_admins(name: str, folder: str, faults: list[str]) -> Iterator[Problem]:
-    advice, seen = advise_edit(NAME_ADMINS, APPLY_CONFIG), f"any writer can change the ACL of {folder}"
-    if "open" in faults:
-        yield Problem(TOP_OPEN, "samba", f"each login on a node can reach the files of the share {name}", seen, advice)
+def _without_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
+    """Only notes, because the owner may have chosen these rights."""
+    seen = f"any writer can change the ACL of {folder}"
+    if "open" in faults and not mends:
+        yield Problem(TOP_OPEN, "samba", _open(name), seen, advise_edit(NAME_ADMINS, APPLY_CONFIG), Severity.NOTICE)
     if "narrow" in faults:
         advice = advise_decision(f"{NAME_ADMINS}, so that an administrator can repair it", "samba")
         yield Problem(TOP_NARROW, "samba", _narrow(name), seen, advice)
 
 
 def _with_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
-    """A folder that `up` has just made is "changeable", too. So that repair is not worth a warning."""
+    """A folder that `up` has just made is "changeable", too. It has no ACL yet, and its repair is not worth a word."""
     mend = Advice("to mend that", UP)
+    if mends and ("open" in faults or {"changeable", "had-acl"} <= set(faults)):
+        could = "each login on a node could reach its files" if "open" in faults else "users could change its ACL"
+        what = f"the top folder of the share {name} was not protected"
+        yield Problem(TOP_MENDED, "samba", what, could, Advice("it is protected now"))
     if "changeable" in faults and not mends:
         what = f"a user can lock all others out of the share {name}"
         yield Problem(TOP_CHANGEABLE, "samba", what, f"users can change the ACL of {folder}", mend)
-    if "open" in faults and mends:
-        what = f"each login on a node could reach the files of the share {name}"
-        yield Problem(TOP_MENDED, "samba", what, f"the mode of {folder} allowed that", Advice("it is closed now"))
-    elif "open" in faults:
-        what = f"each login on a node can reach the files of the share {name}"
-        yield Problem(TOP_OPEN, "samba", what, f"the mode of {folder} allows that", mend)
+    if "open" in faults and not mends:
+        yield Problem(TOP_OPEN, "samba", _open(name), f"the mode of {folder} allows that", mend)
     if "narrow" in faults and (not mends or "changeable" in faults):
         advice = advise_decision("if that is not meant, have an administrator of the share repair it", "samba")
-        yield Problem(TOP_NARROW, "samba", _narrow(name), f"see the ACL of {folder}", advice, Severity.NOTICE)
+        yield Problem(TOP_NARROW, "samba", _narrow(name), f"see the ACL of {folder}", advice)
 
 
 def _narrow(name: str) -> str:
     return f"the top folder of the share {name} gives some users less than the share's lists do"
+
+
+def _open(name: str) -> str:
+    return f"each login on a node can reach the files of the share {name}"

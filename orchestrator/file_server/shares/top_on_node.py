@@ -211,12 +211,13 @@ def open_folder(mount: str, names: list[str]) -> int:
 
 
 def tend(folder: int, gid: int, new_mode: int, *, is_mount: bool, has_writers: bool, mends: bool) -> list[str]:
-    """Returns the faults that the folder had. Only a folder of the shares' group can be "open" or "narrow"."""
+    """Returns what was true of the folder. Only a folder of the shares' group can be "open" or "narrow"."""
     status = os.fstat(folder)
     found = stored_descriptor(folder) or derived_descriptor(folder, new_mode)
     is_ours, for_logins = status.st_gid == gid, 6 if is_mount else 7  # others have to pass through the top of a mount
     faults = {
         "changeable": found.others_can_change(),
+        "had-acl": read_attribute(folder, WINDOWS_ACL),
         "open": is_ours and status.st_mode & for_logins,
         "narrow": is_ours and not found.admits_all(gid, LIST_AND_ENTER | ADD_FILE * has_writers),
     }

@@ -78,7 +78,7 @@ def test_a_lockout_from_before_is_named_widened_by_nobody_but_an_administrator_a
     assert codes(samba.tops(mends=True, old=share)) == ["narrow"]
     samba.settings = NEW_PAIR
     samba.serve(old=share)
-    assert codes(samba.tops(mends=True, old=share)) == ["narrow"]
+    assert codes(samba.tops(mends=True, old=share)) == ["mended", "narrow"]
     assert [samba.rights(user, "old") for user in ("anna", "bob")] == ["rw", ""]
     assert samba.acl("anna", "old", "/", "--set", ONLY_ANNA) == DENIED, "although she owns the folder"
     (advised,) = re.findall(r"^    (smbcacls .*)", (PACKAGE / "docs/samba.md").read_text(), re.MULTILINE)
@@ -106,7 +106,7 @@ def test_an_acl_that_root_has_replaced_does_not_come_back(samba):
     samba.serve(reset=Share())
     assert not samba.acl("anna", "reset", "/", "--set", ONLY_ANNA)
     samba.sh("setfacl -b /srv/files/reset && chmod 2770 /srv/files/reset")
-    assert not samba.tops(mends=True, reset=Share())
+    assert codes(samba.tops(mends=True, reset=Share())) == ["mended"]
     assert (samba.rights("bob", "reset"), samba.acl("bob", "reset", "/", "--set", ONLY_ANNA)) == ("rw", DENIED)
 
 
