@@ -55,5 +55,10 @@ def test_a_renamed_disk_is_named_with_the_line_to_correct(pair, path, line):
             assert f"`disk` in {path}:{line} on {OTHER}" in done.out + done.err
         assert f"disk {DISK};" in files.read(path).splitlines()[line - 1]
         files.rename("/dev/vg0/other", DISK)
+        files.symlink(DISK, "/dev/vg0/other")
+        lines = files.read(path).splitlines(keepends=True)
+        lines[line - 1] = lines[line - 1].replace(DISK, "/dev/vg0/other")
+        files.write(path, "".join(lines))
+        assert (done := await typed("up")).code == 0, done
 
     assert walk_after(f"{pair}/`drbdadm down r0` on the second node", act, sources.status).end is End.HEALTHY

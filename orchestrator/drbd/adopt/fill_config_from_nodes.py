@@ -42,8 +42,27 @@ def complete_config_from_surveys(config: Config, surveys: Collection[NodeSurvey]
             )
         section = config.resource.get(name, ResourceSection(primaries=0))
         sections[name] = _fill_resource_section(section, one, config.given.get(name, frozenset()))
-        found[name] = {node: volumes_and_address_of(hosts[node]) for node in config.node_names if node in hosts}
+        found[name] = {
+            node: _with_own_disks(volumes_and_address_of(hosts[node]), name, node, surveys)
+            for node in config.node_names
+            if node in hosts
+        }
     return evolve(config, resource=sections, found=found)
+
+
+def _with_own_disks(place: ResourcePlacement, name: str, node: str, surveys: Iterable[NodeSurvey]) -> ResourcePlacement:
+    """A node's own file says which disks it uses. The file of its peer may still have their old names."""
+    disks = {
+        int(volume.number): volume.disk
+        for survey in surveys
+        if survey.name == node
+        for one in survey.defined
+        if one.name == name
+        for host in one.hosts
+        if host_matches_surveyed_node(host, survey)
+        for volume in host.volumes
+    }
+    return evolve(place, volumes=tuple(evolve(one, disk=disks.get(one.number, one.disk)) for one in place.volumes))
 
 
 def definitions_by_resource(surveys: Iterable[NodeSurvey]) -> dict[str, DefinedResource]:

@@ -176,7 +176,7 @@ def _compare_with_wanted(
             if option[0] == "net" and option[1] in MUST_MATCH_DEFAULTS
         },
     }
-    answer = _compare_existing_definition(node, mine, ours, told, frozenset(named), wanted if written else "")
+    answer = _compare_existing_definition(node, mine, ours, told, frozenset(named), wanted if written else "", as_found)
     dropped = {
         option for option in GUARD_OPTIONS if written and option not in ours.options and option not in mine.options
     }
@@ -214,13 +214,16 @@ def _compare_existing_definition(
     told: DefinitionTexts,
     named: frozenset[Option],
     wanted: str,
+    as_found: bool,
 ) -> DefinitionFact:
     """`wanted`: the file that we would write, if we wrote the one that is there."""
     written = wanted != ""
     where = mine.place or definition_problems.resource_file_path(mine.name)
     hindrance = definition_problems.unsupported_layout_obstacle(node, mine, ours, where, written=written)
     hindrance = hindrance or (
-        None if written else definition_problems.device_mismatch_obstacle(node, mine, ours, where, told.links)
+        None
+        if written
+        else definition_problems.device_mismatch_obstacle(node, mine, ours, where, told.links, as_found=as_found)
     )
     same = DefinitionFact(Layer.UP, f"as cluster.toml says, in {where}", where, old=told.file)
     if hindrance is not None:

@@ -175,7 +175,7 @@ def _toml_lines_for_volume(mine: DefinedResource, number: str) -> dict[str, str]
 
 
 def device_mismatch_obstacle(
-    node: str, mine: DefinedResource, ours: DefinedResource, where: str, links: Mapping[str, str]
+    node: str, mine: DefinedResource, ours: DefinedResource, where: str, links: Mapping[str, str], *, as_found: bool
 ) -> DefinitionObstacle | None:
     """The definition names another device, disk or address than cluster.toml. The file counts as right, because
     DRBD runs with it."""
@@ -190,6 +190,8 @@ def device_mismatch_obstacle(
         host = theirs[ours_there.name]
         for has, want in zip(host.volumes, ours_there.volumes, strict=True):
             differs = _volume_differences(has, want, links)
+            if as_found and host.name != node:  # DRBD reads only its own node's disk from this file
+                differs.pop("disk", None)
             seen += differs.values()
             section = below.setdefault(top if has.number == "0" else f"[resource.{mine.name}.volume.{has.number}]", {})
             section |= {
