@@ -44,6 +44,7 @@ WORDS = {
 }
 IGNORED = ("path", "given")
 """Names that earlier releases accepted above all sections."""
+WORDS_FOR_WHO_HAS_ACCESS = ("clients", "client", "hosts", "allow", "users", "access")
 TABLES = ("disks", "options", "fence", "volume")
 """Keys that are tables within a section, and no part of its name."""
 
@@ -130,7 +131,11 @@ class SectionBuilder:
                 self.record_mistake(
                     (*at, key), f"unknown {_word_for_section_or_key(kind)}. It belongs to {' or '.join(owners)}"
                 )
-            elif "options" in known:
+            elif {"read", "write"} <= set(known) and key in WORDS_FOR_WHO_HAS_ACCESS:
+                self.record_mistake(
+                    (*at, key), 'unknown key. Say who has access with read = ["..."] and write = ["..."]'
+                )
+            elif typing.get_origin(known.get("options")) is dict:
                 self.record_mistake((*at, key), f'unknown key. Did you mean options = {{{key} = "..."}}?')
             else:
                 self.record_mistake(

@@ -414,3 +414,18 @@ def test_a_supervision_that_cannot_be_meant(tmp_path: Path, old: str, new: str, 
     load(written(tmp_path, GOOD + SUPERVISED))
     with pytest.raises(ConfigError, match=re.escape(said)):
         load(written(tmp_path, (GOOD + SUPERVISED).replace(old, new)))
+
+
+@pytest.mark.parametrize(
+    ("lines", "hint"),
+    [
+        ('[export.a]\nclients = ["pc"]', 'with read = ["..."] and write = ["..."]'),
+        ('[share.a]\nusers = ["anna"]', 'with read = ["..."] and write = ["..."]'),
+        ("[export.a]\nsquash = true", "known here: service"),
+        ('[share.a]\nbrowseable = "no"', 'options = {browseable = "..."}'),
+    ],
+)
+def test_an_unknown_key_of_a_share_or_export_gets_a_hint_that_would_work(tmp_path, lines, hint):
+    (tmp_path / "cluster.toml").write_text(f'[cluster]\nname = "c"\n{lines}\n')
+    with pytest.raises(ConfigError, match=re.escape(hint)):
+        load(tmp_path / "cluster.toml")

@@ -37,7 +37,7 @@ def pair(tmp_path):
 def test_a_node_that_was_off_serves_the_same_users_passwords_and_acls(pair):
     pair.serve(pair.first)
     pair.silent = {pair.second}
-    assert pair.type("user add anna --group sales", "withdrawn")["warnings"]
+    assert "was not told (no answer)" in pair.type("user add anna --group sales", "withdrawn")["warnings"][0]
     pair.type("user add bob", "bobs-first")
     pair.put_file_for("bob", "bobs-first", "offer", "bob", "sales")
     pair.put_file_for("anna", "withdrawn", "diary", "anna")
@@ -212,3 +212,13 @@ def test_root_applies_no_list_that_somebody_else_could_have_written(pair):
     pair.second.run(f"cd {folder} && cp list users/accounts && chmod +t .. && {repair}", check=True)
     assert pair.problems() == []
     pair.type("user add bob", "secret")
+
+
+@pytest.mark.long
+def test_a_removal_that_cannot_write_the_list_says_that_the_user_is_locked_out(pair):
+    pair.serve(pair.first)
+    pair.type("user add Bob", "secret")
+    pair.first.run('list=$(find /srv/files/.orchestrate -name accounts); mount --bind "$list" "$list"', check=True)
+    pair.type("user remove bob --yes", code=4)
+    assert "Bob is locked out, but still listed" in "".join(pair.visible[-2:])
+    assert not pair.can("Bob", "secret")

@@ -79,7 +79,7 @@ async def read_directory(nodes: AccountNodes) -> Directory:
         frozenset(line.partition(":")[0].lower() for line in found["samba"].splitlines()),
         local,
         {node: frozenset(local[node].users).difference(said[node].found["made"].split()) for node in said},
-        missed,
+        {node: why if isinstance(outcomes[node], CommandExited) else "no answer" for node, why in missed.items()},
     )
 
 
