@@ -43,6 +43,7 @@ look_resource() { # NAME[/VOLUME] MINOR DISK PORT ZEROS
 	look_disk "$3" "$2" "$5" $attached "$kept"
 	case $attached$5$gi in yes[01]000000000000000[45]*) look_contents "$disk" 0 "$sys" head ;; esac
 	[ "$attached$5" = yes1 ] && zeros_below_metadata "$3" "$2"
+	look_blocks "$2"
 	look_room "$1" "$2" "$3"
 	[ $known$linked != yesno ] || apart="${apart:-} $resource"
 	if [ $known = yes ] && [ $linked = no ] && [ -z "${brief:-}" ]; then # brief: right after a step of ours, nothing new is in there

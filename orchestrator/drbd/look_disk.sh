@@ -32,6 +32,48 @@ look_disk() { # DISK MINOR ZEROS ATTACHED NAME
 	[ ! -s "$ALONE_DIR/$5" ] || { printf 'alone since '; first "$ALONE_DIR/$5"; }
 	look_mark "$5" "$4$taker" "${taker:-drbd$2}"
 	[ "$4$taker" != no ] || look_unused "$1" "$2" "$3"
+	look_record "$5" "$1" "$4"
+}
+
+# NAME DISK ATTACHED: after `look_unused`. A run also notes a disk that has lost its metadata, because that may come back without the data.
+look_record() {
+	noted=none
+	[ ! -r "$DISKS_DIR/$1" ] || read -r noted noted_id <"$DISKS_DIR/$1"
+	id_of_disk
+	case $noted in known | equal | differs) [ "$noted_id" = "$disk_id" ] || noted=other ;; esac
+	case $noted in none | known) ;; *) printf 'record %s\n' "$noted" ;; esac
+	case ${tidy:-no}:$3:$noted:${no_metadata:-} in
+	yes:yes:equal:* | yes:yes:trusted:* | yes:yes:none:*) renew_disk_record "$1" "$2" ;;
+	yes:no:known:yes | yes:no:equal:yes | yes:no:trusted:yes) record_disk "$1" "$2" lost 2>/dev/null ;;
+	esac
+	no_metadata=''
+	[ -r "$SAMPLES_FILE.$1" ] && read -r sampled_at sampled <"$SAMPLES_FILE.$1" && read -r look_time _ </proc/uptime || return 0
+	[ $((${look_time%.*} - sampled_at)) -gt 120 ] || printf 'samples %s\n' "$sampled"
+}
+
+id_of_disk() { # after `resolve`: into $disk_id what a new volume or disk does not share with the old one, if the kernel knows such a thing
+	disk_id=''
+	for id_file in "$sys/dm/uuid" "$sys/wwid" "$sys/device/wwid"; do
+		[ -z "$disk_id" ] && [ -r "$id_file" ] || continue
+		read -r disk_id 2>/dev/null <"$id_file"
+	done
+	return 0
+}
+
+record_disk() { resolve "$2"; id_of_disk; write_mark "$DISKS_DIR/$1" "$3 $disk_id"; } # NAME DISK WORD
+
+renew_disk_record() { # NAME DISK: DRBD has it now. A system disk that cannot be written must not keep the data from being served
+	resolve "$2"
+	id_of_disk
+	[ -n "$disk_id" ] || [ -e "$DISKS_DIR/$1" ] || return 0
+	[ -r "$DISKS_DIR/$1" ] && read -r noted <"$DISKS_DIR/$1" && [ "$noted" = "known $disk_id" ] || record_disk "$1" "$2" known 2>/dev/null || :
+}
+
+look_head() { # after `resolve`: how the data begins
+	blkid -p -n nodrbd -o export "$disk" >/dev/null 2>&1
+	case $? in 0) printf 'head signed\n'; return ;; 2) ;; *) return 0 ;; esac
+	cmp -s -n 4096 "$disk" /dev/zero
+	case $? in 0) printf 'head blank\n' ;; 1) printf 'head written\n' ;; esac
 }
 
 look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and what else is on it
@@ -40,9 +82,11 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 	code=$?
 	case $code$found in
 	1 | 255 | *'No valid meta data found'*) # drbdmeta before 9.4 and since 9.32 exits with 255 where others exit with 1
+		old_end_unread=''
 		if where_it_ended "$2"; then code=0; printf 'metadata moved\n'
+		elif [ -n "$old_end_unread" ]; then printf 'old end unread %s\n' "$old_end_unread"; return
 		elif of_other_drbd; then printf 'metadata of %s\ngi %s\n' "$theirs" "$found"; return
-		else printf 'metadata missing\n'; fi ;;
+		else no_metadata=yes; printf 'metadata missing\n'; fi ;;
 	[!0]*) case $(blkid -p -o export "$disk" 2>/dev/null) in *TYPE=drbd*) printf 'metadata there\n' ;; esac ;; # somebody has the disk
 	esac
 	printf 'gi %s\n' "$found"
@@ -51,9 +95,7 @@ look_unused() { # DISK MINOR ZEROS: DRBD does not have it: its metadata, and wha
 		copy=${copy#*:}
 		printf 'for %s %s\n' "${copy%=*}" "$(gi_of_disk "$2" "$disk" "${copy##*=}" 2>&1)"
 	done
-	if [ "$code" = 0 ] && [ "$index" != internal ]; then # the metadata stays when its disk is replaced
-		if cmp -s -n 1048576 "$disk" /dev/zero; then printf 'head blank\n'; else printf 'head written\n'; fi
-	fi
+	case $code:$found in 0:000000000000000[45]:*) ;; 0:*) look_head ;; esac
 	[ "$3" != - ] || return 0
 	if [ "$code$index" = 0internal ]; then look_contents "$disk" 0 "$sys" head; else look_contents "$disk" "$3" "$sys"; fi # new metadata may lie over data
 }
@@ -71,9 +113,11 @@ where_it_ended() { # MINOR: the disk was enlarged while DRBD was down, and its m
 	[ "$index" = internal ] && [ -r "/var/lib/drbd/drbd-minor-$1.lkbd" ] && read -r ended _ <"/var/lib/drbd/drbd-minor-$1.lkbd" || return
 	read -r sectors <"$sys/size"
 	[ "$ended" -lt $((sectors * 512)) ] || { [ "$ended" = $((sectors * 512)) ] || printf 'ended %s\n' "$ended"; return 1; }
-	loop=$(losetup -f --show -r --sizelimit "$ended" "$disk") || return
-	found=$(gi_of_disk "$1" "$loop" 2>/dev/null)
+	loop=$(losetup -f --show -r --sizelimit "$ended" "$disk" 2>&1) || { old_end_unread=${loop:-losetup has failed}; return 1; }
+	loop=/dev/${loop##*/dev/} # behind its warnings
+	found=$(gi_of_disk "$1" "$loop" 2>&1)
 	set -- $? "$1"
+	case $1$found in 0* | 1 | 255 | *'No valid meta data found'*) ;; *) old_end_unread=${found:-drbdmeta has failed} ;; esac
 	losetup -d "$loop"
 	metadata_of "$2" "$disk"
 	return "$1"
@@ -110,6 +154,7 @@ look_mark() { # NAME HELD DRBD: a run of ours wrote down that somebody had the d
 
 forget_use() { # NAME[/VOLUME]: whatever used the disk while DRBD had it not no longer matters
 	kept_as "$1"
+	[ ! -e "$DISKS_DIR/$kept" ] || { rm "$DISKS_DIR/$kept" && sync $DISKS_DIR; } || return
 	[ ! -e "$TOUCHED_DIR/$kept" ] || { rm "$TOUCHED_DIR/$kept" && sync $TOUCHED_DIR; }
 }
 

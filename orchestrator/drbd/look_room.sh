@@ -17,6 +17,24 @@ look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables 
 	look_above "$2" "$sectors" "$mounts_from"
 }
 
+# MINOR: the smallest write of each file system that is mounted from it. $mixed has " MINOR " for each device with `accept_mixed_sectors`.
+look_blocks() {
+	case $linked${mixed:-} in yes*" $1 "*) ;; *) return 0 ;; esac
+	numbers=' ' in_use='' in_use_key=''
+	numbers_of "drbd$1"
+	for one in $numbers; do ! mount_of "$one" || in_use="$in_use $one" in_use_key=$in_use_key$one; done
+	# shellcheck disable=SC2086 # names of devices
+	[ -z "$in_use" ] || printf 'block-bytes%s\n' "$(remembered "blocks.$1" "$in_use_key" block_bytes_of $in_use)"
+}
+
+block_bytes_of() { # DEVICE...: blkid gives the sector of an XFS, which is smaller than its block
+	for one; do
+		bytes=$(timeout -k 1 10 blkid -p -o value -s BLOCK_SIZE "$one")
+		[ -n "$bytes" ] || { mount_of "$one" && bytes=$(timeout -k 1 10 stat -f -c %S "$top_place"); }
+		printf ':%s' "$bytes"
+	done 2>/dev/null
+}
+
 data_on_disk() { # DISK: "data KIND KIB" of the file system on it. Without KIB it is not known where that ends
 	data_kind=$(blkid -p -n nodrbd -o export "$1" 2>/dev/null | while read -r line; do
 		case $line in TYPE=*) printf '%s' "${line#*=}" ;; esac

@@ -24,6 +24,13 @@ def sized_devices_variable(config: Config, node: str) -> str:
     return f"sized={shlex.quote(' '.join(('', *words, '')))}; " if words else ""
 
 
+def mixed_devices_variable(config: Config, node: str) -> str:
+    """What tells a look for which devices it has to read the size of a block; "" if no resource has mixed sectors."""
+    names = [name for name, one in config.resource.items() if one.accept_mixed_sectors and node in config.storage_nodes]
+    minors = [str(place.minor) for name in names for place in config.resource_placement(name, node).volumes]
+    return f"mixed=' {' '.join(minors)} '; " if minors else ""
+
+
 def parse_room(text: str, shown: str, minor: int) -> Room:
     """The room around one device. `shown`: the resource's settings in the kernel."""
 

@@ -20,9 +20,10 @@ from states.machines.addresses import RECORD_MOVE, TAKE_ADDRESSES
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState
-from states.model.step_kinds import Action
+from states.model.step_kinds import Action, SampledArea, Samples
 
 SCRIPT = read_scripts("drbd/prepare.sh", "drbd/users.sh", "drbd/steps.sh", "abilities/drift/steps.sh")
+SAMPLE_SCRIPTS = ("drbd/samples.sh",)
 
 
 def tie_breaker_shell_variables(config: Config, node: str) -> str:
@@ -82,7 +83,7 @@ def _attach(out: OutgoingStep) -> list[str]:
     """To attach the disk is to connect it, wherever the connection is up."""
     side = out.link
     trying = all(side.towards((one.peer,)).trying for one in side.several_peers) if side.several_peers else side.trying
-    return ["attach", *out.device[:2], yes_or_no(out.step.replaces), yes_or_no(trying)]
+    return ["attach_disk", *out.device, yes_or_no(out.step.replaces), yes_or_no(trying)]
 
 
 def _force_primary(out: OutgoingStep) -> list[str]:
@@ -140,6 +141,13 @@ CALLS = {
     Action.RELEASE: StepCall(lambda out: ["release_backing", *out.device]),
     Action.NOTE_USE: StepCall(lambda out: ["note_use", *out.device]),
     Action.DISTRUST: StepCall(lambda out: ["distrust", *out.device, out.step.identifiers]),
+    Action.TAKE_SAMPLES: StepCall(
+        lambda out: ["take_samples", *out.device, str(out.step.arguments(SampledArea).kib)], SAMPLE_SCRIPTS
+    ),
+    Action.COMPARE_SAMPLES: StepCall(
+        lambda out: ["compare_samples", *out.device, yes_or_no(out.side.attached), out.step.arguments(Samples).text],
+        SAMPLE_SCRIPTS,
+    ),
     Action.OUTDATE: pair_call(lambda out: ["outdate", *out.device, str(out.link.identifiers or "-")]),
     Action.NOTE_ALONE: pair_call(lambda out: ["note_alone", *out.device]),
     Action.VERIFY: pair_call(lambda out: ["verify", *out.device[:2]]),

@@ -135,6 +135,12 @@ number_of() { # NAME: into $number its volume
 	case $1 in */*) number=${1#*/} ;; *) number=0 ;; esac
 }
 
+attach_disk() { # NAME MINOR DISK CONFIGURED LINKED
+	attach "$1" "$2" "$4" "$5" || return
+	kept_as "$1"
+	renew_disk_record "$kept" "$3"
+}
+
 attach() { # NAME MINOR CONFIGURED LINKED: disk up, not connected; `up` and `adjust` would connect
 	local refused code
 	[ "$4" = yes ] || each is_apart "$@" || return
@@ -256,13 +262,12 @@ release_backing() { # NAME MINOR DISK: volumes that stand on it and that nobody 
 
 distrust() { # NAME MINOR DISK IDENTIFIERS: what is on this disk counts as old, all of it; the other side has what DRBD knows of
 	local holder
-	still "$@" || return
 	resolve "$3"
 	for holder in "$sys"/holders/* "$sys"/*/holders/*; do [ ! -e "$holder" ] || { printf 'still in use by %s\n' "${holder##*/}"; return 76; }; done
 	link_now "$1" "$2"
-	case $seen in ""|"exists -"*|cs:Unconfigured*|*ds:Diskless*) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
+	case $seen in ""|"exists -"*|cs:Unconfigured*|*ds:Diskless*|*" disk:Diskless"*) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
 	[ ! -r "/var/lib/drbd/drbd-minor-$2.lkbd" ] || $adm apply-al "$1" || return # moves metadata that is no longer at the disk's end
-	$adm invalidate "$1" || return
+	still "$@" && $adm invalidate "$1" || return
 	forget_use "$1"
 }
 

@@ -20,7 +20,7 @@ from orchestrator.config.sections import service_records_from_config
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
-from orchestrator.drbd.room import sized_devices_variable
+from orchestrator.drbd.room import mixed_devices_variable, sized_devices_variable
 from orchestrator.drbd.step_call import OutgoingStep
 from orchestrator.errors import StepFailedError
 from orchestrator.layers.layer_driver_types import ExpectedStack
@@ -215,7 +215,7 @@ class NodeScriptRunner:
             for part in one.parts
         )
         above += f"named={shlex.quote(f' {parts} ')}; " if parts else ""
-        above += sized_devices_variable(self.config, node)
+        above += sized_devices_variable(self.config, node) + mixed_devices_variable(self.config, node)
         above += "on_nodes=yes; " if self.config.supervise.on_nodes else ""
         above += "wants_9=yes; " if self.config.cluster.wants_drbd_9 else ""
         tie_breaker = drbd.tie_breaker_shell_variables(self.config, node)

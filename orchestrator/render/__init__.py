@@ -42,6 +42,7 @@ from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
 from states.health.room import FileSystemRoom, file_system_rooms
 from states.health.serving_summary import ServingState, list_names, why_unreachable
 from states.health.take_over_readiness import describe_deciding_device
+from states.health.unfit_disks import unfit_disk_problems
 from states.health.what_if import describe_forecasts
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
@@ -210,6 +211,8 @@ def _print_problems(
         # the forecast names what a standby lacks
         if any(side.role is Role.PRIMARY for _, side in facts.node(problem.about).sides):
             print_wrapped(out, f"{problem.what}: {problem.evidence}", "yellow")
+    for problem in (one for one in unfit_disk_problems(goal, facts) if one.kind not in listed):
+        print_wrapped(out, f"{problem.evidence}.", "yellow")
     for remark in (one for one in drift_problems(goal, facts) if one.kind not in listed):
         # `up` does not do that, so it is not the next step
         until = f"; {remark.advice}" if remark.kind in STANDING_KINDS else ""

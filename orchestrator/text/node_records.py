@@ -47,6 +47,8 @@ RECORD_PATHS = {
     # the data
     "ALONE_DIR": f"{STATE}/alone",  # /VOLUME: the last common generation; until the peer may have all data
     "TOUCHED_DIR": f"{STATE}/touched",  # /VOLUME: what has used the disk without DRBD
+    "DISKS_DIR": f"{STATE}/disks",  # /VOLUME: WORD ID, of the disk that DRBD last had; until DRBD gets a disk again
+    "SAMPLES_FILE": f"{RUN}/samples",  # .VOLUME: UPTIME KIB SUM...; looks show it for two minutes
     "RECOVERY_DIR": f"{STATE}/recovery",  # /RESOURCE: the consent and the archive; until the recovery ends
     "RECOVERED_DIR": f"{STATE}/recovered",  # /RESOURCE: the same afterwards, for people
     "PAUSED_DIR": f"{STATE}/paused",  # /RESOURCE: Pacemaker's name for it; until it is resumed

@@ -57,6 +57,8 @@ from states.model.service_checks import failed_check_advice
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, Layer, MetadataState, ReplicationState, Role
 from states.rules.backing_disk_repair import advise_recording_disk_use, is_disk_use_unrecorded, untrusted_disk_advice
+from states.rules.doubted_disk import describe_doubt
+from states.rules.found_disk_rules import advise_moving_metadata
 from states.rules.node_reachability import (
     advice_for_frozen_io,
     describe_device_mismatch,
@@ -364,11 +366,18 @@ def _explain_missing_metadata(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 
 def _explain_enlarged_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:
+    if unread := next((side for side in case.sides if side.volume.old_end_unread), None):
+        said = f"the metadata on the disk of {unread.node} was not seen, because {unread.volume.signature}"
+        return said, advise_moving_metadata(case.pair.wanted, unread.node)
     larger = tuple(side for side in case.sides if side.volume.grown)
     return (
         f"the disk of {_join_node_names(larger)} was enlarged while DRBD was down there. Nothing is lost: DRBD moves "
         "its metadata to the new end when it attaches the disk"
     ), BRING_UP
+
+
+def _explain_doubted_metadata(case: PairUnderDiagnosis) -> SummaryAndAdvice:
+    return next(filter(None, (describe_doubt(case.pair, side) for side in case.sides)))
 
 
 def _explain_drbd_device_mismatch(case: PairUnderDiagnosis) -> SummaryAndAdvice:
@@ -660,6 +669,7 @@ EXPLAINER_BY_CAUSE: dict[Cause, Callable[[PairUnderDiagnosis], SummaryAndAdvice]
     Cause.NEW_OVER_DATA: _explain_new_metadata_over_data,
     Cause.NO_METADATA: _explain_missing_metadata,
     Cause.OTHER_DEVICE: _explain_drbd_device_mismatch,
+    Cause.OLD_METADATA: _explain_doubted_metadata,
     Cause.GROWN: _explain_enlarged_disk,
     Cause.PEER_DOWN: _explain_resource_down_on_node,
     Cause.DOWN: lambda case: (f"{case.pair.wanted.name} is down on both nodes", BRING_UP),

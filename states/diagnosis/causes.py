@@ -46,6 +46,7 @@ from states.model.state_enums import (
     ReplicationState,
     Role,
 )
+from states.rules.doubted_disk import why_doubted
 from states.rules.node_reachability import refuse_wrong_machine
 
 D = DiskState
@@ -84,6 +85,7 @@ class Cause(Enum):
     BACKING = "used behind DRBD's back"  # what its disk holds is not what DRBD thinks it holds
     NEW_OVER_DATA = "new metadata over data"
     NO_METADATA = "no metadata"
+    OLD_METADATA = "metadata in doubt"  # it may not be about the data that is on the disk
     GROWN = "disk enlarged"  # while DRBD was down: its metadata is where the disk used to end
     PEER_DOWN = "peer down"
     DOWN = "down"
@@ -441,7 +443,8 @@ RULES: tuple[tuple[Cause, Rule], ...] = (
         lambda c: any(side.volume.metadata is MetadataState.MISSING and not side.attached for side in c.sides),
     ),
     (Cause.BACKING, lambda c: any(map(is_disk_used_outside_drbd, c.sides))),
-    (Cause.GROWN, lambda c: any(side.volume.grown for side in c.sides)),
+    (Cause.GROWN, lambda c: any(side.volume.grown or side.volume.old_end_unread for side in c.sides)),
+    (Cause.OLD_METADATA, lambda c: any(why_doubted(c.pair, side) for side in c.sides)),
     (Cause.DOWN, lambda c: all(map(is_drbd_down, c.sides))),
     # They are connected.
     (Cause.NO_DISK, lambda c: any(map(has_lost_disk, c.sides))),

@@ -22,6 +22,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import MetadataState, Resource
 from states.model.usual_errors import way_on
+from states.rules.found_disk_rules import advise_moving_metadata, mixed_sectors
 from states.rules.node_reachability import advice_while_awaiting_fencing
 
 S = Resource
@@ -143,6 +144,8 @@ def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resou
     unread = [
         side.node for side in pair.sides if side.configured is False and side.volume.metadata is MetadataState.UNKNOWN
     ]
+    if enlarged := next((side.node for side in pair.sides if side.volume.old_end_unread), None):
+        return _describe_state_and_sides(state, pair), advise_moving_metadata(pair.wanted, enlarged)
     if advice is None and state is S.UNKNOWN and unread:
         task = (
             f"the disk of {unread[0]} cannot be read, so look at `dmesg` there. "
@@ -283,6 +286,8 @@ def accepted_risk_warnings(pair: Pair) -> tuple[str, ...]:
             "the [node.NAME.fence] in cluster.toml is not used: fencing works only in a cluster with a "
             "[filesystem.NAME]"
         )
+    if wanted.accept_mixed_sectors and (small := mixed_sectors(wanted, pair.sides)):
+        texts.append(f"{small[0]}; {small[1]}")
     if wanted.accept_auto_discard:
         texts.append(f"{wanted.name} may discard data without asking after a split brain (accept_auto_discard)")
     return tuple(texts)

@@ -18,6 +18,7 @@ from states.health.data_safety import DataSafety, cluster_data_safety
 from states.health.last_tests import LastTests, last_tests
 from states.health.serving_summary import ServingSummary, summarize_serving
 from states.health.take_over_readiness import TakeOverReadiness, take_over_readiness
+from states.health.unfit_disks import unfit_disk_problems
 from states.model.clients_network import advice_for_cut_off_node
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState
@@ -59,6 +60,7 @@ class Assessment:
         cut_off = advice_for_cut_off_node(self.facts)
         return (
             *cluster_alarms(RunState(self.goal, self.facts, self.ledger), self.serving, self.excused, self.ignored),
+            *unfit_disk_problems(self.goal, self.facts),
             *installation_alarms(self.goal, self.facts, self.excused),
             # logins to the peer and to its power switch fail with that network
             *(evolve(one, advice=cut_off or one.advice) for one in rehearsal_problems(self.facts, self.excused)),

@@ -17,6 +17,7 @@ from states.machines.resource_pair import NO_RESYNC_STATES, Pair
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, WantedResource
 from states.model.state_enums import DiskState, MetadataState, Resource
+from states.rules.doubted_disk import why_doubted
 
 
 class CopiesState(Enum):
@@ -77,6 +78,9 @@ def resource_data_safety(facts: ClusterFacts, wanted: WantedResource) -> DataSaf
 def _safety_of_pair(pair: Pair, facts: ClusterFacts) -> DataSafety:
     state = classify_pair(pair)
     names = tuple(side.node for side in pair.sides)
+    for side in pair.sides if state not in CONFLICTING_DATA_STATES else ():
+        if why := why_doubted(pair, side):
+            return DataSafety(CopiesState.UNKNOWN, f"The disk of {side.node} {why}, so its copy is not trusted.")
     if state in HEALTHY:
         return DataSafety(CopiesState.EQUAL, "Both copies of the data are the same.", names)
     if state in CONFLICTING_DATA_STATES or state is Resource.SUSPECT:

@@ -18,6 +18,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunState, WantedResource
 from states.model.state_enums import Role
 from states.planning.move_target import refuse_unfit_move_target
+from states.rules.found_disk_rules import why_node_cannot_mount
 
 
 class TakeOver(Enum):
@@ -137,4 +138,5 @@ def _why_partner_is_unfit(facts: ClusterFacts, wanted: WantedResource, name: str
     data = resource_data_safety(facts, wanted)
     if data.copies is not CopiesState.EQUAL and data.newest != (name,):
         return _why_copy_is_behind(data, wanted, name)
-    return obstacle
+    small = why_node_cannot_mount(facts, wanted, name)
+    return obstacle if small is None else small[0]

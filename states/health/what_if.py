@@ -23,6 +23,7 @@ from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
 from states.health.serving_summary import ServingState, summarize_serving
+from states.health.unfit_disks import unfit_disk_problems
 from states.model.connection_log import ConnectionLog
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
@@ -129,6 +130,9 @@ class Forecaster:
         note = "if its fence agent answers" if self._waits_for_agent(name) and not self.goal.arbiter.shuts_out else ""
         survivor = self._peer_of(name)
         found = self._outcome(f"{name} dies", facts, self._pause_at_parting(survivor), name, note=note)
+        unfit = unfit_disk_problems(self.goal, self.facts)
+        if seen := next((one.evidence for one in unfit if one.about == survivor), ""):
+            return Forecast(found.fault, (), None, seen, doubted=True)
         if found.seconds is None:
             return found
         if self._is_frozen_at_parting(survivor) and (doubt := doubt_about_going_on(self.facts.node(survivor))):

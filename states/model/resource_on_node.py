@@ -16,6 +16,7 @@ from states.model.sizes import NO_ROOM_SEEN, Room
 from states.model.state_enums import (
     ConnectionState,
     DiskContents,
+    DiskRecord,
     DiskState,
     Layer,
     MetadataState,
@@ -104,6 +105,7 @@ class DrbdVolume:
     room: Room = NO_ROOM_SEEN  # sizes below and above the device
     users: tuple[str, ...] = ()  # what stands on the device, and mounts of that
     ordinary: str = ""  # kind and place of a mounted file system that one node at a time may use
+    block_bytes: int | None = None  # the smallest write of what is mounted; read only with `accept_mixed_sectors`
     alone_since: int | None = None  # the generation after which it served while the other node was off
 
     # the backing disk
@@ -115,9 +117,13 @@ class DrbdVolume:
     named_in: str = field(default="", eq=False)  # FILE:LINE on the node that names the disk; "" if cluster.toml does
     bitmaps: tuple[tuple[str, int], ...] = ()  # the identifier for each of several peers, while DRBD is down
     grown: bool = False  # it was enlarged while DRBD was down, and its metadata is where it used to end
+    old_end_unread: bool = False  # the same, but that place could not be read
     contents: DiskContents = DiskContents.UNKNOWN
     signature: str = ""
-    blank_head: bool | None = None  # the first MiB is zeros; read only if DRBD is down and the metadata is elsewhere
+    blank_head: bool | None = None  # it begins with zeros; read only while DRBD does not have a disk with used metadata
+    has_signature: bool | None = None  # of a file system or the like; read with `blank_head`
+    record: DiskRecord = DiskRecord.NO_DOUBT
+    samples: str = ""  # checksums that a step has just taken of it, for the other node
     holders: tuple[str, ...] = ()
     elsewhere: str = ""  # another DRBD device that has the disk, and then the volume between the two, if any
     touched: bool = False  # by the node's record, somebody had the disk while DRBD had not

@@ -207,6 +207,19 @@ class MetadataState(Enum):
     UNKNOWN = "unknown"
 
 
+class DiskRecord(Enum):
+    """What a node has noted about a backing disk since DRBD last got it."""
+
+    __hash__ = object.__hash__
+
+    NO_DOUBT = "known"
+    WIPED = "wiped"
+    LOST = "lost"  # it was seen without metadata
+    OTHER = "other"  # another volume or disk has its name
+    EQUAL = "equal"  # its samples were those of the other disk
+    DIFFERS = "differs"
+
+
 class DiskContents(Enum):
     """What a backing device without DRBD metadata holds."""
 

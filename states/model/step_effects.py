@@ -17,6 +17,7 @@ from states.model.profiles import layer_spec_by_name
 from states.model.resource_on_node import ResourceOnNode, Settings
 from states.model.state_enums import (
     ConnectionState,
+    DiskRecord,
     DiskState,
     Layer,
     MetadataState,
@@ -50,6 +51,7 @@ def after_attach(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResou
         connection=ConnectionState.MISSING if not side.trying else side.connection,
         replication=ReplicationState.OFF,
         out_of_sync=side.out_of_sync or 0,
+        record=DiskRecord.NO_DOUBT,
         metadata=MetadataState.VALID,
     ), peer
 
@@ -116,10 +118,20 @@ def after_backing_disk_release(side: ResourceOnNode, peer: ResourceOnNode, wante
     return side.changed(holders=(), touched=True), peer
 
 
+def after_taking_samples(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResource) -> Sides:
+    return side.changed(samples="as expected"), peer
+
+
+def after_comparing_samples(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResource) -> Sides:
+    """Only a disk that lacks the other one's head is expected to differ."""
+    differs = side.volume.has_signature is False and bool(peer.volume.users or peer.volume.has_signature)
+    return side.changed(record=DiskRecord.DIFFERS if differs else DiskRecord.EQUAL), peer
+
+
 def after_invalidate(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResource) -> Sides:
     ids = side.identifiers
     full = ids if ids is None else evolve(ids, flags=frozenset({MetadataFlag.FULL_SYNC}))
-    return side.changed(touched=False, mounted_behind=False, identifiers=full), peer
+    return side.changed(touched=False, mounted_behind=False, identifiers=full, record=DiskRecord.NO_DOUBT), peer
 
 
 def after_promote_alone(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResource) -> Sides:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from attrs import frozen
+
 from states.model import step_effects as effects
 from states.model.state_enums import (
     Layer,
@@ -11,8 +13,23 @@ from states.model.step_definition import (
     ITSELF,
     NONE,
     ONE,
+    RESOURCE,
     StepKind,
 )
+
+
+@frozen
+class SampledArea:
+    """How far both disks hold the same data. That ends before DRBD's metadata."""
+
+    kib: int
+
+
+@frozen
+class Samples:
+    """Those of the other node's disk, as its look has them."""
+
+    text: str
 
 
 class Action:
@@ -117,6 +134,7 @@ class Action:
         rules=(
             "one-node-file-system",
             "backing-touched",
+            "new-disk-new-metadata",
             "same-settings",
             "no-auto-discard",
             "tie-breaker-is-primary",
@@ -156,6 +174,7 @@ class Action:
         manager_only=True,
         rules=(
             "backing-touched",
+            "new-disk-new-metadata",
             "guards-in-force",
             "tie-breaker-is-primary",
             "no-start-alone-on-stale",
@@ -187,6 +206,12 @@ class Action:
         rules=("metadata-fits-drbd", "peer-has-all"),
         pair_effect=effects.after_invalidate,
         plain_name="mark the copy as unusable",
+    )
+    TAKE_SAMPLES = StepKind(
+        "take-samples", 120, ONE, RESOURCE, takes=SampledArea, pair_effect=effects.after_taking_samples
+    )
+    COMPARE_SAMPLES = StepKind(
+        "compare-samples", 120, ONE, RESOURCE, takes=Samples, pair_effect=effects.after_comparing_samples
     )
     OUTDATE = StepKind("outdate", 30, only_records=True, pair_effect=effects.after_outdate)
     NOTE_ALONE = StepKind(

@@ -16,8 +16,10 @@ from states.model.goal import (
 )
 from states.model.per_volume_facts import facts_per_volume
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind
-from states.model.state_enums import DiskState, Layer
+from states.model.state_enums import DiskRecord, DiskState, Layer
 from states.model.step_kinds import Action
+from states.rules import doubted_disk
+from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext, advise_install_or_repair, advise_repair_on_node
 
@@ -29,10 +31,15 @@ def refuse_unfit_move_target(run: RunState, wanted: WantedResource, to: str) -> 
     """Why this node could not take over what moves with the resource, as far as it can be told before anything is
     stopped."""
     what, works = f"move {wanted.name} to {to}", _is_service_up_on_other_node(run, wanted, to)
+    if small := why_node_cannot_mount(run.facts, wanted, to):
+        return Refused("same-sector-size", what, *small)
     for facts in facts_per_volume(run.facts, wanted.name):
         asked = RuleContext(facts, Step(Action.PROMOTE, to, wanted.name), evolve(wanted, to=to), run.goal, run.ledger)
         if found := RULES["promote-up-to-date"].check(asked) or _why_disks_are_unfit(asked, works=works):
             return Refused("promote-up-to-date", what, *found)
+        is_unfit = works or asked.own_side.volume.record is DiskRecord.DIFFERS
+        if is_unfit and (found := doubted_disk.describe_doubt(asked.resource_pair, asked.own_side)):
+            return Refused(doubted_disk.RULE, what, *found)
         # a service that works is not stopped in the hope that the stop writes, which would prove the disk
         if works and asked.own_side.identifiers is not None and (found := RULES["one-disk-needs-ticket"].check(asked)):
             return Refused("one-disk-needs-ticket", what, *found)

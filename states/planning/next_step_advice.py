@@ -20,6 +20,7 @@ from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
 from states.planning.plan_summary import describe_plan_purpose
 from states.rules.config_safety_rules import is_only_watched
+from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
@@ -37,10 +38,12 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return advice_for_cut_off_node(facts) or reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
+    small = (why_node_cannot_mount(facts, wanted, name) for wanted in goal.resources for name in wanted.nodes)
     return (
         advice_while_io_frozen(goal, facts)
         or advice_for_cut_off_node(facts)
         or _advice_from_up_plan(goal, facts, ledger)
+        or next((advice for _, advice in filter(None, small)), None)
         or next((one.advice for one in rehearsal_problems(facts)), None)
     )
 

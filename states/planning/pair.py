@@ -44,6 +44,7 @@ from states.model.state_enums import Direction, Layer, Resource, Role, Transitio
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
 from states.model.step_kinds import Action
 from states.planning.decide_per_volume import decide_across_volumes
+from states.planning.doubted_disk_steps import step_to_end_doubt
 from states.planning.during_resync import must_promotion_await_resync
 from states.planning.sides_for_table_row import target_sides_for_row
 from states.planning.start_without_peer import decide_without_peer
@@ -116,6 +117,8 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
     busy = wait_for_answers(wanted.name) if ledger.in_flight else None  # nothing is final while steps are under way
     if goal.direction is Direction.UP and wanted.to and pair.has_one_diskless_side:
         return _move_primary_with_diskless_side(run, pair) or busy or GoalReached(accepted_risk_warnings(pair))
+    if goal.direction is Direction.UP and (doubt := step_to_end_doubt(pair)) is not None:
+        return admit_steps(run, wanted, [doubt])
     state, target = classify_pair(pair), target_state_for_goal(goal, wanted)
     if _is_goal_state_reached(goal, pair, state, target):
         return busy or _confirm_goal_reached(goal, run.facts, pair)

@@ -24,6 +24,7 @@ from states.planning.plan import Plan
 PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})
 PURPOSE_BY_STEP_KIND = {
     RETIRE: "stop what cluster.toml no longer names",
+    Action.COMPARE_SAMPLES: "compare the disks, and to copy all data again if they differ",
     **dict.fromkeys(
         (ENLARGE_DISK, RESIZE, GROW_GROUP, EXTEND_VOLUME, GROW_FILE_SYSTEM),
         "grow to the size in cluster.toml",

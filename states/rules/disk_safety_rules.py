@@ -12,7 +12,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, MetadataState, Role
 from states.model.step_kinds import Action
-from states.rules import found_disk_rules
+from states.rules import doubted_disk, found_disk_rules
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
     is_disk_use_unrecorded,
@@ -279,4 +279,5 @@ RULES: tuple[SafetyRule, ...] = (
     SafetyRule("only-unused-volumes", _refuse_deactivating_used_lvs),
     SafetyRule("peer-has-all", _refuse_lossy_invalidate),
     SafetyRule("backing-touched", _refuse_disk_used_outside_drbd),
+    *doubted_disk.RULES,
 )

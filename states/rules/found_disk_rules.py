@@ -5,10 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from states.abilities.growth.steps import Disk
+from states.model.facts import ClusterFacts
 from states.model.goal import WantedResource
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command, task_then_retry_advice
+from states.model.per_volume_facts import facts_per_volume
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    orchestrate_command,
+    task_then_retry_advice,
+)
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import MetadataState
+from states.model.state_enums import DiskContents, MetadataState
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 
 Found = tuple[str, Advice] | None
@@ -21,6 +31,11 @@ def wipe_advice(wanted: WantedResource, node: str, otherwise: str) -> Advice:
         orchestrate_command("wipe", wanted.drbdadm_name, node),
         first=ManualTask(ManualTaskKind.DECIDE, otherwise, node),
     )
+
+
+def advise_moving_metadata(wanted: WantedResource, node: str) -> Advice:
+    """For an enlarged disk whose old end a look cannot read. drbdadm needs no loop device for that."""
+    return Advice("to move DRBD's metadata to the new end", ("drbdadm", "apply-al", wanted.drbdadm_name), node)
 
 
 def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
@@ -45,6 +60,9 @@ def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
         task = ManualTask(ManualTaskKind.DECIDE, f"check {side.disk_setting}, and that drbd-utils is installed", node)
         why = volume.signature or "its metadata could not be looked for"
         return f"{disk} on {node} cannot be read: {why}", task_then_retry_advice(task)
+    if volume.contents is DiskContents.UNKNOWN and volume.signature:
+        task = ManualTask(ManualTaskKind.REPAIR_NODE, f"on {node}, look at `dmesg`, and test the disk", node)
+        return f"{disk} on {node} may have data: {volume.signature}", task_then_retry_advice(task)
     peer = asked.peer_side.identifiers
     if node == asked.wanted.data_on and (peer is None or peer.just_created):
         task = ManualTask(
@@ -54,10 +72,34 @@ def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
     return None
 
 
+def _blocks_smaller_than_sectors(side: ResourceOnNode, sides: Iterable[ResourceOnNode]) -> tuple[str, Advice] | None:
+    block, sector = min(filter(None, (one.volume.block_bytes for one in sides)), default=0), side.volume.sector_bytes
+    if not block or not sector or block >= sector:
+        return None
+    words = f"give {side.node} a disk with sectors of 512 bytes, as `orchestrate explain replacing-a-disk` says"
+    return (
+        f"{side.node} cannot mount the file system, whose blocks have {block} bytes, on sectors of {sector} bytes",
+        Advice(command=UP, first=ManualTask(ManualTaskKind.REPLACE_DISK, words, side.node)),
+    )
+
+
+def why_node_cannot_mount(facts: ClusterFacts, wanted: WantedResource, node: str) -> tuple[str, Advice] | None:
+    """What was seen and what to do, if a file system of another node has blocks that this node's disk cannot write."""
+    views = facts_per_volume(facts, wanted.name) if wanted.accept_mixed_sectors else ()
+    found = (
+        _blocks_smaller_than_sectors(view.node(node).side(wanted.name), view.resource_sides(wanted.name, wanted.nodes))
+        for view in views
+    )
+    return next(filter(None, found), None)
+
+
 def mixed_sectors(wanted: WantedResource, sides: Iterable[ResourceOnNode]) -> Found:
     """What was seen and what to do, if the disks of one volume have different sectors. DRBD passes each write on as it
     is, and drops a disk that rejects it."""
+    sides = tuple(sides)
     sizes = {side.node: side.volume.sector_bytes for side in sides if side.volume.sector_bytes}
+    if small := next(filter(None, (_blocks_smaller_than_sectors(side, sides) for side in sides)), None):
+        return small
     if wanted.accept_mixed_sectors or len(set(sizes.values())) < 2:
         return None
     words = (

@@ -424,7 +424,7 @@ RULES: dict[str, SafetyRule] = {
 def find_running_state_violation(facts: ClusterFacts, wanted: WantedResource, goal: Goal) -> RuleViolation | None:
     """What runs, though nothing has to be done: settings that differ, or discard by themselves, and a disk that was in
     use behind DRBD's back, are not "already there"."""
-    for name in ("no-auto-discard", "same-settings", "backing-touched"):
+    for name in ("no-auto-discard", "same-settings", "backing-touched", "new-disk-new-metadata"):
         for node in wanted.nodes:
             found = RULES[name].check(RuleContext(facts, Step(Action.PROMOTE, node, wanted.name), wanted, goal))
             if found is not None:

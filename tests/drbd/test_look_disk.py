@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import subprocess
 from pathlib import Path
 
@@ -11,7 +12,8 @@ from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node.look import SCRIPT
 from orchestrator.node.steps import SCRIPT as STEPS
-from states.model.state_enums import MetadataState
+from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.state_enums import DiskContents, MetadataState
 
 LOG = """[    4.580000] systemd[1]: Reached target
 [  129.230000] block drbd1: disk( Diskless -> Attaching )
@@ -207,3 +209,48 @@ def test_who_waits_for_a_node_without_an_agent_that_failed_gives_no_reason(tmp_p
     words = "uptime=200.00 members='daemon now 200\nfence 2 nodedown\n'; say_fencing"
     done = subprocess.run(["sh", "-c", f"{script}\n{words}"], capture_output=True, text=True, check=False, timeout=20)
     assert done.stdout.split() == ["==fencing", "nas02", "12345"]
+
+
+@pytest.mark.parametrize(
+    ("losetup", "drbdmeta", "metadata"),
+    [
+        ("echo 'losetup: cannot find an unused loop device' >&2; false", "return 1", MetadataState.UNKNOWN),
+        ("echo /dev/loop0", "case $3 in *loop0) echo 'Input/output error' ;; esac; return 255", MetadataState.UNKNOWN),
+        ("echo /dev/loop0", "return 1", MetadataState.MISSING),
+    ],
+)
+def test_an_old_end_that_cannot_be_read_may_have_metadata(tmp_path, losetup, drbdmeta, metadata) -> None:
+    (tmp_path / "drbd-minor-7.lkbd").write_text("1048576\t/dev/vdb\n")
+    (tmp_path / "size").write_text("4096\n")
+    tools = f'losetup() {{ [ "$1" = -d ] || {{ {losetup}; }}; }}; drbdmeta() {{ {drbdmeta}; }}'
+    call = f"{tools}; generation=8 old=no disk=/dev/vdb sys={tmp_path}; look_unused /dev/vdb 7 -"
+    script = f"{SCRIPT.replace('/var/lib/drbd', str(tmp_path))}\n{call}"
+    seen = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False, timeout=20).stdout
+    assert parse_backing_disk_facts(f"disk /dev/vdb\n{seen}").get("metadata", MetadataState.UNKNOWN) is metadata
+
+
+def test_a_disk_that_cannot_be_read_has_unknown_contents(tmp_path: Path) -> None:
+    (tmp_path / "size").write_text("4096\n")
+    seen = sh(f"look_contents {tmp_path} 0 {tmp_path}").stdout  # a folder gives an error at each read
+    assert parse_backing_disk_facts(f"disk /dev/vdb\nmetadata missing\n{seen}")["contents"] is DiskContents.UNKNOWN
+
+
+def test_samples_tell_a_changed_disk_from_an_equal_one_and_fail_at_an_unreadable_one(tmp_path: Path) -> None:
+    data = random.Random(1).randbytes(8 << 20)
+    disks = {
+        "equal": data,
+        "head": bytes(4096) + data[4096:],
+        "middle": data[: 3 << 20] + bytes(1 << 20) + data[4 << 20 :],
+    }
+    for name, content in disks.items():
+        (tmp_path / name).write_bytes(content)
+    script = f"""{read_scripts("drbd/samples.sh").replace(" iflag=direct", "")}
+        blockdev() {{ :; }}; record_disk() {{ echo "$3"; }}; cd {tmp_path}; read_samples equal 8000; theirs="8000$sums"
+        for one in equal head middle gone; do compare_samples r0 1 $one no "$theirs" || echo failed; done"""
+    assert sh(script).stdout.splitlines() == [
+        "equal",
+        "differs",
+        "differs",
+        "a sample of gone could not be read",
+        "failed",
+    ]

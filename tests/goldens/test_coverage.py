@@ -40,7 +40,7 @@ ROWS_NEVER_TAKEN = {
 RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/recovery/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
 # Those about sizes are in tests/sim/test_routine_work.py and tests/states/test_stack_layer_rules.py.
-RULES_NEVER_REFUSED |= {"all-have-the-disk", "first-copy-keeps-data", "new-disk-fits", "new-disk-new-metadata"}
+RULES_NEVER_REFUSED |= {"all-have-the-disk", "first-copy-keeps-data", "new-disk-fits"}
 RULES_NEVER_REFUSED |= {"same-sector-size", "no-mount-over-files"}  # tests/sim/test_as_found.py
 RULES_NEVER_REFUSED |= {"same-version"}  # tests/states/test_mixed_versions.py
 STEPS_NEVER_PLANNED = {Action.VERIFY, POWER_CYCLE, WIPE}  # each is a command's own: no goal leads there

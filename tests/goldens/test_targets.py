@@ -38,6 +38,7 @@ from states.model.state_table import OnNodes
 from states.planning.expected_effects import facts_after_event, facts_after_steps
 from states.planning.plan import ledger_after_steps
 from states.rules.backing_disk_repair import is_disk_use_unrecorded
+from states.rules.doubted_disk import classify_doubt
 from tests.support.golden_plans import ARROWS, planned
 
 ALSO_REACHES = {
@@ -52,6 +53,8 @@ ALSO_REACHES = {
     "installation:start_guard:NoGuard": {"AsWished"},
     # the same, or another cluster manager has to be paused first
     "recovery:agree:Assessed": {"Managed", "VictimEvacuated", "VictimDemoted"},
+    # the comparison has two results
+    "backing-disk:compare_samples:Sampled": {"Differs"},
     # a third copy is still away
     "resource:promote:Secondary": {"Degraded"},
 }
@@ -176,6 +179,8 @@ def drift(after):
 
 def backing_disk(after):
     volume = after.side.volume
+    if doubts := {classify_doubt(after.pair, side) for side in after.pair.sides} - {BackingDisk.FREE}:
+        return doubts.pop()
     if is_disk_use_unrecorded(after.side):
         return BackingDisk.UNRECORDED
     return BackingDisk.HELD if volume.holders else BackingDisk.TOUCHED if volume.touched else BackingDisk.FREE

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -15,6 +14,7 @@ from fixtures.lab.notes import WHERE, install
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
 from tests.lab.service_pair import ServicePair
 from tests.lab.stack_cluster import MOUNT, SPEC, UNHURRIED, StackCluster
+from tests.lab.typed_advice import type_advice
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 VOLUME, LOOP = "/dev/vg0/r0", "/dev/loop7"
@@ -27,20 +27,6 @@ def pair(tmp_path):
     with booted(tmp_path / "lab", evolve(LabSpec(), nodes=2, disk=160, memory=700)) as lab:
         install(lab)
         yield ServicePair(lab, tmp_path, {f'disk = "{DISK}"': f'disk = "{VOLUME}"'})
-
-
-def type_advice(pair: Cluster, text: str) -> str:
-    """Type the command at the end of a message. Returns the message on one line."""
-    print(text)
-    words = " ".join(text.split())
-    if on_node := re.search(r"type on (\S+): (.*)$", words):
-        assert pair.lab.run(on_node[1], "sh", stdin=on_node[2]).returncode == 0
-    else:
-        command = shlex.split(words.rpartition(": orchestrate ")[2])
-        said = pair.run(*command, *(["--yes"] if command[0] == "wipe" else []))
-        print(said.out, said.err)
-        assert said.code == 0
-    return words
 
 
 def obey_up(pair: Cluster) -> str:

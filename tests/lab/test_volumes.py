@@ -85,14 +85,12 @@ def test_a_resync_of_one_volume_is_shown(by_hand: Cluster) -> None:
 
 
 @pytest.mark.long
-def test_a_new_disk_is_not_attached_with_the_metadata_of_the_old_one(by_hand: Cluster) -> None:
+def test_a_new_disk_with_the_metadata_of_the_old_one_is_copied_anew(by_hand: Cluster) -> None:
     by_hand.sh(N1, "mkfs.ext4 -q /dev/drbd12 && mount /dev/drbd12 /mnt")
     try:
         by_hand.sh(N2, "drbdadm detach r0/1 && blkdiscard -fz /dev/vg0/two")
-        said = by_hand.up(code=3).err
-        assert ("new-disk-new-metadata" in said, "drbdadm create-md r0/1" in said) == (True, True), said
-        by_hand.sh(N2, "drbdadm create-md --force r0/1")
-        by_hand.up()
+        said = by_hand.up()
+        assert "its samples differ" in said.out + said.err, said
     finally:
         by_hand.sh(N1, "umount /mnt")
     sums = by_hand.both("dd if=/dev/vg0/two bs=1M count=15 iflag=direct 2>/dev/null | sha256sum")

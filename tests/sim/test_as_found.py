@@ -17,7 +17,7 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.run.wipe import disks_to_wipe, wipe_disks
 from states.model.mount_point import MountPointFiles, system_folder_problems
-from tests.sim.routine_work_support import ONE, OTHER, on_a_service, refused
+from tests.sim.routine_work_support import ONE, OTHER, V9, V84, on_a_service, refused
 
 
 def remote_of(scene):
@@ -149,3 +149,23 @@ def test_no_advice_moves_the_home_of_the_login_or_a_folder_of_the_system():
     assert MountPointFiles("/home", "/home", ("admin/.profile",), "admin").advice(ONE).command == ()
     mounts = ("/etc", "//var/./lib", "/var/lib/mysql", "/home", "")
     assert [one for one in mounts if system_folder_problems(one)] == ["/etc", "//var/./lib"]
+
+
+@pytest.mark.parametrize("generation", [V84, V9])
+@pytest.mark.parametrize("serves", [True, False])
+def test_a_standby_that_has_lost_its_data_and_kept_its_metadata_is_copied_anew(generation, serves):
+    async def act(scene):
+        await scene.brought_up()
+        if serves:
+            await scene.world.machines[1].run(("drbdadm", "detach", "r0"))
+            scene.world.machines[1].files.makedirs("/var/lib/orchestrate/disks")
+            scene.world.machines[1].files.write("/var/lib/orchestrate/disks/r0", "wiped\n")
+        else:
+            await scene.down()
+        volume = scene.world.drbd.volumes[0]
+        emptied = volume.pair.change(1, cells=(0,) * len(volume.half(1).cells))
+        scene.world.drbd.become(volume, emptied, "under:a new logical volume")
+        await scene.brought_up()
+        assert volume.half(1).cells == volume.half(0).cells
+
+    on_a_service(act, generation)

@@ -553,6 +553,7 @@ def test_every_rule_is_asked_about_here() -> None:
         "one-node-file-system",
     }
     elsewhere |= {"wipe-unused-only", "same-sector-size"}  # tests/sim/test_as_found.py
+    elsewhere.add("new-disk-new-metadata")  # tests/states/test_doubted_disks.py
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
     elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
@@ -784,22 +785,3 @@ def test_taking_all_rules_away_lets_a_plan_destroy_data(monkeypatch: pytest.Monk
     for name, rule in list(RULES.items()):
         monkeypatch.setitem(invariants.RULES, name, evolve(rule, check=lambda _: None))
     assert target in {item.key for item in build_plan(case.goal, case.facts).items}
-
-
-@pytest.mark.parametrize(
-    ("blank", "peer", "refused"),
-    [
-        (True, {"users": ("mount:/srv",)}, True),
-        (True, {"blank_head": False}, True),
-        (True, {"blank_head": True}, False),
-        (True, {}, False),
-        (False, {"users": ("mount:/srv",)}, False),
-    ],
-)
-def test_a_blank_disk_is_not_attached_with_metadata_that_calls_it_good(
-    blank: bool, peer: dict[str, Any], refused: bool
-) -> None:
-    seen = changed(pair(), {"blank_head": blank, "metadata_on": "/dev/sdc"}, peer)
-    found = RULES["new-disk-new-metadata"].check(RuleContext(seen, Step(Action.ATTACH, ONE, "r0"), WANTED, goal()))
-    assert (found is not None) == refused
-    assert found is None or "drbdadm create-md r0/0" in str(found[1])

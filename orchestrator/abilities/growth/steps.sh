@@ -5,7 +5,10 @@ wipe_disk() { # NAME MINOR DISK KIB: wipefs opens the disk exclusively, so it al
 	seen=$(look_disk "$3" "$2" - no "$kept")
 	case $seen in
 	*"holder "*) ;;
-	*"sectors $(($4 * 2))"*"metadata missing"* | *"sectors $(($4 * 2 + 1))"*"metadata missing"*) wipefs -a -q "$3" && zero_samples "$3"; return ;;
+	*"sectors $(($4 * 2))"*"metadata missing"* | *"sectors $(($4 * 2 + 1))"*"metadata missing"*)
+		# old metadata may lie behind its end, and come back when it is enlarged
+		record_disk "$kept" "$3" wiped && wipefs -a -q "$3" && zero_samples "$3"
+		return ;;
 	esac
 	printf 'not what was looked at: %s\n' "$seen"
 	return 76

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from states.abilities.growth.steps import MAKE_ROOM
-from states.model.generation_identifiers import MetadataFlag
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
@@ -11,7 +10,7 @@ from states.model.sizes import MIB, disk_kib_for_data, internal_metadata_kib
 from states.model.state_enums import DiskContents, MetadataState
 from states.model.step_kinds import Action
 from states.rules.found_disk_rules import wipe_advice
-from states.rules.rule_context_and_violation import RuleContext, SafetyRule
+from states.rules.rule_context_and_violation import RuleContext, SafetyRule, advise_repair_on_node
 
 Found = tuple[str, Advice] | None
 BLANK = (DiskContents.BLANK, DiskContents.ZEROS)
@@ -87,25 +86,6 @@ def _refuse_small_replacement(asked: RuleContext) -> Found:
     )
 
 
-def _refuse_blank_disk_with_old_metadata(asked: RuleContext) -> Found:
-    """Metadata on another device outlasts its disk. DRBD would call the new disk UpToDate, and serve its zeros."""
-    side, peer = asked.own_side, asked.peer_side
-    if not side.volume.blank_head or side.identifiers is None or _was_never_good(side):
-        return None
-    if MetadataFlag.FULL_SYNC in side.identifiers.flags or not (peer.users or peer.volume.blank_head is False):
-        return None
-    return (
-        f"the disk of {side.node} begins with zeros, but its metadata on {side.volume.metadata_on} says that it has data",
-        Advice(
-            "if it is",
-            ("drbdadm", "create-md", f"{asked.wanted.name}/{side.volume.number}"),
-            side.node,
-            f"The next `orchestrate up` will copy the data of {peer.node} over it",
-            ManualTask(ManualTaskKind.DECIDE, f"make sure that the disk of {side.node} is a new one", side.node),
-        ),
-    )
-
-
 def _usable_kib(side: ResourceOnNode, peers: int) -> int:
     size = side.volume.backing_size or 0
     return size if side.volume.metadata_on else size - internal_metadata_kib(size, peers)
@@ -136,8 +116,11 @@ def _refuse_metadata_over_data(asked: RuleContext) -> Found:
     named = data.node == wanted.data_on and (asked.step.kind is MAKE_ROOM or asked.step.node == data.node)
     if not named or data.volume.metadata is MetadataState.VALID or not _was_never_good(other):
         return "a disk has been part of a pair, or cluster.toml does not name this one", Advice("look again", STATUS)
-    if other.volume.contents not in BLANK or other.volume.holders:
-        why = other.volume.signature or "it is in use, or could not be read"
+    if other.volume.holders or other.volume.contents is DiskContents.UNKNOWN:
+        why = f"is in use by {', '.join(other.volume.holders)}" if other.volume.holders else "could not be read"
+        return f"the disk of {other.node} would be overwritten, and {why}", advise_repair_on_node(other.node)
+    if other.volume.contents not in BLANK:
+        why = other.volume.signature or "it holds data"
         return f"the disk of {other.node} would be overwritten, and is not blank: {why}", wipe_advice(
             wanted,
             other.node,
@@ -224,7 +207,6 @@ RULES: tuple[SafetyRule, ...] = (
     SafetyRule("room-on-every-disk", _refuse_growth_without_room),
     SafetyRule("grow-with-one-primary", _refuse_resize_of_incomplete_pair),
     SafetyRule("new-disk-fits", _refuse_small_replacement),
-    SafetyRule("new-disk-new-metadata", _refuse_blank_disk_with_old_metadata),
     SafetyRule("metadata-behind-data", _refuse_metadata_over_data),
     SafetyRule("first-copy-keeps-data", _refuse_first_copy_that_loses_data),
 )

@@ -1,0 +1,27 @@
+"""A disk that DRBD calls UpToDate, and from which its node could not serve."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.health.worst_node_pair import pairs_worst_first
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal
+from states.model.problem import Problem, ProblemKind, Severity
+from states.rules.doubted_disk import describe_doubt
+from states.rules.found_disk_rules import why_node_cannot_mount
+
+UNFIT_DISK = ProblemKind("unfit-disk", Severity.WARNING)
+
+
+def unfit_disk_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
+    """At most one for each node."""
+    found = {}
+    for wanted in goal.resources:
+        for pair in pairs_worst_first(facts, wanted):
+            for side in pair.sides:
+                doubt = describe_doubt(pair, side) if side.attached else None
+                if unfit := why_node_cannot_mount(facts, wanted, side.node) or doubt:
+                    what = f"{side.node} cannot serve from its disk of {wanted.name}"
+                    found[side.node] = Problem(UNFIT_DISK, side.node, what, *unfit)
+    return iter(found.values())
