@@ -43,7 +43,9 @@ look_record() {
 	case $noted in known | equal | differs) [ "$noted_id" = "$disk_id" ] || noted=other ;; esac
 	case $noted in none | known) ;; *) printf 'record %s\n' "$noted" ;; esac
 	case ${tidy:-no}:$3:$noted:${no_metadata:-} in
-	yes:yes:equal:* | yes:yes:trusted:* | yes:yes:none:*) renew_disk_record "$1" "$2" ;;
+	yes:yes:equal:* | yes:yes:trusted:*) renew_disk_record "$1" "$2" ;;
+	yes:yes:none:*) # another manager attaches a new disk without renewing the record
+		[ -z "$disk_id" ] || unit_runs pacemaker || unit_runs drbd-reactor || renew_disk_record "$1" "$2" ;;
 	yes:no:known:yes | yes:no:equal:yes | yes:no:trusted:yes) record_disk "$1" "$2" lost 2>/dev/null ;;
 	esac
 	no_metadata=''

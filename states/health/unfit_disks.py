@@ -22,6 +22,6 @@ def unfit_disk_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
             for side in pair.sides:
                 doubt = describe_doubt(pair, side) if side.attached else None
                 if unfit := why_node_cannot_mount(facts, wanted, side.node) or doubt:
-                    what = f"{side.node} cannot serve from its disk of {wanted.name}"
+                    what = f"{side.node} may not be able to serve from its disk of {wanted.name}"
                     found[side.node] = Problem(UNFIT_DISK, side.node, what, *unfit)
     return iter(found.values())

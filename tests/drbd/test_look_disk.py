@@ -13,7 +13,7 @@ from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node.look import SCRIPT
 from orchestrator.node.steps import SCRIPT as STEPS
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.state_enums import DiskContents, MetadataState
+from states.model.state_enums import DiskContents, DiskRecord, MetadataState
 
 LOG = """[    4.580000] systemd[1]: Reached target
 [  129.230000] block drbd1: disk( Diskless -> Attaching )
@@ -254,3 +254,36 @@ def test_samples_tell_a_changed_disk_from_an_equal_one_and_fail_at_an_unreadable
         "a sample of gone could not be read",
         "failed",
     ]
+
+
+@pytest.mark.parametrize(
+    ("before", "looked", "record", "after"),
+    [
+        (None, "tidy=yes; look_record r0 d yes", DiskRecord.NO_DOUBT, "known LVM-new"),
+        (None, "look_record r0 d yes", DiskRecord.NO_DOUBT, None),
+        (None, "tidy=yes; unit_runs() { :; }; look_record r0 d yes", DiskRecord.NO_DOUBT, None),
+        ("known LVM-old", "tidy=yes; look_record r0 d yes", DiskRecord.OTHER, "known LVM-old"),
+        ("equal LVM-old", "look_record r0 d no", DiskRecord.OTHER, "equal LVM-old"),
+        ("wiped LVM-old", "look_record r0 d no", DiskRecord.WIPED, "wiped LVM-old"),
+        ("known LVM-new", "tidy=yes no_metadata=yes; look_record r0 d no", DiskRecord.NO_DOUBT, "lost LVM-new"),
+        ("trusted", "look_record r0 d no", DiskRecord.EQUAL, "trusted"),
+        ("differs LVM-new", "forget_use r0", DiskRecord.NO_DOUBT, None),
+    ],
+)
+def test_a_node_knows_which_disk_drbd_had(tmp_path, before, looked, record, after) -> None:
+    (tmp_path / "dm").mkdir()
+    (tmp_path / "dm/uuid").write_text("LVM-new\n")
+    if before is not None:
+        (tmp_path / "r0").write_text(f"{before}\n")
+    tools = f"sync() {{ :; }}; resolve() {{ :; }}; unit_runs() {{ false; }}; sys={tmp_path} DISKS_DIR={tmp_path}"
+    seen = sh(f"{read_scripts('node/lease.sh')}\n{tools} TOUCHED_DIR={tmp_path}/none; {looked}")
+    assert (parse_backing_disk_facts(seen.stdout)["record"], seen.stderr) == (record, "")
+    assert ((tmp_path / "r0").read_text().strip() if (tmp_path / "r0").exists() else None) == after
+
+
+def test_the_smallest_block_of_the_mounted_volumes_counts() -> None:
+    tools = """numbers_of() { numbers=' 147:1 /dev/drbd1 /dev/mapper/a /dev/mapper/b '; }; remembered() { shift 2; "$@"; }
+        mount_of() { case $1 in /dev/mapper/*) ;; *) false ;; esac; }; timeout() { shift 3; "$@"; }
+        blkid() { [ "$6" = /dev/mapper/a ] && echo 4096; }; stat() { echo 1024; }"""
+    seen = [sh(f"{tools}; linked=yes mixed=' {minor} '; look_blocks 1").stdout for minor in (1, 11)]
+    assert [parse_backing_disk_facts(one)["block_bytes"] for one in seen] == [1024, None]

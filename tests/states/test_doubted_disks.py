@@ -3,7 +3,8 @@
 import pytest
 from attrs import evolve
 
-from fixtures.situations import DOWN, HEALTHY, ONE, OTHER, SAME, WANTED, pair
+from fixtures.rules import step_violation
+from fixtures.situations import DOWN, HEALTHY, ONE, OTHER, SAME, WANTED, pair, read_ask
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
 from states.model.goal import Goal, RunState
@@ -102,3 +103,16 @@ def test_a_node_whose_sectors_are_larger_than_the_blocks_cannot_serve(role, bloc
     assert [one.about for one in Assessment(goal, facts).problems] == ([] if fits else [OTHER])
     assert (refuse_unfit_move_target(RunState(goal, facts), wanted, OTHER) is None) == fits
     assert fits or f"give {OTHER} a disk with sectors of 512 bytes" in str(next_step(goal, facts))
+
+
+@pytest.mark.parametrize(
+    "unread",
+    [
+        {"metadata": MetadataState.MISSING, "signature": "its contents could not be read"},
+        {"metadata": MetadataState.UNKNOWN, "signature": "its old end cannot be read", "old_end_unread": True},
+    ],
+)
+def test_a_disk_that_could_not_be_read_is_neither_wiped_nor_offered_for_that(unread):
+    facts = facts_of(DOWN.changed(identifiers=None, **unread), DOWN)
+    assert step_violation(facts, read_ask(f"wipe:{OTHER}"), WANTED_ONE, GOAL).rule == "wipe-unused-only"
+    assert "wipe" not in f"{next_step(GOAL, facts)} {build_plan(GOAL, facts).refused}"
