@@ -48,6 +48,7 @@ from orchestrator.config.share_addresses import dns_records, lines_for_clients
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.file_server.shares.findings import finish_shares
+from orchestrator.file_server.shares.new_overlaps import refuse_new_overlap
 from orchestrator.file_server.shares.trial import find_refusing_shares
 from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import find_account_problems
@@ -318,6 +319,8 @@ async def _reach_goal(
     with screen:
         async with connect_to_nodes(config) as remote:
             unprepared: tuple[str, ...] = ()
+            if last and (refused := await refuse_new_overlap(config, remote.transport)):
+                raise RefusedError(refused)
             if last and not goal.degraded and config.prepare != PrepareSection():
                 await _require_own_config(remote, goal, screen)
                 sent, unprepared = await prepare_servers(remote, journal, *new_holder_and_run_id(), screen)
@@ -481,7 +484,7 @@ def print_run_outcome(
     if quiet:
         return
     if not sent and not copying and not any(rehearsal_problems(facts)) and failed_check_advice(facts) is None:
-        click.echo("Nothing to do: everything is as it should be.")
+        click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
     goal = config.build_goal(Direction.UP)
     served = with_shares and sent and summarize_serving(goal, facts).answer is ServingState.YES
     brief = bool(config.service or config.samba.addresses)

@@ -127,6 +127,8 @@ def _overlap_with_export(config: Config, name: str, key: str, export: ExportSect
     if lies_in(config, export, share):
         if not is_meant:
             what = f"NFS users cannot enter the folder of the share {name}, unless they pose as its group"
+            if not share.folder_names:  # the top of a mount lets everybody pass
+                what = f"it lies in the share {name}, so the clients of each reach files past the lists of the other"
             remedy = f'Export another folder, or let all of them in with options = "all_squash,anongid={SHARES_GID}"'
             yield Overlap(*pair, f"export.{key}.path", what, remedy)
     elif lies_in(config, share, export) and export.write:

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import anyio
 import pytest
 
 from orchestrator.config.share_access import Right, access_of_user, overlap_warnings
 from orchestrator.errors import ConfigError
+from orchestrator.file_server.exports.files import render_exports
+from orchestrator.file_server.samba.files import render_samba_conf
+from orchestrator.file_server.shares.new_overlaps import refuse_new_overlap
+from orchestrator.transport import CommandExited
 from tests.support.stack_cluster import loaded
 from tests.users.pair_support import CLUSTER
 
@@ -37,6 +42,34 @@ PAIR = CLUSTER[: CLUSTER.index("[share.")] + 'address = "10.99.0.50/24"\n[share.
 )
 def test_an_overlap_is_named(tmp_path, more, words):
     assert [words in one for one in overlap_warnings(loaded(tmp_path, PAIR + more))] == [True] * bool(words)
+
+
+@pytest.mark.parametrize(
+    ("served", "wished", "is_new"),
+    [
+        ("", "[share.a]", True),
+        ("[share.a]", "[share.a]", False),
+        ('[share.a]\nguests = "read"', '[share.a]\nguests = "write"', False),
+        ('[share.a]\nread = ["bob"]', '[share.a]\nread = ["bob", "carl"]\n[samba]\nadmins = ["boss"]', False),
+        ('[share.a]\nread = ["anna"]', '[share.a]\nread = ["anna", "bob"]', True),
+        ('[share.a]\npath = "beside"', "[share.a]", True),
+        ('[export.a]\nwrite = ["10.0.0.1"]', '[export.a]\nwrite = ["10.0.0.1", "10.0.0.2"]', False),
+        ('[export.b]\nwrite = ["10.0.0.1"]', '[export.a]\nwrite = ["10.0.0.1"]', True),
+    ],
+)
+def test_up_refuses_only_an_overlap_that_the_nodes_do_not_serve(tmp_path, served, wished, is_new):
+    old = loaded(tmp_path, PAIR + served)
+    nodes = NodesWith(render_samba_conf(old) + render_exports(old))
+    refused = anyio.run(refuse_new_overlap, loaded(tmp_path, PAIR + wished), nodes)
+    assert (refused is not None) is is_new
+
+
+class NodesWith:
+    def __init__(self, text):
+        self.text = text
+
+    async def run(self, command):
+        return CommandExited(0, self.text.encode(), b"")
 
 
 def test_an_administrator_is_named_as_one(tmp_path):

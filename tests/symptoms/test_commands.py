@@ -11,7 +11,9 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, ServiceStack, file_server_config, service_config
 from fixtures.sim.layers.stage import play
 from orchestrator.abilities.symptoms.waiting_writes import waits_for_own_disk
+from orchestrator.config.share import ShareSection
 from orchestrator.file_server.shares import trial
+from orchestrator.layers.own_files import OUR_SHARES
 from orchestrator.transport import CommandExited
 
 BROKE = "drbd r0: peer( Primary -> Unknown ) conn( Connected -> ProtocolError ) pdsk( UpToDate -> DUnknown )"
@@ -227,4 +229,13 @@ def test_up_status_and_move_tell_of_a_share_that_refuses(on_pair, monkeypatch):
         import_module("orchestrator.cli.move"), "protocols_of", lambda _: ()
     )  # the simulator lists no open files
     monkeypatch.setattr(trial, "call_node", call_node)
+    on_pair(act, file_server_config())
+
+
+def test_up_refuses_a_new_share_above_a_stricter_one_before_it_changes_anything(on_pair):
+    async def act(pair):
+        pair.terminal.config = file_server_config(**pair.terminal.config.share, all=ShareSection(path="."))
+        assert (await pair.type("up", "--apply-config"))["error"]["rule"] == "reaches-into-stricter"
+        assert not any("[all]" in machine.files.read(OUR_SHARES) for machine in pair.machines)
+
     on_pair(act, file_server_config())
