@@ -16,7 +16,7 @@ look_offered_exports() {
 	tables=$(nfsconf --get mountd state-directory-path 2>/dev/null)
 	say exported; [ ! -r "${tables:-/var/lib/nfs}/etab" ] || cat "${tables:-/var/lib/nfs}/etab"
 	say exportfs
-	timeout -k 1 15 unshare --mount sh -c '
+	timeout -k 1 15 unshare --mount --propagation slave sh -c '
 		{ [ -z "$0" ] || [ ! -d "$0" ] || mount -t tmpfs tables "$0"; } && mount -t tmpfs tables /var/lib && mkdir /var/lib/nfs &&
 			mount -t tmpfs nothing /proc || exit
 		: >"${0:-/var/lib/nfs}/etab" || exit

@@ -45,7 +45,15 @@ WantedBy=multi-user.target
 def announcer_command(config: Config) -> tuple[str, ...]:
     """Where both nodes serve, the one with the first address announces all of them."""
     own = (config.samba_addresses[0], config.server_name, FOLDER, RUN_FOLDER)
-    return "/usr/bin/python3", "-ISu", f"{FOLDER}/on_node.py", *own
+    mounts = (one.mount for one in config.service.values() if one.mount)
+    return (
+        "/usr/bin/python3",
+        "-ISu",
+        f"{FOLDER}/on_node.py",
+        *own,
+        *mounts,
+        *(one.mount for one in config.filesystem.values()),
+    )
 
 
 def announcer_files(config: Config) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Runs on both nodes at all times: `python3 on_node.py ADDRESS NAME FOLDER RUN_FOLDER`.
+"""Runs on both nodes at all times: `python3 on_node.py ADDRESS NAME FOLDER RUN_FOLDER MOUNT...`.
 
 While this node has the address, it runs avahi-daemon for mDNS and wsdd2 for WS-Discovery under the pair's name. Each sees
 the files of FOLDER in place of the node's own. RUN_FOLDER/trouble has a line for each one that has ended by itself.
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import select
+import shlex
 import shutil
 import signal
 import socket
@@ -21,6 +22,10 @@ from pathlib import Path
 
 RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR = 0x10, 0x100
 FIRST_PAUSE_SECONDS, LONGEST_PAUSE_SECONDS, HEALTHY_SECONDS = 1, 300, 30
+OWN_NAMESPACE = ("unshare", "--mount", "--propagation", "slave")
+LET_GO = 'for mount in {}; do umount --lazy --no-canonicalize --internal-only "$mount" 2>/dev/null; done\n'
+"""A copy of a replicated mount would keep its disk open, so that no move could succeed. A slave loses its copy when the node
+unmounts, but only if the node's mounts are shared. So each daemon also lets go of them before it starts."""
 AVAHI = """mount --bind "$0" /etc/avahi && mount -t tmpfs -o mode=755 run /run &&
 sed "s/INTERFACE/$1/" /etc/avahi/avahi-daemon.conf >/run/avahi-daemon.conf && exec avahi-daemon -f /run/avahi-daemon.conf"""
 WSDD = """mount --bind "$0" /etc/machine-id &&
@@ -31,7 +36,7 @@ class Daemon:
     """One that ends by itself is started again, after a pause that doubles."""
 
     def __init__(self, program: str, script: str, *arguments: str) -> None:
-        self.program, self.argv = program, ["unshare", "--mount", "sh", "-c", script, *arguments]
+        self.program, self.argv = program, [*OWN_NAMESPACE, "sh", "-c", script, *arguments]
         self.process: subprocess.Popen[bytes] | None = None
         self.due, self.pause, self.trouble = 0.0, FIRST_PAUSE_SECONDS, ""
 
@@ -71,16 +76,16 @@ def interface_with(address: str) -> str:
     return words[1] if words else ""
 
 
-def daemons_for(interface: str, address: str, name: str, folder: str) -> list[Daemon]:
+def daemons_for(interface: str, address: str, name: str, folder: str, mounts: tuple[str, ...]) -> list[Daemon]:
     """wsdd2 runs without its LLMNR, which would answer with the node's own address."""
-    family = "-6" if ":" in address else "-4"
+    family, let_go = "-6" if ":" in address else "-4", LET_GO.format(" ".join(map(shlex.quote, mounts)))
     return [
-        Daemon("avahi-daemon", AVAHI, f"{folder}/avahi", interface),
-        Daemon("wsdd2", WSDD, f"{folder}/machine-id", "-w", family, "-i", interface, "-H", name, "-N", name),
+        Daemon("avahi-daemon", let_go + AVAHI, f"{folder}/avahi", interface),
+        Daemon("wsdd2", let_go + WSDD, f"{folder}/machine-id", "-w", family, "-i", interface, "-H", name, "-N", name),
     ]
 
 
-def follow(address: str, name: str, folder: str, run_folder: str) -> None:
+def follow(address: str, name: str, folder: str, run_folder: str, *mounts: str) -> None:
     """Never returns. systemd kills the daemons with this program."""
     changes = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
     changes.bind((0, RTMGRP_IPV6_IFADDR if ":" in address else RTMGRP_IPV4_IFADDR))
@@ -95,7 +100,7 @@ def follow(address: str, name: str, folder: str, run_folder: str) -> None:
         if found != interface:
             for one in daemons:
                 one.kill()
-            interface, daemons = found, daemons_for(found, address, name, folder) if found else []
+            interface, daemons = found, daemons_for(found, address, name, folder, mounts) if found else []
         waits = [seconds for seconds in map(Daemon.tend, daemons) if seconds is not None]
         Path(run_folder, "trouble").write_text("".join(one.trouble for one in daemons), "utf-8")
         ready = select.select([changes, child_ended], [], [], min(waits, default=None))[0]

@@ -11,7 +11,7 @@ from attrs import evolve
 
 from fixtures.clients import discovery
 from fixtures.lab.containers import NAMES
-from fixtures.sim.layers.service.serving import ADDRESS, file_server_config
+from fixtures.sim.layers.service.serving import ADDRESS, WHERE, file_server_config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import SambaSection
 from orchestrator.file_server.discovery import announcer, files
@@ -64,6 +64,10 @@ def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_pat
             ["FILES/Workgroup:WORKGROUP"],
             [ADDRESS],
         )
+        assert WHERE in first.read("/proc/mounts")
+        for pid in daemons(first).split():
+            mounts = first.run("nsenter --mount --target $1 cat /proc/mounts", pid, check=True).stdout
+            assert WHERE not in mounts, "a copy of the mount would prevent each move"
         client.run(START_BROWSER, check=True)
         until(lambda: browse(client, "_smb._tcp"))
         assert browse(client, "_smb._tcp") == {("files", "files.local", ADDRESS, "445", "")}
