@@ -47,9 +47,18 @@ def daemons(node):
     return node.run("pgrep -r R,S,D -x 'avahi-daemon|wsdd2'").stdout
 
 
+def assert_only_the_node_has_the_mount(node):
+    """A copy of it would prevent each move. And the node sees none of the daemons' own mounts."""
+    own, pids = node.read("/proc/mounts"), daemons(node).split()
+    assert (WHERE in own, "/etc/" in own, len(pids) >= 2) == (True, False, True)
+    for pid in pids:
+        assert WHERE not in node.run("nsenter --mount --target $1 cat /proc/mounts", pid, check=True).stdout
+
+
 def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_path):
     with started(tmp_path, (*NAMES, "client")) as (first, second, client):
         client.write("/root/discovery.py", Path(discovery.__file__).read_text())
+        first.run("mount --make-rshared /", check=True)  # as systemd does
         words = (word for pair in files.announcer_files(CONFIG).items() for word in pair)
         install = f"{announcer.SCRIPT}\nwrite_announcer_files {shlex.join(words)} && mkdir $run_folder"
         for node in (first, second):
@@ -64,10 +73,7 @@ def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_pat
             ["FILES/Workgroup:WORKGROUP"],
             [ADDRESS],
         )
-        assert WHERE in first.read("/proc/mounts")
-        for pid in daemons(first).split():
-            mounts = first.run("nsenter --mount --target $1 cat /proc/mounts", pid, check=True).stdout
-            assert WHERE not in mounts, "a copy of the mount would prevent each move"
+        assert_only_the_node_has_the_mount(first)
         client.run(START_BROWSER, check=True)
         until(lambda: browse(client, "_smb._tcp"))
         assert browse(client, "_smb._tcp") == {("files", "files.local", ADDRESS, "445", "")}
@@ -79,6 +85,7 @@ def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_pat
         assert ADDRESS in client.run("avahi-resolve -4n files.local").stdout, "a client keeps the name during a move"
         second.run(f"ip address add {ADDRESS}/24 dev vec0", check=True)
         assert until_listed(client) == seen
+        assert_only_the_node_has_the_mount(second)
 
         second.run("mv /usr/sbin/wsdd2 /root && kill $(pgrep -x wsdd2)", check=True)
         until(lambda: second.read(TROUBLE) == "wsdd2 is not installed\n")

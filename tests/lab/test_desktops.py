@@ -1,0 +1,84 @@
+"""What `init` sets up for Windows and macOS, on blank servers with systemd: the pair's name follows its address."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from fixtures.clients import discovery
+from fixtures.lab.layout import CLIENT
+from orchestrator.file_server.discovery.files import UNIT
+from tests.lab.cluster import N1, N2
+from tests.lab.office import until
+from tests.lab.task_pages import type_here, type_well
+from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, held_addresses, steps, type_step
+
+pytestmark = pytest.mark.timeout(2400)
+
+FIRST = "10.99.0.50"
+AS_ANNA = f"//{FIRST}/files -U anna%her-word"
+OUR_CODES = ("share-top", "not-announced", "small-attributes", "newer-samba", "offer", "own-share", "server-settings")
+
+
+def ask(pair):
+    script = f"python3 - 10.99.0.40 linux-nas <<'END'\n{Path(discovery.__file__).read_text()}END"
+    return json.loads(pair.sh(CLIENT, script))
+
+
+def until_listed(pair):
+    until(lambda: all(ask(pair).values()), "clients find the pair")
+    return ask(pair)
+
+
+def holder(pair):
+    return N1 if FIRST in held_addresses(pair, N1) else N2
+
+
+def findings(pair):
+    said = type_here(pair, "orchestrate check --json")
+    print(said.out)
+    return [code for code in OUR_CODES if f'"{code}' in said.out]
+
+
+@pytest.mark.parametrize(("page", "addresses"), [(ONE_SERVES, [FIRST]), (BOTH_SERVE, [FIRST, "10.99.0.51"])])
+def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp_path, page, addresses):
+    with blank_office(tmp_path, "64M" if page == ONE_SERVES else "256M") as pair:
+        type_step(pair, "".join(steps(page)[:4]), patiently=False)
+        seen = until_listed(pair)
+        assert [name for _, name in seen["computers"]] == ["LINUX-NAS/Workgroup:WORKGROUP"]
+        assert seen["addresses"] == addresses
+        lock_out = f"smbcacls {AS_ANNA} / --set ACL:anna:ALLOWED/0/FULL 2>&1 || true"
+        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+        put = f"smbclient {AS_ANNA} -c 'put /root/stream hello:large'"
+        pair.sh(N1, f"head -c 30000 /dev/urandom >/root/stream && {put}")
+
+        print(type_well(pair, "orchestrate up").out)
+        old = holder(pair)
+        print(type_well(pair, "orchestrate move " + ("files" if page == ONE_SERVES else f"--from {old}")).out)
+        assert holder(pair) != old
+        assert until_listed(pair) == seen
+        assert not pair.sh(old, "pgrep -x 'avahi-daemon|wsdd2' || true")
+        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+        pair.sh(N1, f"smbclient {AS_ANNA} -c 'get hello:large /root/back' && cmp /root/stream /root/back")
+        assert findings(pair) == []
+
+        pair.sh(old, f"mv /usr/sbin/wsdd2 /root && systemctl stop {UNIT}")
+        pair.sh(holder(pair), "chmod 2777 /srv/files/files")
+        type_well(pair, "orchestrate move " + ("files" if page == ONE_SERVES else "--back"))
+        assert findings(pair) == ["share-top", "not-announced"]
+        pair.sh(old, "mv /root/wsdd2 /usr/sbin")
+        said = type_well(pair, "orchestrate up")
+        assert "could reach its files" in said.err
+        assert until_listed(pair) == seen
+        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+        assert pair.sh(N2, f"systemctl is-enabled {UNIT} wsdd2 avahi-daemon || true").split() == [
+            "enabled",
+            *["masked"] * 2,
+        ]
+
+        pair.at.write_text(pair.at.read_text().replace("announce = true", "announce = false"))
+        type_well(pair, "orchestrate up --apply-config")
+        assert ask(pair) == {"computers": [], "addresses": []}
+        assert pair.sh(N2, "systemctl is-enabled wsdd2 avahi-daemon || true").split() == ["disabled"] * 2
