@@ -17,6 +17,7 @@ from states.abilities.installation.steps import END_SUPERVISOR, RUN_SUPERVISOR
 from states.abilities.upgrade.steps import CONVERT_METADATA
 from states.diagnosis.formatting import join_with_and
 from states.machines.addresses import TAKE_ADDRESSES
+from states.machines.backing_disk import BackingDisk
 from states.model.goal import Step
 from states.model.step_kinds import Action
 from states.planning.plan import Plan
@@ -47,10 +48,12 @@ def describe_plan_purpose(found: Plan) -> str:
 
 
 def _describe_copy_to_new_disk(steps: list[Step]) -> str:
-    """Empty unless a blank disk gets data that another node has."""
+    """Empty unless a blank or spoilt disk gets data that another node has."""
     kept = {step.resource for step in steps if step.kind is ADD_METADATA}
     new_pairs = {step.resource for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)} - kept
     blank = [step for step in steps if step.kind is Action.CREATE_METADATA and step.resource not in new_pairs]
+    if anew := [step for step in steps if step.row is not None and step.row.source is BackingDisk.DIFFERS]:
+        return f"copy all of {_join_names_abbreviated(anew)} to {anew[0].node} again"
     if not blank:
         return ""
     nodes = _join_names_abbreviated(blank, lambda step: step.node)

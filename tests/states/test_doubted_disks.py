@@ -116,3 +116,8 @@ def test_a_disk_that_could_not_be_read_is_neither_wiped_nor_offered_for_that(unr
     facts = facts_of(DOWN.changed(identifiers=None, **unread), DOWN)
     assert step_violation(facts, read_ask(f"wipe:{OTHER}"), WANTED_ONE, GOAL).rule == "wipe-unused-only"
     assert "wipe" not in f"{next_step(GOAL, facts)} {build_plan(GOAL, facts).refused}"
+
+
+def test_the_next_step_says_that_everything_is_copied():
+    facts = facts_of(DETACHED.changed(record=DiskRecord.DIFFERS), SERVING)
+    assert f"to copy all of r0 to {OTHER} again" in str(next_step(GOAL, facts))
