@@ -28,6 +28,7 @@ from orchestrator.file_server.users import operations
 from orchestrator.file_server.users.directory import StoredChange, read_directory
 from orchestrator.file_server.users.user_table import MOST_BYTES, NewUser, parse_user_table
 from orchestrator.file_server.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name
+from states.file_server.users.problems import REPAIR_LIST, describe_changes
 
 Options = dict[str, Path | None]
 
@@ -156,10 +157,11 @@ def list_users(obj: Options, as_json: bool) -> int:
     groups = {name: [group for group, members in shared.items() if name in members] for name, _ in users}
     warnings = [
         f"{name} has no password, and so is locked out. To set one: orchestrate user password {name}"
-        for name in groups
-        if not seen.has_password(name)
+        for name in seen.locked_out
     ]
-    if unlisted := sorted(seen.samba_users - {name.lower() for name in groups} - {"root", "nobody"}):
+    if seen.newer is not None:
+        warnings.append(f"this list went back in time, and the nodes use a newer one; {REPAIR_LIST}")
+    if unlisted := sorted(seen.passwords.keys() - {name.lower() for name in groups} - {"root", "nobody"}):
         warnings.append(f"Samba also knows {', '.join(unlisted)}. To have them on both nodes: orchestrate user import")
     rows = [(name, one.number, groups[name]) for name, one in users]
     table = _table("USER", "GROUPS", rows) or "It has no users. To add one: orchestrate user add NAME"
@@ -187,6 +189,34 @@ def import_users(obj: Options, names: tuple[str, ...], yes: bool, as_json: bool)
         confirm_or_abort(f"Import {described}?")
     stored = run_on_accounts(config, "Importing", lambda nodes: operations.import_users(nodes, chosen))
     return report(f"Imported {described}.", {"imported": list(chosen)}, list(change_warnings(stored)), as_json)
+
+
+@user.command("repair")
+@click.option("--keep-older", is_flag=True, help="Keep the older list, and so undo the later changes.")
+@yes_option
+@json_option
+@click.pass_obj
+def repair_users(obj: Options, keep_older: bool, yes: bool, as_json: bool) -> int:
+    """Bring the newer list of users back, after an old one was restored over it.
+
+    Passwords that were withdrawn meanwhile stay withdrawn. It names the users who need a new one."""
+    config = _read_file_server_config(obj)
+    seen = run_on_accounts(config, "Reading the users", read_directory)
+    if seen.newer is None:
+        nothing = "Nothing to do: no node has a newer list of users."
+        return report(nothing, {"changes": [], "locked_out": seen.locked_out}, [], as_json)
+    changes = describe_changes(seen.pair, seen.newer)
+    click.echo("\n  ".join(("Since the list on the replicated disk:", *(changes or ["no user changed"]))), err=True)
+    if not yes:
+        confirm_or_abort("Undo these changes?" if keep_older else "Keep these changes?")
+    stored = run_on_accounts(config, "Repairing", partial(operations.repair_list, seen=seen, keeps_older=keep_older))
+    locked_out = run_on_accounts(config, "Reading the users", read_directory).locked_out
+    lines = [f"The {'older' if keep_older else 'newer'} list of users holds."]
+    if config.samba_service:
+        lines.append("smbd may still have the replaced files open. To restart it: orchestrate restart --rolling")
+    lines += [f"{name} needs a new password: orchestrate user password {name}" for name in locked_out]
+    document = {"changes": changes, "locked_out": locked_out}
+    return report("\n".join(lines), document, list(change_warnings(stored)), as_json)
 
 
 @click.group(cls=SuggestingGroup)

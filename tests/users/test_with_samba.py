@@ -37,10 +37,10 @@ def pair(tmp_path):
 def test_a_node_that_was_off_serves_the_same_users_passwords_and_acls(pair):
     pair.serve(pair.first)
     pair.silent = {pair.second}
-    assert "was not told (no answer)" in pair.type("user add anna --group sales", "withdrawn")["warnings"][0]
+    assert "was not told (no answer)" in pair.type("user add anna --group sales", "annas-first")["warnings"][0]
     pair.type("user add bob", "bobs-first")
     pair.put_file_for("bob", "bobs-first", "offer", "bob", "sales")
-    pair.put_file_for("anna", "withdrawn", "diary", "anna")
+    pair.put_file_for("anna", "annas-first", "diary", "anna")
     pair.type("user password anna", ODD)
     pair.second.run(
         f"smbpasswd -s -r {pair.first.address} -U bob", stdin="bobs-first\nbobs-own\nbobs-own\n", check=True
@@ -54,12 +54,12 @@ def test_a_node_that_was_off_serves_the_same_users_passwords_and_acls(pair):
     assert pair.can("anna", ODD, "get offer -", "sales")
     assert pair.can("bob", "bobs-own")
     assert not pair.can("bob", "bobs-own", "get diary -")
-    assert not pair.can("anna", "withdrawn")
+    assert not pair.can("anna", "annas-first")
     assert not pair.can("bob", "bobs-first")
     assert "Home Directories" not in pair.second.run("smbclient -L 127.0.0.1 -U bob%bobs-own", check=True).stdout
     assert pair.first.run("passwd -S bob").stdout.split()[1] == "L"
-    assert not [text for text in pair.visible if "withdrawn" in text or "Grüße" in text]
-    assert not pair.first.run("grep -rlsE 'withdrawn|bobs-own' /etc /var/log /var/lib/orchestrate /tmp /mnt").stdout
+    assert not [text for text in pair.visible if "annas-first" in text or "Grüße" in text]
+    assert not pair.first.run("grep -rlsE 'annas-first|bobs-own' /etc /var/log /var/lib/orchestrate /tmp /mnt").stdout
 
 
 @pytest.mark.long
@@ -89,6 +89,37 @@ def test_withdrawn_rights_end_at_once_and_are_not_inherited(pair):
     pair.type("group remove sales --yes")
     assert not pair.first.run("getent group sales").stdout
     assert not pair.second.run("net groupmap list").stdout
+
+
+@pytest.mark.long
+def test_an_old_copy_of_the_servers_folder_brings_no_withdrawn_password_back(pair):
+    pair.serve(pair.first)
+    for name in ("anna", "bob", "carl", "emil"):
+        pair.type(f"user add {name} --group sales", "former")
+    pair.put_file_for("anna", "former", "diary", "anna")
+    pair.first.run("tar -cf /root/old.tar -C /mnt .orchestrate", check=True)
+    pair.type("user password anna", "later")
+    pair.type("user remove bob --yes")
+    pair.type("user remove carl --yes")
+    pair.type("user add carl --yes", "another")
+    pair.type("group remove sales emil --yes")
+    assert pair.problems() == []
+
+    pair.first.run("tar -xf /root/old.tar -C /mnt", check=True)
+    pair.serve(pair.second)
+    assert [name for name in ("anna", "bob", "carl", "emil") if pair.can(name, "former")] == ["emil"]
+    assert not pair.can("emil", "former", share="sales")
+    assert [one.code for one in pair.problems(repair=True)] == ["accounts-went-back"] * 2
+    assert "newest-users" in str(pair.type("user add dora", "secret", code=3))
+
+    repaired = pair.type("user repair --yes")
+    assert repaired["locked_out"] == ["anna", "carl"]
+    assert "bob was removed" in repaired["changes"]
+    assert pair.problems() == []
+    pair.type("user password anna", "newest")
+    pair.serve(pair.first)
+    assert pair.can("anna", "newest", "get diary -")
+    assert [name for name in ("anna", "bob", "carl") if pair.can(name, "former")] == []
 
 
 def test_a_hand_made_pair_keeps_passwords_sid_and_acls(pair):

@@ -119,8 +119,23 @@ append_with_lock() {
 	VISUAL="sh -c 'cat $RUN/accounts.new >>\"\$0\" && touch -d @1 \"\$0\"'" "$tool" "$options" </dev/null >&2 && touch "/etc/$1"
 }
 
+read_change_time() { # LIST, into $changed_at
+	changed_at=''
+	[ ! -r "$1" ] || { read -r _; read -r changed_at; } <"$1"
+	case $changed_at in changed:*[!0-9]*) changed_at=0 ;; changed:?*) changed_at=${changed_at#*:} ;; *) changed_at=0 ;; esac
+}
+
+went_back() { # LIST: it is older than this node's copy
+	local changed_at own
+	read_change_time $ACCOUNTS_FILE
+	own=$changed_at
+	read_change_time "$1"
+	[ "$changed_at" -lt "$own" ]
+}
+
 apply_accounts() ( # LIST: prints the differences that are left
 	mkdir -p "$RUN" && exec 8>"$RUN/accounts.lock" && flock 8 || exit
+	! went_back "$1" || set -- $ACCOUNTS_FILE # an old list would bring removed users back
 	left=$(account_differences "$1") || exit
 	case $left in *add-user:*)
 		printf '%s\n' "$left" | grep '^delete-' | change_accounts

@@ -48,10 +48,35 @@ start_users() ( # as use_identity
 		[ -e $ACCOUNTS_FILE ] && apply_accounts $ACCOUNTS_FILE
 		exit
 	fi
+	[ ! -e restoring ] || { printf 'the restore of a backup has not ended. To go on with it: orchestrate up\n'; exit 1; }
 	is_identity_made || make_identity || exit
 	[ "$with_ctdb" = no ] || [ -e $ACCOUNTS_FILE ] || add_accounts_of_this_node || exit
-	apply_accounts "$users_folder/accounts"
+	apply_accounts "$users_folder/accounts" || exit
+	! went_back "$users_folder/accounts" || withdraw_passwords $ACCOUNTS_FILE
+	exit 0 # an alarm reports the old list, and it must not prevent a take-over
 )
+
+# LIST: Samba's databases are older than it. An entry that belongs to a removed user is deleted. Any other one is only
+# disabled, because ACLs have its RID; a new password enables it.
+withdraw_passwords() {
+	local entries change account code=0
+	entries=$(list_password_times) || return
+	while IFS=: read -r change account; do
+		case $change in
+		delete) as_pair pdbedit -x -u "$account" ;;
+		disable) as_pair pdbedit -r -c '[D]' -u "$account" ;;
+		esac </dev/null >/dev/null || code=1
+	done <<-END
+	$(printf '%s\n' "$entries" | awk -F: '
+	part == "list" { if ($1 == "withdrawn") last[$2] = "LCT-" $3; else has[$1, tolower($2)]; next }
+	{ name = tolower($1); is_old = name in last && $3 <= last[name] }
+	("removed-user", name) in has && (is_old || !(("user", name) in has)) { print "delete:" $1; next }
+	is_old && $2 !~ /D/ { print "disable:" $1 }' part=list "$1" part=samba -)
+	END
+	return $code
+}
+
+list_password_times() { local hashes; hashes=$(as_pair pdbedit -d 0 -L -w) && printf '%s\n' "$hashes" | cut -d: -f1,5,6; } # NAME:[FLAGS]:LCT-TIME
 
 # smbd makes a socket in its private folder for each client. On the replicated disk, a full share would keep all clients out.
 link_private_dir() {
@@ -74,7 +99,8 @@ make_identity() ( # from what this node's Samba has had so far. Each part can be
 		{ [ -d "$samba_folder" ] || copy_samba_databases; } && carry_sid_to_name || exit
 	fi
 	if [ ! -e "$users_folder/accounts" ]; then
-		found=$(accounts_of_samba_users) && printf 'format:1\n%s\n' "$found" | replace_durably "$users_folder/accounts" || exit
+		found=$(accounts_of_samba_users) && printf 'format:2\nchanged:%s\n%s\n' "$(date +%s)" "$found" |
+			replace_durably "$users_folder/accounts" || exit
 	fi
 	sync -f "$users_folder" && printf '%s\n' "$server_name" | replace_durably "$users_folder/name"
 )

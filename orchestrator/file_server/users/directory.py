@@ -20,7 +20,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.transport import CommandExited
 from states.file_server.users.accounts import NUMBERS, Accounts, RemovedAccount
 from states.file_server.users.changes import AccountRefusedError
-from states.file_server.users.problems import AccountDifferences, untrusted_folder_problem
+from states.file_server.users.problems import REPAIR_LIST, AccountDifferences, untrusted_folder_problem
 from states.model.goal import RefusalKind, Refused
 from states.model.remedy import STATUS, Advice
 from states.model.usual_errors import way_on
@@ -38,18 +38,31 @@ class Directory:
     pair: Accounts
     checksum: str
     sid: str
-    samba_users: frozenset[str]
-    """In small letters."""
+    passwords: Mapping[str, str]
+    """By each of Samba's users in small letters: when the password was set, as `Accounts.withdrawn` has it."""
+    disabled: frozenset[str]
+    """Those of them whom Samba keeps out."""
     local: Mapping[str, Accounts]
     """The Unix accounts of each node that answered."""
     hand_made: Mapping[str, frozenset[str]]
     """The users among them that we did not make, and so never delete."""
     missed: Mapping[str, str]
     """Why each other node gave no answer."""
+    now: int
+    """Seconds since the epoch, by the server's clock."""
+    newer: Accounts | None
+    """The newest copy on a node, if the list on the replicated disk is older."""
 
     def has_password(self, user: str) -> bool:
         """True if Samba knows the user."""
-        return user.lower() in self.samba_users
+        return user.lower() in self.passwords
+
+    @property
+    def locked_out(self) -> list[str]:
+        """The users of the list who need a new password."""
+        return [
+            name for name in sorted(self.pair.users) if not self.has_password(name) or name.lower() in self.disabled
+        ]
 
 
 async def read_directory(nodes: AccountNodes) -> Directory:
@@ -71,16 +84,31 @@ async def read_directory(nodes: AccountNodes) -> Directory:
     found = said[server].found
     pair = parse_accounts(server, found["list"])
     local = {node: _local_accounts(node, sections, pair) for node, sections in said.items()}
+    samba = [line.split(":") for line in found["samba"].splitlines() if line.count(":") == 2]
+    copies = (parse_accounts(node, one.found["copy"]) for node, one in said.items() if "copy" in one.found)
     return Directory(
         server,
         pair,
         found["checksum"],
         found["sid"].rpartition(" ")[2],
-        frozenset(line.partition(":")[0].lower() for line in found["samba"].splitlines()),
+        {name.lower(): set_at.removeprefix("LCT-") for name, _, set_at in samba},
+        frozenset(name.lower() for name, flags, _ in samba if "D" in flags),
         local,
         {node: frozenset(local[node].users).difference(said[node].found["made"].split()) for node in said},
         {node: why if isinstance(outcomes[node], CommandExited) else "no answer" for node, why in missed.items()},
+        int(found["now"]),
+        max((one for one in copies if one.changed > pair.changed), key=lambda one: one.changed, default=None),
     )
+
+
+async def require_newest_list(nodes: AccountNodes, seen: Directory) -> Directory:
+    """Raises RefusedError if the list went back in time, because a change would make it count as the newest."""
+    if seen.newer is not None:  # another command may have changed it between the answers of the two nodes
+        seen = await read_directory(nodes)
+    if seen.newer is not None:
+        evidence = "the list of users on the replicated disk is older than the copy on a node"
+        raise RefusedError(Refused("newest-users", "change the users", evidence, REPAIR_LIST))
+    return seen
 
 
 def parse_accounts(node: str, text: str) -> Accounts:
@@ -124,15 +152,21 @@ def refusing(change: Callable[..., Accounts], *arguments: object) -> Accounts:
 async def store_change(nodes: AccountNodes, seen: Directory, change: Callable[[Directory], Accounts]) -> StoredChange:
     """Write the changed list, and bring it to the nodes. If another command was quicker, `change` is asked again."""
     for _ in range(WRITE_ATTEMPTS):
-        after = refusing(change, seen)
-        outcome = await nodes.run(
-            seen.server, AccountCall(("write_list", seen.checksum), as_whole_file(after.render()))
-        )
-        if not (isinstance(outcome, CommandExited) and outcome.code == LIST_HAS_CHANGED):
-            require_success(seen.server, "write the list of users", outcome)
-            return StoredChange(seen, after, await send_list(nodes, seen.local, after.render()))
+        seen = await require_newest_list(nodes, seen)
+        if stored := await replace_list(nodes, seen, refusing(change, seen)):
+            return stored
         seen = await read_directory(nodes)
     raise LeaseHeldError("other commands keep changing the users\n  When they have ended, type the same again")
+
+
+async def replace_list(nodes: AccountNodes, seen: Directory, wanted: Accounts) -> StoredChange | None:
+    """Make it the newest list, on the replicated disk and on the nodes. None if another command was quicker."""
+    after = wanted.dated(seen.now, (seen.newer or seen.pair).changed)
+    outcome = await nodes.run(seen.server, AccountCall(("write_list", seen.checksum), as_whole_file(after.render())))
+    if isinstance(outcome, CommandExited) and outcome.code == LIST_HAS_CHANGED:
+        return None
+    require_success(seen.server, "write the list of users", outcome)
+    return StoredChange(seen, after, await send_list(nodes, seen.local, after.render()))
 
 
 def require_on_server(stored: StoredChange, names: Iterable[str]) -> None:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from orchestrator.config import Config
 from orchestrator.config.share_access import shares_naming
-from orchestrator.errors import ConfigError, StepFailedError
+from orchestrator.errors import ConfigError, LeaseHeldError, StepFailedError
 from orchestrator.file_server.users.directory import (
     Directory,
     StoredChange,
     parse_accounts,
     read_directory,
+    replace_list,
+    require_newest_list,
     require_on_server,
     store_change,
 )
@@ -102,9 +104,28 @@ def _unless_former_names(nodes: AccountNodes, seen: Directory, after: Accounts, 
 
 async def set_password(nodes: AccountNodes, name: str, password: str) -> None:
     """Sessions that are open stay open."""
-    seen = await read_directory(nodes)
+    seen = await require_newest_list(nodes, await read_directory(nodes))
     (name,) = listed_names(seen.pair, "user", [name])
     await _store_password(nodes, seen, name, seen.pair.users[name].number, password)
+    try:
+        await store_change(nodes, seen, lambda now: _without_password(now.pair, seen, name))
+    except StepFailedError as error:
+        raise StepFailedError(f"the new password of {name} holds, but the list of users lacks that: {error}") from error
+
+
+def _without_password(pair: Accounts, before: Directory, name: str) -> Accounts:
+    return changes.withdraw_password(pair, name, before.passwords.get(name.lower(), ""))
+
+
+async def repair_list(nodes: AccountNodes, seen: Directory, *, keeps_older: bool) -> StoredChange:
+    """After the list went back in time. The passwords that were withdrawn meanwhile stay so with either list."""
+    newer = seen.newer or seen.pair
+    call = AccountCall(("withdraw_passwords_of_list",), as_whole_file(newer.render()), limit=MANY_ACCOUNTS_SECONDS)
+    await _call_server(nodes, seen, "withdraw the old passwords", call)
+    wanted = evolve(seen.pair, withdrawn=newer.withdrawn) if keeps_older else newer
+    if (stored := await replace_list(nodes, seen, wanted)) is None:
+        raise LeaseHeldError("another command has changed the users meanwhile\n  Type the same again")
+    return stored
 
 
 async def remove_user(nodes: AccountNodes, name: str) -> StoredChange:
@@ -114,10 +135,13 @@ async def remove_user(nodes: AccountNodes, name: str) -> StoredChange:
     if seen.has_password(name):
         await _call_server(nodes, seen, "delete the password", AccountCall(("forget_password", name)))
     await _end_sessions(nodes, seen, [name])
+
+    def change(now: Directory) -> Accounts:
+        pair = _without_password(now.pair, seen, name)
+        return changes.remove_user(pair, name) if name in pair.users else pair
+
     try:
-        return await store_change(
-            nodes, seen, lambda now: changes.remove_user(now.pair, name) if name in now.pair.users else now.pair
-        )
+        return await store_change(nodes, seen, change)
     except StepFailedError as error:
         raise StepFailedError(f"{name} is locked out, but still listed: {error}") from error
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import stat
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from attrs import evolve
 
@@ -63,17 +63,31 @@ async def compare_accounts(
     call = AccountCall(("compare_with_list",), as_whole_file(served[0]), CommandEffect.READ)
     found = {node: parse_differences(node, one) for node, one in (await nodes.run_on_each(copies, call)).items()}
 
+    ahead = _nodes_ahead_of_disk(copies)
+
     def is_behind(node: str) -> bool:
         same_list = {copies[node].get("list")} == set(served)
         differs = bool(found[node].conflicts or found[node].pending)
-        return differs or not same_list or "restrictions-may-change" in copies[node].found
+        return differs or not same_list or node in ahead or "restrictions-may-change" in copies[node].found
 
     behind = [node for node in repair if node in copies and is_behind(node)]
     found |= {one.node: one for one in await send_list(nodes, behind, served[0])}
     return [
-        evolve(one, untrusted=copies[node].get("untrusted") or "", open_top=_open_top(nodes, copies[node]))
+        evolve(
+            one,
+            untrusted=copies[node].get("untrusted") or "",
+            open_top=_open_top(nodes, copies[node]),
+            went_back=node in ahead,
+        )
         for node, one in found.items()
     ]
+
+
+def _nodes_ahead_of_disk(copies: Mapping[str, OutputSections]) -> set[str]:
+    """Those whose copy is newer than the list on the replicated disk."""
+    stored = [int(text) for copy in copies.values() if (text := copy.get("changed") or "").isdecimal()]
+    dated = {node: re.search(r"^changed:(\d+)$", copy.get("list") or "", re.MULTILINE) for node, copy in copies.items()}
+    return {node for node, found in dated.items() if found and stored and int(found[1]) > max(stored)}
 
 
 def _open_top(nodes: AccountNodes, said: OutputSections) -> str:

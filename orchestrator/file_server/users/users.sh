@@ -10,14 +10,15 @@ show_who_can_replace_list() {
 	local untrusted
 	is_mounted_here && { [ -e "$server_folder" ] || [ -L "$server_folder" ]; } || return 0
 	untrusted=$(enter_server_folder "$server_folder") || printf '==untrusted\n%s\n' "$untrusted"
+	(enter_list && read_change_time "$users_folder/accounts" && printf '==changed\n%s\n' "$changed_at")
 	echo '==top' && stat -L -c '%u %g %a' "${server_folder%/*}"
 }
 
 show_copy_of_list() { # [and-restrictions] [and-folder]: only the last one touches the replicated disk, which may be frozen
 	! is_mounted_here || echo '==mounted'
 	case $* in *and-restrictions*) { [ ! -e $BARRED_USERS_FILE ] && is_folder_hidden; } || echo '==restrictions-may-change' ;; esac
-	case $* in *and-folder*) show_who_can_replace_list ;; esac
-	[ ! -e $ACCOUNTS_FILE ] || { echo '==list'; cat $ACCOUNTS_FILE; }
+	[ ! -e $ACCOUNTS_FILE ] || { echo '==list'; cat $ACCOUNTS_FILE; } || return
+	case $* in *and-folder*) show_who_can_replace_list ;; esac # second, so that a change meanwhile is no step back
 }
 
 show_accounts() {
@@ -25,10 +26,11 @@ show_accounts() {
 	awk -F: -v OFS=: '$3 ~ /^[0-9]+$/ { print kind, $1, $3, $4 }' kind=user /etc/passwd kind=group /etc/group || return
 	echo '==made'
 	awk -F: -v mark="$ACCOUNT_MARK" '$5 == mark { print $1 }' /etc/passwd || return
+	[ ! -e $ACCOUNTS_FILE ] || { echo '==copy' && cat $ACCOUNTS_FILE; } || return
 	show_who_can_replace_list
 	enter_list && { [ "$with_ctdb" = no ] || ctdb pnn >/dev/null 2>&1; } || return 0
 	echo '==checksum' && cksum <"$users_folder/accounts" && echo '==list' && cat "$users_folder/accounts" &&
-		echo '==samba' && as_pair pdbedit -L -d 0 && echo '==sid' && as_pair net getlocalsid
+		echo '==now' && date +%s && echo '==samba' && list_password_times && echo '==sid' && as_pair net getlocalsid
 }
 
 show_importable() { # the users of this node's former Samba, and those that were added to the pair's by hand
@@ -55,11 +57,14 @@ list_exposing_exports() { # the owner's, in force, that let a client be root in 
 compare_with_list() { with_stdin_as_file account_differences && list_exposing_exports; }
 
 receive_list() { with_stdin_as_file follow_list && list_exposing_exports; }
-follow_list() { # FILE: the replicated disk knows better
+follow_list() { # FILE: the replicated disk knows better, unless it went back in time
 	local stored
 	if stored=$(enter_list && cat "$users_folder/accounts"); then printf '%s\n' "$stored" >"$1" || return; fi
-	apply_accounts "$1"
+	apply_accounts "$1" || return
+	[ -z "$stored" ] || ! went_back "$1" || (enter_list && withdraw_passwords $ACCOUNTS_FILE)
 }
+
+withdraw_passwords_of_list() { enter_list && with_stdin_as_file withdraw_passwords; }
 
 write_list() { # CHECKSUM of the list that was read. 75: it has changed since
 	enter_list && lock_identity || return

@@ -82,7 +82,7 @@ def remove_group(pair: Accounts, name: str) -> Accounts:
     """Refuses the main group of a user."""
     groups = dict(remove_members(pair, name, pair.users).groups)
     gone = RemovedAccount("group", name, groups.pop(name).number)
-    return Accounts(pair.users, groups, (*pair.removed, gone))
+    return evolve(pair, groups=groups, removed=(*pair.removed, gone))
 
 
 def remove_user(pair: Accounts, name: str) -> Accounts:
@@ -90,8 +90,13 @@ def remove_user(pair: Accounts, name: str) -> Accounts:
     users = dict(pair.users)
     gone = RemovedAccount("user", name, users.pop(name).number)
     groups = {group: evolve(one, members=one.members - {name}) for group, one in pair.groups.items()}
-    rest = Accounts(users, groups, (*pair.removed, gone))
+    rest = evolve(pair, users=users, groups=groups, removed=(*pair.removed, gone))
     return remove_group(rest, name) if name in groups and not rest.members_of(name) else rest
+
+
+def withdraw_password(pair: Accounts, name: str, set_at: str) -> Accounts:
+    """Note that the password from `set_at` no longer holds, and no earlier one. "": the user had none."""
+    return evolve(pair, withdrawn={**pair.withdrawn, name.lower(): set_at}) if set_at else pair
 
 
 def importable_users(pair: Accounts, found: Accounts) -> list[str]:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from states.file_server.users.accounts import Accounts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, Advice, advise_decision, advise_repair
+from states.model.remedy import UP, Advice, advise_decision, advise_repair, orchestrate_command
 
 ACCOUNT_CONFLICT = ProblemKind("account-conflict", Severity.WARNING)
 ACCOUNTS_BEHIND = ProblemKind("accounts-behind", Severity.WARNING)
 ACCOUNTS_EXPORTED = ProblemKind("accounts-exported", Severity.WARNING)
 ACCOUNTS_UNTRUSTED = ProblemKind("accounts-untrusted", Severity.WARNING)
+ACCOUNTS_WENT_BACK = ProblemKind("accounts-went-back", Severity.WARNING)
 MOUNT_TOP_OPEN = ProblemKind("mount-top-open", Severity.NOTICE)
 SHOWN = 4
+REPAIR_LIST = Advice("to see the difference, and bring the newer list back", orchestrate_command("user", "repair"))
 
 
 @frozen
@@ -36,7 +39,7 @@ class AccountDifferences:
     """Between one node and the pair's list. `pending`: accounts that only have to be made, changed or deleted there.
     `error`: what the node's tools said when they tried. `exported`: an NFS export through which clients reach the list.
     `untrusted`: a path of the server's own that others than root can change. `open_top`: a mount in whose top others than
-    root can rename the server's folder."""
+    root can rename the server's folder. `went_back`: the list on the replicated disk is older than the node's copy."""
 
     node: str
     conflicts: tuple[Conflict, ...] = ()
@@ -45,6 +48,7 @@ class AccountDifferences:
     exported: str = ""
     untrusted: str = ""
     open_top: str = ""
+    went_back: bool = False
 
 
 def account_problems(found: AccountDifferences) -> list[Problem]:
@@ -54,7 +58,11 @@ def account_problems(found: AccountDifferences) -> list[Problem]:
         what = f"{found.node} has accounts with wrong numbers, so some users are kept out while it serves"
         seen = _shorten([str(one) for one in found.conflicts])
         problems.append(Problem(ACCOUNT_CONFLICT, found.node, what, seen, _advise_renumbering(found)))
-    if found.pending or found.error:
+    if found.went_back:
+        what = f"the pair's users and passwords went back in time, so {found.node} keeps its newer list of users"
+        seen = "the list on the replicated disk is older, as after the restore of a backup"
+        problems.append(Problem(ACCOUNTS_WENT_BACK, found.node, what, seen, REPAIR_LIST))
+    elif found.pending or found.error:
         what = f"the accounts of {found.node} differ from the pair's users and groups"
         seen = ": ".join(filter(None, (_shorten(list(found.pending)), found.error)))
         problems.append(Problem(ACCOUNTS_BEHIND, found.node, what, seen, Advice("to make them equal", UP)))
@@ -71,6 +79,20 @@ def account_problems(found: AccountDifferences) -> list[Problem]:
         )
         problems.append(Problem(MOUNT_TOP_OPEN, found.node, what, f"others may write to {found.open_top}", advice))
     return problems
+
+
+def describe_changes(older: Accounts, newer: Accounts) -> list[str]:
+    """What has happened between two lists, a sentence for each account."""
+    lines = [f"{name} was removed" for name in older.users if name not in newer.users]
+    for name, user in newer.users.items():
+        if older.users.get(name) != user:
+            lines.append(f"{name} was added")
+            continue
+        if older.groups_of(name) != newer.groups_of(name):
+            lines.append(f"the groups of {name} became {', '.join(newer.groups_of(name))}")
+        if older.withdrawn.get(name.lower()) != newer.withdrawn.get(name.lower()):
+            lines.append(f"{name} got a new password")
+    return sorted(lines)
 
 
 def untrusted_folder_problem(node: str, path: str) -> Problem:
