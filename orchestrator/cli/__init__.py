@@ -75,7 +75,8 @@ COMMANDS_BY_JOB = {
         "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
         "drill": ("orchestrator.cli.drill", "Rehearse a take-over: crash the node that serves, and time the pause."),
         "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
-        "backup": ("orchestrator.cli.backup", "Run a backup program on a snapshot of the standby's copy."),
+        "backups": ("orchestrator.cli.backups", "Start, list and stop backups, and print the sheet for a fire."),
+        "backup": ("orchestrator.cli.backup", "Run your own backup program on a snapshot."),
     },
     "Watching": {
         "watch": ("orchestrator.cli.watch", "Show the whole cluster live on one screen. Changes nothing."),

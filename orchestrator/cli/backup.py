@@ -1,4 +1,4 @@
-"""`orchestrate backup`: runs a backup program on a snapshot of the standby's copy."""
+"""`orchestrate backup`: runs a backup program on a snapshot."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _parse_size(_context: click.Context, _option: click.Parameter, text: str | N
 @click.command()
 @click.argument("resource", shell_complete=completers.complete_resource_names)
 @click.argument("command", nargs=-1, metavar="-- COMMAND...")
-@click.option("--node", metavar="NODE", shell_complete=completers.complete_node_names, help="Use this standby.")
+@click.option("--node", metavar="NODE", shell_complete=completers.complete_node_names, help="Take the snapshot there.")
 @click.option(
     "--size", metavar="SIZE", callback=_parse_size, help="Room for what clients change meanwhile, such as 20G."
 )
@@ -64,11 +64,11 @@ def backup(
     as_json: bool,
     quiet: bool,
 ) -> int:
-    """Run COMMAND on the standby, in a read-only snapshot of RESOURCE.
+    """Run COMMAND in a read-only snapshot of RESOURCE, on the standby if there is one.
 
     Clients wait for a moment, while the snapshot is taken. It is removed afterwards, also if this command is killed.
     COMMAND has to keep ACLs and extended attributes, or restored files lose their rights. For an example, and for how to
-    restore: `orchestrate explain backup`."""
+    restore: `orchestrate explain backup-reference`. For scheduled backups, see `orchestrate backups`."""
     if remove == bool(command):
         raise click.UsageError("type either a command after --, or --remove")
     config = read_config(obj)

@@ -13,12 +13,14 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.backup.sheet import read_sheet
 from orchestrator.abilities.installation.fetch import fetch_config
 from orchestrator.abilities.installation.in_force import read_file_in_force
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
+from orchestrator.cli.init_from_sheet import write_rebuilt_pair
 from orchestrator.cli.init_new_pair import NewPairOptions, write_new_pair
 from orchestrator.cli.passwords import password_option
 from orchestrator.cli.status import status_to_json
@@ -55,9 +57,25 @@ from states.rules.other_cluster_managers import find_resource_manager
 @click.option("--replication", metavar="NETWORK", help="The network for the copy. Default: the fastest other one.")
 @click.option("--share", metavar="NAME", help="The name of the share. Default: files.")
 @click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")
+@click.option(
+    "--from-sheet",
+    "sheet",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Replace a lost pair: read its backup, as `backups sheet` names it. Installs restic on the first NODE.",
+)
+@click.option("--backup", metavar="TIME", help="With --from-sheet: the backup to restore. Default: the newest.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.pass_obj
-def init(obj: dict[str, Path | None], /, nodes: tuple[str, ...], as_json: bool, **answered: Any) -> int:
+def init(
+    obj: dict[str, Path | None],
+    /,
+    nodes: tuple[str, ...],
+    as_json: bool,
+    sheet: Path | None,
+    backup: str | None,
+    **answered: Any,
+) -> int:
     """Write a cluster.toml for two blank servers, or for a pair that exists.
 
     NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes
@@ -72,17 +90,17 @@ def init(obj: dict[str, Path | None], /, nodes: tuple[str, ...], as_json: bool, 
             f"{path} exists already, and stays as it is.\n"
             f"  To write another file: orchestrate -c FILE init {' '.join(nodes)}"
         )
+    if backup and sheet is None:
+        raise click.UsageError("--backup works only with --from-sheet")
+    access = None if sheet is None else read_sheet(sheet)
     try:
         config, answers, left = run_with_notice_on_terminal("looking at the servers", partial(discover_cluster, nodes))
     except BlankServersError as blank:
-        remarks = write_new_pair(path, blank.typed, NewPairOptions(**answered))
-        told = add_current_config_flag(
-            f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate up --no-wait"
-        )
-        new = {"file": str(path), "left_out": [], "status": None, "remarks": remarks}
-        click.echo(json.dumps(new, indent=2) if as_json else "\n".join((*remarks, told)))
+        write = write_new_pair if access is None else partial(write_rebuilt_pair, sheet=access, time=backup)
+        remarks = write(path, blank.typed, NewPairOptions(**answered))
+        _report_new_pair(path, remarks, is_unchanged=access is None, as_json=as_json)
         return 0
-    if NewPairOptions(**answered) != NewPairOptions():
+    if access or NewPairOptions(**answered) != NewPairOptions():
         raise ConfigError(
             f"these nodes have DRBD resources, and the options are for blank servers.\n  Type: orchestrate init {' '.join(nodes)}"
         )
@@ -125,6 +143,13 @@ def init(obj: dict[str, Path | None], /, nodes: tuple[str, ...], as_json: bool, 
         click.echo("The file server stands in the file as comments. To use them: orchestrate explain adopting")
     click.echo(add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
     return 0
+
+
+def _report_new_pair(path: Path, remarks: list[str], *, is_unchanged: bool, as_json: bool) -> None:
+    unchanged = " Nothing was changed on the nodes." * is_unchanged
+    told = add_current_config_flag(f"Written: {path}.{unchanged} Next: orchestrate up --no-wait")
+    new = {"file": str(path), "left_out": [], "status": None, "remarks": remarks}
+    click.echo(json.dumps(new, indent=2) if as_json else "\n".join((*remarks, told)))
 
 
 async def _fetch_file_in_force(config: Config, path: Path) -> tuple[str, ClusterFacts] | None:

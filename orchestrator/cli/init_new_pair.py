@@ -81,11 +81,7 @@ class NewPairOptions:
 
 def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
     """Look, ask, and write the file. Returns remarks. Raises ConfigError and UserDeclinedError."""
-    servers = run_with_notice_on_terminal("reading their disks and networks", partial(_read_hardware, typed))
-    _say(f"{' and '.join(typed)} have no DRBD resource, so this describes a new file server.")
-    for server in servers:
-        _say(*_describe(server))
-    pair = ask_about_pair(servers, typed, given)
+    pair = ask_about_pair(look_at_blank_servers(typed), typed, given)
     alerts = ask_about_alerts(given)
     try:
         with owner_only_umask(), path.open("x", encoding="utf-8") as file:
@@ -104,6 +100,15 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
         *remarks_on(pair),
         init_alerts.remark_on_alerts(alerts),
     ]
+
+
+def look_at_blank_servers(typed: Mapping[str, SshDestination]) -> tuple[Hardware, ...]:
+    """Also shows what they have. Raises ConfigError."""
+    servers = run_with_notice_on_terminal("reading their disks and networks", partial(_read_hardware, typed))
+    _say(f"{' and '.join(typed)} have no DRBD resource, so this describes a new file server.")
+    for server in servers:
+        _say(*_describe(server))
+    return servers
 
 
 def ask_about_alerts(given: NewPairOptions) -> str:

@@ -6,6 +6,7 @@ import json
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ import anyio
 import click
 from attrs import asdict
 
+from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.installation.in_force import (
     REPLACE_FLAG,
     FileInForce,
@@ -64,6 +66,7 @@ from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.run.poll_interval import POLL_SECONDS
 from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
+from states.abilities.backup.restore import goal_without_servers
 from states.abilities.installation.facts import Installed
 from states.abilities.installation.plan import installs
 from states.abilities.rehearsal.problems import rehearsal_problems
@@ -130,18 +133,36 @@ def up(
         replaces_config=replace_config,
     )
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
+
+        def reach(wanted: Goal) -> Outcome:
+            if config.backup.restore:
+                _restore_backup(config, wanted, journal, screen, quiet=quiet)
+            return run_to_goal(config, wanted, journal, screen, waits=not no_wait, last=True)
+
         try:
-            outcome = run_to_goal(config, goal, journal, screen, waits=not no_wait, last=True)
+            outcome = reach(goal)
         except RefusedError as error:
             if error.refused.rule != UNSURE or as_json or not sys.stdin.isatty():
                 raise
             _confirm_old_data_risk(error.refused)
-            risky = evolve(goal, risks_old_data=True)
-            outcome = run_to_goal(config, risky, journal, screen, waits=not no_wait, last=True)
+            outcome = reach(evolve(goal, risks_old_data=True))
         if not degraded and not running_resyncs(goal, outcome[1]):
             outcome = _upgrade_running_nodes(config, goal, outcome, journal, screen)
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=True)
     return 0
+
+
+def _restore_backup(config: Config, goal: Goal, journal: Journal, screen: ProgressScreen, *, quiet: bool) -> None:
+    """Mount the file systems, and restore the backup unless that was done. Raises what the engine raises."""
+    from orchestrator.cli.backups import restore_before_serving
+
+    facts = anyio.run(connect_and_look_at_nodes, config)
+    if not all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
+        below = goal_without_servers(goal)
+        facts = anyio.run(
+            partial(_reach_goal, config, below, journal, screen, ResyncPatience.NONE, False, prepares=True)
+        )[1]
+    restore_before_serving(config, facts, screen, quiet=quiet)
 
 
 def _upgrade_running_nodes(
@@ -313,7 +334,14 @@ def run_to_goal(
 
 
 async def _reach_goal(
-    config: Config, goal: Goal, journal: Journal, screen: ProgressScreen, patience: ResyncPatience, last: bool
+    config: Config,
+    goal: Goal,
+    journal: Journal,
+    screen: ProgressScreen,
+    patience: ResyncPatience,
+    last: bool,
+    *,
+    prepares: bool = False,
 ) -> Outcome:
     ledger, sent = RunLedger(newest=last_known_identifiers(journal.past)), 0
     with screen:
@@ -321,7 +349,7 @@ async def _reach_goal(
             unprepared: tuple[str, ...] = ()
             if last and (refused := await refuse_new_overlap(config, remote.transport)):
                 raise RefusedError(refused)
-            if last and not goal.degraded and config.prepare != PrepareSection():
+            if (last or prepares) and not goal.degraded and config.prepare != PrepareSection():
                 await _require_own_config(remote, goal, screen)
                 sent, unprepared = await prepare_servers(remote, journal, *new_holder_and_run_id(), screen)
             for warning in unprepared:

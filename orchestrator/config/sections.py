@@ -13,6 +13,7 @@ from attrs import Factory, evolve, field, frozen
 
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.arbiters.witness.section import WitnessSection
+from orchestrator.config.backup import BackupSection
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.export import ExportSection
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
@@ -331,6 +332,7 @@ class Config:
     witness: WitnessSection | None = None
     domain: DomainSection = Factory(DomainSection)
     prepare: PrepareSection = field(factory=PrepareSection, kw_only=True)
+    backup: BackupSection = field(factory=BackupSection, kw_only=True)
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)
@@ -545,6 +547,12 @@ class Config:
     def further_disks(self, name: str) -> tuple[str, ...]:
         """The further resources and volumes in the volume group of a file system."""
         return tuple(self.filesystem[self.file_systems_in_group_of(name)[0]].also_on)
+
+    @property
+    def mounts(self) -> dict[str, str]:
+        """The mount point of each service and file system that has one, by its name."""
+        sections: dict[str, ServiceSection | FilesystemSection] = {**self.service, **self.filesystem}
+        return {name: one.mount for name, one in sections.items() if one.mount}
 
     def mount_of(self, served: ServedFolder) -> str:
         """The mount that has a share or an export; "" if cluster.toml has no such place."""

@@ -88,8 +88,10 @@ def find_config_problems(config: Config) -> list[str]:
     found += nfs_problems(config)
     found += export_problems(config)
     found += service_problems(config)
+    found += config.backup.problems(config.mounts)
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
+        found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)
     if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
         found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")
     elif not NAME.fullmatch(config.cluster.name):

@@ -6,7 +6,7 @@ look_kept() { # $named: " RESOURCE:KIND:NAME ... ", the parts that cluster.toml 
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'verified %s ' "${record##*/}"; first "$record" || echo; }
 	done
-	for record in "$STATE"/last/*; do
+	for record in "$LAST_DIR"/*; do
 		case $record in *.new) continue ;; esac
 		[ -r "$record" ] && { printf 'last %s ' "${record##*/}"; first "$record" || echo; }
 	done

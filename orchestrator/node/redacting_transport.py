@@ -68,8 +68,8 @@ class SecretRedactor:
 
     @classmethod
     def from_config(cls, config: Config) -> SecretRedactor:
-        """Shared secrets, whatever a fence agent is given for a password, the queries of checks, and the URLs of
-        [supervise.alerts]."""
+        """Shared secrets, whatever a fence agent is given for a password, the queries of checks, the URLs of
+        [supervise.alerts], and the secrets of [backup]."""
         fences = [
             one.options
             for node in config.node.values()
@@ -91,7 +91,7 @@ class SecretRedactor:
         private |= {line for one in config.service.values() for line in (*one.check.commands, *one.trials)}
         found |= {value for _, value in passwords} | set(url_queries(config))
         alerts = config.supervise.alerts
-        found |= {alerts.webhook, alerts.heartbeat, *alerts.apprise}
+        found |= {alerts.webhook, alerts.heartbeat, *alerts.apprise, *config.backup.secrets}
         found |= {shlex.quote(one) for one in found}
         return cls(
             tuple(sorted((one for one in found if len(one) >= MIN_SECRET_CHARACTERS), key=len, reverse=True)),

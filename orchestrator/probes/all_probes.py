@@ -32,6 +32,7 @@ from states.file_server.users.problems import (
     ACCOUNTS_BEHIND,
     ACCOUNTS_EXPORTED,
     ACCOUNTS_UNTRUSTED,
+    ACCOUNTS_WENT_BACK,
     account_problems,
 )
 from states.health.next_kernel import NEXT_KERNEL, next_kernel_finding
@@ -116,7 +117,7 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-ABILITIES_WITH_PROBES: tuple[str, ...] = ()
+ABILITIES_WITH_PROBES: tuple[str, ...] = ("backup",)
 """Folders of `orchestrator/abilities` whose `probe.py` has `PROBES`."""
 
 PROBES: tuple[Probe, ...] = (
@@ -149,7 +150,7 @@ PROBES: tuple[Probe, ...] = (
         "accounts",
         _ask_accounts,
         AlarmRule(
-            (ACCOUNT_CONFLICT, ACCOUNTS_BEHIND, ACCOUNTS_EXPORTED, ACCOUNTS_UNTRUSTED),
+            (ACCOUNT_CONFLICT, ACCOUNTS_BEHIND, ACCOUNTS_EXPORTED, ACCOUNTS_UNTRUSTED, ACCOUNTS_WENT_BACK),
             lambda config, facts: _is_watched(config, facts) and bool(config.server_name),
             every_seconds=None,
             must_last_seconds=20,  # `orchestrate user` may be at work, or a node may just be failing

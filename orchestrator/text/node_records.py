@@ -53,6 +53,10 @@ RECORD_PATHS = {
     "RECOVERED_DIR": f"{STATE}/recovered",  # /RESOURCE: the same afterwards, for people
     "PAUSED_DIR": f"{STATE}/paused",  # /RESOURCE: Pacemaker's name for it; until it is resumed
     "VERIFIED_DIR": f"{STATE}/verified",  # /RESOURCE: start and result of the last verify
+    # backups
+    "LAST_DIR": f"{STATE}/last",  # /WORK: the seconds since the epoch at which that routine work last succeeded
+    "BACKUPS_FILE": f"{STATE}/backups",  # JSON with the last backup, the last trial restore, and their failures
+    "BACKUP_JOB_DIR": f"{RUN}/backup-job",  # /state: PID JSON of the last backup or restore; /lock: held while it runs
     # Samba on both nodes
     "SMBD_SILENT_FILE": f"{RUN}/smbd-silent",  # the PID of an smbd that has not answered; until one answers
     "VERSION_FILE": f"{RUN}/version",  # .PROGRAM: the installed one; .PROGRAM.running: PID VERSION

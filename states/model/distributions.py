@@ -46,6 +46,7 @@ PACKAGES: dict[str, Names] = {
     "avahi-daemon": ("avahi-daemon", "avahi", "avahi"),
     "wsdd2": ("wsdd2", "", ""),  # no package is known
     "mkfs.xfs": ("xfsprogs", "xfsprogs", "xfsprogs"),
+    "restic": ("restic", "restic", "restic"),  # RHEL: EPEL's
     "tar": ("tar", "tar", "tar"),
     "gzip": ("gzip", "gzip", "gzip"),
     "ping": ("iputils-ping", "iputils", "iputils"),

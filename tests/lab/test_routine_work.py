@@ -85,7 +85,7 @@ def findings(pair):
 
 def test_the_page_about_backups(pair):
     pair.sh(N1, "echo only in memory >/srv/data/fresh")
-    for line in commands_of("backup.md"):
+    for line in commands_of("backup-reference.md"):
         type_well(pair, line.replace(" -- ", " --freeze 120 -- "))  # the machine may be busy
         assert not "".join(pair.both(LEFT).values())
     with tarfile.open(pair.folder / "r0.tar.gz") as archive:

@@ -16,7 +16,7 @@ def node_with(folder, **files):
     (folder / "last").mkdir(parents=True)
     for name, text in files.items():
         (folder / "last" / name).write_text(text)
-    script = f"{look.SCRIPT}\nSTATE={folder}\nlook_kept"
+    script = f"{look.SCRIPT}\nLAST_DIR={folder}/last\nlook_kept"
     said = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False).stdout
     return NodeFacts(folder.name, Node.REACHABLE, records=parse_node_records(OutputSections.parse(said).get("kept")))
 

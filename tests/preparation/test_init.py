@@ -22,40 +22,8 @@ from orchestrator.text.output_sections import OutputSections
 from states.abilities.preparation.plan import new_volume_kib
 from states.model.facts import ClusterFacts
 from states.model.sizes import MIB, internal_metadata_kib
+from tests.preparation.servers_support import PRINTED, SERVERS, TYPED
 
-PRINTED = """
-==login
-owner
-==sudo
-asks
-==disks
-/dev/sda\t480103981056\t512\t/dev/disk/by-id/ata-SYSTEM\thas data: PMBR gpt
-/dev/sdb\t16000900661248\t512\t/dev/disk/by-id/wwn-0x5 /dev/disk/by-path/pci-1 /dev/disk/by-id/ata-MODEL_SERIAL{n}\t
-/dev/sdc\t16000900661248\t4096\t\t
-/dev/sdd\t0\t512\t\tcannot be written
-==about /dev/sdb
-MODEL="ST16000  NM" TRAN="sata" RM="0"
-zeros sampled
-==about /dev/sdc
-MODEL="Stick" TRAN="usb" RM="1"
-zeros not at 0
-==addresses
-2: eno1    inet 192.0.2.1{n}/24 brd 192.0.2.255 scope global eno1
-2: eno1    inet6 2001:db8::1{n}/64 scope global dynamic
-3: eno2    inet 203.0.113.1{n}/24 scope global eno2
-4: ens1    inet 198.51.100.1{n}/24 scope global ens1
-5: docker0    inet 172.17.0.1/16 scope global docker0
-==speeds
-/sys/class/net/eno2/speed:1000
-/sys/class/net/ens1/speed:10000
-/sys/class/net/docker0/speed:100000
-==bmc
-present
-IP Address Source       : Static Address
-IP Address              : 192.0.2.2{n}
-"""
-SERVERS = tuple(parse_hardware(f"linux-nas0{n}", OutputSections.parse(PRINTED.format(n=n))) for n in (1, 2))
-TYPED = {f"linux-nas0{n}": SshDestination(f"192.0.2.1{n}", "owner") for n in (1, 2)}
 GIVEN = NewPairOptions(disk=("sdb",), address=("192.0.2.50",), bmc_user="admin", password_stdin=True)
 BOTH = {"both_serve": True, "address": ("192.0.2.50", "192.0.2.51")}
 ROOT = Path(__file__).parents[2]

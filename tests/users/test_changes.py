@@ -66,7 +66,7 @@ def test_a_main_group_goes_only_with_its_last_user():
     assert changes.remove_user(shared, "anna").members_of("anna") == ["bob"]
 
 
-@pytest.mark.parametrize("line", ["format:2", "user:anna:x:1", "user:anna"])
+@pytest.mark.parametrize("line", ["format:3", "user:anna:x:1", "user:anna"])
 def test_a_list_that_is_not_understood_is_not_taken_for_a_shorter_one(line):
     with pytest.raises(ValueError, match=line):
         Accounts.parse(line)

@@ -114,9 +114,9 @@ def _tables(
         elif isinstance(value, dict) and any(has(type(one)) for one in value.values()):
             below += [table for name, one in value.items() for table in _tables((*path, key.name, name), one, inner)]
         elif key.name in written or value != default:
-            lines.append(f"{key.name} = {_toml_value(value)}\n")
+            lines.append(f"{key.name} = {toml_value(value)}\n")
     if lines or if_empty:
-        yield f"\n[{'.'.join(map(_toml_key, path))}]\n{''.join(lines)}"
+        yield f"\n[{'.'.join(map(toml_key, path))}]\n{''.join(lines)}"
     yield from below
 
 
@@ -125,13 +125,15 @@ def _default_of(default: Any) -> Any:
     return default.factory() if default is not NOTHING and isinstance(default, Factory) else default  # type: ignore[arg-type]
 
 
-def _toml_key(name: str) -> str:
-    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else _toml_value(name)
+def toml_key(name: str) -> str:
+    """In quotes if it needs them."""
+    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else toml_value(name)
 
 
-def _toml_value(value: object) -> str:
+def toml_value(value: object) -> str:
+    """On one line."""
     if isinstance(value, dict):
-        return "{" + ", ".join(f"{_toml_key(key)} = {_toml_value(one)}" for key, one in value.items()) + "}"
+        return "{" + ", ".join(f"{toml_key(key)} = {toml_value(one)}" for key, one in value.items()) + "}"
     if isinstance(value, list | tuple):
-        return f"[{', '.join(map(_toml_value, value))}]"
+        return f"[{', '.join(map(toml_value, value))}]"
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")  # TOML's texts are JSON's, except for DEL

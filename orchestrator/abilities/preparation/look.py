@@ -91,6 +91,7 @@ def needed_programs(config: Config, node: str) -> list[str]:
     if "smbd" in programs:  # no layer needs these, so that a node serves without them
         programs += ["avahi-daemon", "wsdd2"] * bool(config.samba.announce)
         programs += ["python3"] * bool(config.samba.announce or config.samba.admins)
+    programs += ["restic", "python3"] * bool(config.backup.repository and node in config.storage_nodes)
     return [one for one in dict.fromkeys(programs) if one in PACKAGES or one.startswith("fence_")]
 
 

@@ -1,0 +1,75 @@
+"""The cluster.toml of a pair that replaces a lost one. Pure.
+
+Machines, disks, addresses and the layout come from the new servers. All that clients know comes from the backup.
+"""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Iterator
+from typing import Any
+
+from orchestrator.abilities.installation.settings import toml_key, toml_value
+from orchestrator.config.backup import BackupSection
+from orchestrator.config.stack_sections import server_name_from
+
+HEADING = "# Written by `orchestrate init`, from the backup of {time}. All keys: orchestrate explain configuration\n"
+OF_THE_SERVERS = (
+    *("cluster", "ssh", "node", "witness", "prepare", "resource", "corosync", "versions"),
+    *("service", "filesystem", "samba", "nfs", "supervise"),
+)
+"""Tables that are not simply taken from the backup."""
+SERVICE_KEYS = ("units", "options", "type", "check", "trials", "address_first", "reset_connections")
+SAMBA_LAYOUT_KEYS = ("clustering", "serve_on", "addresses", "interface")
+Table = dict[str, Any]
+
+
+def serves_on_both(saved: Table) -> bool:
+    """The layout of the lost pair."""
+    return "filesystem" in saved
+
+
+def further_mounts(saved: Table, first: str) -> list[str]:
+    """The file systems and services for which `init` makes no place."""
+    return [name for kind in ("service", "filesystem") for name in saved.get(kind, {}) if name != first]
+
+
+def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection, time: str) -> str:
+    """`new_text`: as `init` writes it for blank servers. `first`: the file system of the backup that had the users."""
+    new = tomllib.loads(new_text)
+    kind, old_kind = ("filesystem" if serves_on_both(one) else "service" for one in (new, saved))
+    old_place, (place,) = saved[old_kind][first], new[kind].values()
+    merged = {name: table for name, table in new.items() if name in OF_THE_SERVERS}
+    merged |= {name: table for name, table in saved.items() if name not in OF_THE_SERVERS}
+    kept = SERVICE_KEYS if kind == old_kind == "service" else ()
+    merged[kind] = {first: place | {key: old_place[key] for key in ("mount", *kept) if key in old_place}}
+    for served in merged.keys() & {"share", "export"}:
+        merged[served] = {name: _moved(one) for name, one in merged[served].items() if one.get(old_kind) == first}
+    if "versions" in new and "versions" in saved:
+        merged["versions"] = saved["versions"]
+    layout = {key: value for key, value in merged.pop("samba", {}).items() if key in SAMBA_LAYOUT_KEYS}
+    if merged.get("share"):
+        samba = _without(saved.get("samba", {}), *SAMBA_LAYOUT_KEYS)
+        merged["samba"] = samba | layout | {"name": samba.get("name") or server_name_from(saved["cluster"]["name"])}
+    merged["supervise"] = new["supervise"] | _without(saved.get("supervise", {}), "resources", "layers")
+    access = {"repository": sheet.repository, "password": sheet.password, "environment": sheet.environment}
+    merged["backup"] = saved.get("backup", {}) | access | {"restore": time}
+    return HEADING.format(time=time) + "".join(line for name, one in merged.items() for line in _lines((name,), one))
+
+
+def _moved(served: Table) -> Table:
+    """Without a path, a share has another folder in each layout."""
+    return _without(served, "service", "filesystem") | {"path": served.get("path") or "."}
+
+
+def _without(table: Table, *keys: str) -> Table:
+    return {key: value for key, value in table.items() if key not in keys}
+
+
+def _lines(path: tuple[str, ...], table: Table) -> Iterator[str]:
+    inner = {key: value for key, value in table.items() if isinstance(value, dict)}
+    if len(inner) < len(table) or (not table and path[-1] not in ("environment", "share", "export")):
+        yield f"\n[{'.'.join(map(toml_key, path))}]\n"
+    yield from (f"{toml_key(key)} = {toml_value(value)}\n" for key, value in table.items() if key not in inner)
+    for key, value in inner.items():
+        yield from _lines((*path, key), value)

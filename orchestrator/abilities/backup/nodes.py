@@ -1,0 +1,160 @@
+"""Calls `on_node.py`, and reads what the nodes know of backups."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterable, Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from attrs import evolve, frozen
+
+from orchestrator.abilities.backup.on_node import NOT_FOUND
+from orchestrator.config import Config
+from orchestrator.config.backup import BackupSection
+from orchestrator.errors import StepFailedError
+from orchestrator.node_call import ask_each, output_of
+from orchestrator.remote_command import Command, CommandEffect, builtin_command
+from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import sanitize_text
+from orchestrator.transport import CommandExited, Transport
+from states.abilities.backup.causes import CACHE, SIGNS, Cause
+from states.abilities.backup.problems import BACKUP_FAILED, explain_failure
+from states.abilities.backup.record import BackupRecord, Failure, Job, Stage, newest_record, parse_job, parse_record
+from states.abilities.backup.restore import StoredBackup
+from states.abilities.backup.schedule import BackupSchedule
+from states.model.facts import ClusterFacts
+from states.model.state_enums import Layer
+
+SHOW_BACKUPS = f"{read_scripts('abilities/backup/state.sh')}\nshow_backups"
+CALL_SECONDS = 900.0
+"""A node without a cache has to fetch the index of the repository."""
+
+
+class NodeFailedError(StepFailedError):
+    """A call has failed. `failure` says why."""
+
+    def __init__(self, work: str, failure: Failure) -> None:
+        found = explain_failure(BACKUP_FAILED, work, failure, ())
+        seen = sanitize_text(found.evidence)
+        super().__init__(f"{found.what}.\n  seen: {seen}\n  next: {found.remedy}. Then type the same again")
+        self.failure = failure
+
+
+@frozen
+class KnownBackups:
+    """`copies`: the record of each node that has answered. `job`: one that runs, or else a restore that has failed."""
+
+    record: BackupRecord
+    copies: Mapping[str, BackupRecord]
+    job: Job | None
+
+
+@cache
+def _program() -> str:
+    return Path(__file__).with_name("on_node.py").read_text("utf-8")
+
+
+@frozen
+class BackupNodes:
+    """The nodes of a pair, and its repository."""
+
+    transport: Transport
+    section: BackupSection
+
+    async def call(self, node: str, work: str, call: str, /, **more: object) -> Any:
+        """What that function of `on_node.py` returns. `work` begins the message of the NodeFailedError."""
+        access = {"RESTIC_REPOSITORY": self.section.repository, "RESTIC_PASSWORD": self.section.password}
+        request = {
+            "call": call,
+            "node": node,
+            "environment": {**self.section.environment, **access},
+            "secrets": self.section.secrets,
+            "signs": {"full": SIGNS[Cause.FULL], "missing": SIGNS[Cause.MISSING]},
+            "cache": CACHE,
+            "job_folder": RECORD_PATHS["BACKUP_JOB_DIR"],
+            "record_file": RECORD_PATHS["BACKUPS_FILE"],
+            "last_folder": RECORD_PATHS["LAST_DIR"],
+            **more,
+        }
+        argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _program()), json.dumps(request).encode()
+        outcome = await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, CALL_SECONDS, stdin=stdin))
+        if not isinstance(outcome, CommandExited) or outcome.code:
+            code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
+            raise NodeFailedError(work, Failure(time.time(), node, Stage.START, code, str(outcome)[-300:]))
+        answer = json.loads(outcome.stdout)
+        if "failure" in answer:
+            raise NodeFailedError(work, Failure.from_json(answer["failure"]))
+        return answer["result"]
+
+    async def start_job(self, node: str, kind: str, **more: object) -> dict[str, Any]:
+        """Returns its first state. Raises NodeFailedError."""
+        state: dict[str, Any] = await self.call(node, f"the {kind}", "start_job", kind=kind, program=_program(), **more)
+        return state
+
+    async def read(self, nodes: Iterable[str]) -> KnownBackups:
+        """Starts no process on a node."""
+
+        async def ask(node: str) -> str | None:
+            return output_of(await self.transport.run(builtin_command(node, SHOW_BACKUPS, (), CommandEffect.READ, 20)))
+
+        answers = await ask_each(nodes, ask)
+        said = {node: OutputSections.parse(text).found for node, text in answers.items() if text is not None}
+        copies = {node: parse_record(one.get("record", "")) for node, one in said.items()}
+        found = (
+            parse_job(node, one.get("running") or one.get("ended", ""), runs="running" in one)
+            for node, one in said.items()
+        )
+        jobs = [job for job in found if job is not None]
+        job = max(jobs, key=lambda one: (one.runs, one.began), default=None)
+        record = newest_record(copies.values(), self.section.shown_repository)
+        return KnownBackups(record, copies, job if job and (job.runs or job.failure) else None)
+
+    async def keep(self, known: KnownBackups, **changes: Any) -> KnownBackups:
+        """Change the record, and give it to each node that lacks it. Raises NodeFailedError if no node has it then."""
+        record = evolve(known.record, serial=known.record.serial + 1, **changes) if changes else known.record
+        copies, errors = dict(known.copies), list[NodeFailedError]()
+
+        async def write(node: str) -> None:
+            try:
+                await self.call(node, "the record of the backup", "keep_record", record=record.to_json())
+                copies[node] = record
+            except NodeFailedError as error:
+                errors.append(error)
+
+        await ask_each([node for node, one in known.copies.items() if one != record], write)
+        if errors and record not in copies.values():
+            raise errors[0]
+        return KnownBackups(record, copies, known.job)
+
+    async def list_backups(self, node: str) -> dict[StoredBackup, dict[str, Any]]:
+        """Each with what `on_node.py` needs to restore it, the oldest first. Raises NodeFailedError."""
+        listed = await self.call(node, "the list of backups", "list_backups")
+        return {StoredBackup(one["time"], one["cluster"], one["files"], one["bytes"]): one for one in listed}
+
+
+def schedule_of(section: BackupSection) -> BackupSchedule:
+    """What cluster.toml says."""
+    return BackupSchedule(section.minutes, section.trial_days, section.trial_percent)
+
+
+def first_mount(config: Config) -> str:
+    """The name of the file system that has the pair's users."""
+    names = (name for name, mount in config.mounts.items() if mount == config.samba_mount)
+    return next(names, next(iter(config.mounts)))
+
+
+def has_ctdb_identity(config: Config) -> bool:
+    """The passwords and the SID are in ctdb's databases."""
+    return bool(config.server_name) and not config.samba_service
+
+
+def nodes_with(config: Config, facts: ClusterFacts, *layers: str) -> list[str]:
+    """Those on which all these layers are Up."""
+    return [
+        node for node in config.storage_nodes if all(facts.node(node).layer(one).state is Layer.UP for one in layers)
+    ]

@@ -1,0 +1,101 @@
+"""Restores a backup onto mounted, blank file systems. If it is interrupted, the next call goes on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import anyio
+
+from orchestrator.abilities.backup.nodes import BackupNodes, NodeFailedError, first_mount, has_ctdb_identity, nodes_with
+from orchestrator.config import Config
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.text.node_records import RECORD_PATHS
+from states.abilities.backup.record import Job
+from states.abilities.backup.restore import RestoreTarget, is_restored, refuse_restore, refuse_unfit_targets
+from states.abilities.installation.leadership import supervisor_status_of_nodes
+from states.model.facts import ClusterFacts
+from states.model.goal import Refused
+from states.model.layer_id import layer_id
+from states.model.profiles import FILE_SERVER_LAYERS
+from states.model.remedy import UP, advise_edit
+from states.model.state_enums import Layer
+
+POLL_SECONDS = 2.0
+SILENT_POLLS = 30
+
+
+async def follow_job(nodes: BackupNodes, node: str, show: Callable[[Job], None]) -> Job | None:
+    """Wait until the job on that node has ended, and return it if it is a restore that has failed. Raises
+    StepFailedError if the node stays silent."""
+    silent = 0
+    while silent < SILENT_POLLS:
+        known = await nodes.read([node])
+        if known.copies and (known.job is None or not known.job.runs):
+            return known.job
+        if known.job is not None:
+            show(known.job)
+        silent = 0 if known.copies else silent + 1
+        await anyio.sleep(POLL_SECONDS)
+    raise StepFailedError(f"{node} does not answer. If it still runs, its work goes on.\n  next: type the same again")
+
+
+async def restore_backup(config: Config, nodes: BackupNodes, facts: ClusterFacts, show: Callable[[Job], None]) -> bool:
+    """False if that was done before. Raises RefusedError, ConfigError and StepFailedError."""
+    time = config.backup.restore
+    homes = {name: nodes_with(config, facts, f"mount {name}") for name in config.mounts}
+    if unmounted := [name for name, found in homes.items() if not found]:
+        raise StepFailedError(f"no node has mounted {unmounted[0]}.\n  next: orchestrate status")
+    job = (await nodes.read(node.name for node in facts.nodes if node.reachable)).job
+    if job is None or not (job.restores and job.runs):
+        if is_restored(time, targets := await _inspect(config, nodes, homes)):
+            return False
+        node = await _start(config, nodes, facts, targets)
+    else:
+        node = job.node
+    if (failed := await follow_job(nodes, node, show)) is not None and failed.failure is not None:
+        raise NodeFailedError("the restore", failed.failure)
+    if not is_restored(time, await _inspect(config, nodes, homes)):
+        raise StepFailedError(f"The restore on {node} was interrupted.\n  next: type the same again")
+    return True
+
+
+async def _inspect(config: Config, nodes: BackupNodes, homes: dict[str, list[str]]) -> list[RestoreTarget]:
+    return [
+        RestoreTarget(**await nodes.call(homes[name][0], "the restore", "inspect_mount", name=name, mount=mount))
+        for name, mount in config.mounts.items()
+    ]
+
+
+async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, targets: list[RestoreTarget]) -> str:
+    """Returns the node that restores."""
+    time = config.backup.restore
+    servers = (
+        one for node in facts.nodes for one in node.layers if layer_id(one.name).kind in (*FILE_SERVER_LAYERS, "units")
+    )
+    is_served = any(one.state is Layer.UP for one in servers) or supervisor_status_of_nodes(facts, "").watched
+    if refused := refuse_restore(time, targets, is_served=bool(is_served)):
+        raise RefusedError(refused)
+    node = next(iter(nodes_with(config, facts, *(f"mount {name}" for name in config.mounts))), None)
+    if node is None:
+        advice = advise_edit("delete `prefer` from each service, and type `orchestrate down`", UP)
+        raise RefusedError(
+            Refused("restore-onto-blank", f"restore the backup of {time}", "no node has all file systems", advice)
+        )
+    listed = await nodes.list_backups(node)
+    chosen = next((one for one in listed if one.time == time), None)
+    if chosen is None:
+        raise ConfigError(
+            f"the repository has no backup of {time}.\n  To see those that it has: orchestrate backups list"
+        )
+    if refused := refuse_unfit_targets(chosen, {one.name: one.total_bytes for one in targets}):
+        raise RefusedError(refused)
+    await nodes.start_job(
+        node,
+        "restore",
+        backup=listed[chosen],
+        mounts=config.mounts,
+        first=first_mount(config),
+        ctdb_number=config.storage_nodes.index(node) if has_ctdb_identity(config) else None,
+        ctdb_name_file=RECORD_PATHS["CTDB_NAME_FILE"],
+    )
+    return node

@@ -1,0 +1,65 @@
+"""The sheet that the owner keeps elsewhere. It is TOML, so that `init` reads it as it is, or typed in again."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+
+from orchestrator.abilities.installation.settings import toml_key, toml_value
+from orchestrator.config import Config
+from orchestrator.config.backup import BackupSection
+from orchestrator.errors import ConfigError
+from states.model.size_format import format_size
+
+HEADING = """\
+# The backup of the file server {name}
+#
+# Keep this sheet away from the servers. Whoever has it can read all files.
+#
+# If both servers are lost, you need two with Debian, an unused disk in each{size},
+# and a machine with orchestrate (the Python package drbd-orchestrate).{access}
+# Save the lines below as sheet.toml, and type:
+#
+#     orchestrate init --from-sheet sheet.toml USER@SERVER1 USER@SERVER2
+#     orchestrate up --no-wait
+#
+# Clients used {addresses}. More: orchestrate explain fire
+
+"""
+
+
+def render_sheet(config: Config, used_bytes: int | None) -> str:
+    """With the secrets. `used_bytes`: of the last backup."""
+    section = config.backup
+    needs = {"/": "mount the repository's folder", "s": "let root log in to the repository's server with a key"}
+    by_hand = section.repository.startswith(("/", "sftp:"))
+    heading = HEADING.format(
+        name=config.cluster.name,
+        size=f" (the files take {format_size(used_bytes / 1024)})" if used_bytes else "",
+        access=f"\n# On both servers, {needs[section.repository[0]]}." if by_hand else "",
+        addresses=" and ".join(config.samba_addresses) or "the addresses of the servers",
+    )
+    keys = {"repository": section.repository, "password": section.password}
+    keys |= {f"environment.{toml_key(name)}": value for name, value in section.environment.items()}
+    return heading + "[backup]\n" + "".join(f"{key} = {toml_value(value)}\n" for key, value in keys.items())
+
+
+def read_sheet(path: Path) -> BackupSection:
+    """Raises ConfigError, which quotes nothing of the file."""
+    try:
+        table = tomllib.loads(path.read_text("utf-8-sig")).get("backup")
+    except OSError as error:
+        raise ConfigError(f"{path} cannot be read: {error.strerror}") from error
+    except UnicodeDecodeError:
+        raise ConfigError(f"{path} is no text in UTF-8") from None  # the error holds the secrets
+    except tomllib.TOMLDecodeError as error:
+        raise ConfigError(f"{path} has a mistake ({str(error).rpartition('(')[2]}\n  Compare it with the sheet") from None
+    table = table if isinstance(table, dict) else {}
+    repository, password, environment = table.get("repository"), table.get("password"), table.get("environment", {})
+    variables = environment.values() if isinstance(environment, dict) else [None]
+    if not all(isinstance(one, str) for one in (repository, password, *variables)):
+        raise ConfigError(f'{path} needs the lines [backup], repository = "..." and password = "...", as on the sheet')
+    section = BackupSection(str(repository), str(password), environment)
+    for problem in section.access_problems():
+        raise ConfigError(f"{path}: {problem}")
+    return section

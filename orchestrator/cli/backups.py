@@ -1,0 +1,255 @@
+"""`orchestrate backups`: the backups of [backup]. Also the part of `up` that restores one."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import TypeVar
+
+import anyio
+import click
+from attrs import asdict
+
+from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, NodeFailedError
+from orchestrator.abilities.backup.restore import follow_job, restore_backup
+from orchestrator.abilities.backup.sheet import render_sheet
+from orchestrator.abilities.backup.start import serving_node, start_backup
+from orchestrator.advice_output import add_current_config_flag
+from orchestrator.cli.account_commands import align_columns
+from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, new_holder_and_run_id, read_config, wall_clock
+from orchestrator.cli.suggesting_group import SuggestingGroup
+from orchestrator.config import Config
+from orchestrator.errors import ConfigError, LeaseHeldError, RefusedError, StepFailedError
+from orchestrator.logs import open_log
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.render.progress_screen import ProgressScreen
+from states.abilities.backup.problems import describe_job
+from states.abilities.backup.record import Job
+from states.abilities.backup.restore import StoredBackup
+from states.model.facts import ClusterFacts
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import STATUS, Advice
+from states.model.size_format import format_size
+
+Options = dict[str, Path | None]
+Result = TypeVar("Result")
+LINE_SECONDS = 10
+
+json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+
+
+@click.group(cls=SuggestingGroup)
+def backups() -> None:
+    """Start, list and stop the backups of [backup], and print the sheet for a fire.
+
+    A supervisor starts them by itself. To set them up: `orchestrate explain backup`."""
+
+
+@backups.command("now")
+@click.option("--trial", is_flag=True, help="Also try a restore, even if none is due.")
+@click.option("--no-wait", is_flag=True, help="Return when the backup has begun.")
+@json_option
+@click.pass_obj
+def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
+    """Back up now, or follow the backup that is running. It goes on if you leave with Ctrl-C."""
+
+    async def back_up(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
+        if known.job is not None and known.job.runs and known.job.restores:
+            raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
+        if known.job is None or not known.job.runs:
+            server = _require_server(remote.config, await look_at_all_nodes(remote))
+            holder = new_holder_and_run_id()[0]
+            await start_backup(
+                remote,
+                known,
+                server,
+                holder,
+                ProgressScreen(quiet=as_json, log=open_log(obj["log"])),
+                wall_clock,
+                trial=trial,
+            )
+            known = await nodes.read(known.copies)
+        if known.job is not None and known.job.runs:
+            if no_wait:
+                return known
+            with job_progress(quiet=as_json) as show:
+                await follow_job(nodes, known.job.node, show)
+        known = await nodes.keep(await nodes.read(known.copies))
+        _raise_if_failed(known)
+        return known
+
+    known = _run(_read_config_with_backup(obj), back_up)
+    click.echo(json.dumps(_known_to_json(known)) if as_json else "\n".join(_describe(known)))
+    return 0
+
+
+def _require_server(config: Config, facts: ClusterFacts) -> str:
+    if (server := serving_node(config, facts)) is None:
+        raise RefusedError(Refused("layer-needs-lower", "back up", "no node serves", Advice("to see why", STATUS)))
+    return server
+
+
+def _raise_if_failed(known: KnownBackups) -> None:
+    record = known.record
+    if record.backup_failure is not None:
+        raise NodeFailedError("the backup", record.backup_failure)
+    if record.backup is None or record.backup.at < record.started:
+        raise StepFailedError("The backup was interrupted.\n  next: type the same again")
+    if record.trial_failure is not None:
+        raise NodeFailedError("the backup is stored, but its trial restore", record.trial_failure)
+
+
+@backups.command("list")
+@json_option
+@click.pass_obj
+def list_backups(obj: Options, as_json: bool) -> int:
+    """List the complete backups in the repository, and show the one that is running. Changes nothing."""
+
+    async def ask(
+        _: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups
+    ) -> tuple[KnownBackups, list[StoredBackup]]:
+        return known, list(await nodes.list_backups(list(known.copies)[-1]))
+
+    known, stored = _run(_read_config_with_backup(obj), ask)
+    if as_json:
+        click.echo(json.dumps({"backups": [asdict(one) for one in stored], **_known_to_json(known)}))
+    else:
+        click.echo("\n".join((*([table_of_backups(stored)] if stored else ()), *_describe(known))))
+    return 0
+
+
+@backups.command("stop")
+@json_option
+@click.pass_obj
+def stop_backup(obj: Options, as_json: bool) -> int:
+    """Stop the backup or restore that is running. What it has transferred is kept for the next one."""
+
+    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> Job | None:
+        if known.job is None or not known.job.runs:
+            return None
+        await nodes.call(known.job.node, "the stop", "stop_job")
+        if not known.job.restores:
+            await nodes.keep(await nodes.read(known.copies), skipped=wall_clock())
+        return known.job
+
+    job = _run(_read_config_with_backup(obj), stop)
+    text = "Nothing to do: no backup is running."
+    if job is not None:
+        then = "To go on: orchestrate up" if job.restores else "The next one begins at its usual time."
+        text = f"Stopped the {'restore' if job.restores else 'backup'} on {job.node}. {then}"
+    click.echo(json.dumps({"stopped_on": job and job.node}) if as_json else add_current_config_flag(text))
+    return 0
+
+
+@backups.command("sheet")
+@click.pass_obj
+def print_sheet(obj: Options) -> int:
+    """Print all that you need after the loss of both servers. It has the password, so keep it safe, and elsewhere."""
+
+    async def read_size(_: NodeScriptRunner, __: BackupNodes, known: KnownBackups) -> int | None:
+        return known.record.backup.bytes if known.record.backup else None
+
+    config = _read_config_with_backup(obj)
+    try:
+        size = _run(config, read_size)
+    except RefusedError:  # the servers may be lost already
+        size = None
+    click.echo(render_sheet(config, size), nl=False)
+    return 0
+
+
+def restore_before_serving(config: Config, facts: ClusterFacts, screen: ProgressScreen, *, quiet: bool) -> None:
+    """For `up`, with the file systems mounted. Raises what `restore_backup` does."""
+
+    async def restore(_: NodeScriptRunner, nodes: BackupNodes, __: KnownBackups) -> None:
+        with job_progress(quiet=quiet) as show:
+            await restore_backup(config, nodes, facts, show)
+
+    _run(config, restore)
+    screen.show_message(f"The backup of {config.backup.restore} is restored. You can delete `restore` from [backup].")
+
+
+def table_of_backups(stored: list[StoredBackup]) -> str:
+    """A line for each."""
+    rows = [(one.time, str(one.files), format_size(sum(one.bytes.values()) / 1024)) for one in stored]
+    return align_columns([("TIME (UTC)", "FILES", "SIZE"), *rows])
+
+
+@contextmanager
+def job_progress(*, quiet: bool) -> Iterator[Callable[[Job], None]]:
+    """On stderr: one line that is written anew on a terminal, else a line every ten seconds."""
+    in_place, last = sys.stderr.isatty(), list[float]()
+
+    def show(job: Job) -> None:
+        if quiet:
+            return
+        if not last:
+            click.echo("You may leave with Ctrl-C. The work goes on, and the same command shows it again.", err=True)
+        if in_place or not last or time.monotonic() - last[0] >= LINE_SECONDS:
+            last[:] = [time.monotonic()]
+            click.echo(f"\r\x1b[K{describe_job(job)}" if in_place else describe_job(job), err=True, nl=not in_place)
+
+    try:
+        yield show
+    finally:
+        if in_place and last:
+            click.echo("\r\x1b[K", err=True, nl=False)
+
+
+def _read_config_with_backup(obj: Options) -> Config:
+    config = read_config(obj)
+    if not config.backup.repository:
+        raise ConfigError(f"{config.path} has no [backup]\n  To read how to write one: orchestrate explain backup")
+    return config
+
+
+def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBackups], Awaitable[Result]]) -> Result:
+    """Raises RefusedError if no node answers."""
+
+    async def connect_and_work() -> Result:
+        async with connect_to_nodes(config) as remote:
+            nodes = BackupNodes(remote.transport, config.backup)
+            known = await nodes.read(config.storage_nodes)
+            if not known.copies:
+                seen, advice = "no node answers as root", Advice("to see why", STATUS)
+                raise RefusedError(
+                    Refused("layer-needs-lower", "read the backups", seen, advice, RefusalKind.UNREACHABLE)
+                )
+            return await work(remote, nodes, known)
+
+    return anyio.run(connect_and_work)
+
+
+def _describe(known: KnownBackups) -> Iterator[str]:
+    def when(at: float) -> str:
+        return f"{datetime.fromtimestamp(at).astimezone():%Y-%m-%d %H:%M}"
+
+    if (backup := known.record.backup) is None:
+        yield "This pair has made no backup yet."
+    else:
+        yield (
+            f"Last backup: {when(backup.at)}, by {backup.node}. It read {backup.read_files} of {backup.files} files, "
+            f"and added {format_size(backup.added_bytes / 1024)}."
+        )
+    if (trial := known.record.trial) is not None:
+        yield f"Last trial restore: {when(trial.at)}. {trial.files} files came back with their content and rights."
+    if known.job is not None and known.job.runs:
+        yield f"{describe_job(known.job)}."
+
+
+def _known_to_json(known: KnownBackups) -> dict[str, object]:
+    record, job = known.record, known.job
+    running: dict[str, object] | None = None
+    if job is not None and job.runs:
+        running = {"node": job.node, "stage": job.stage.value, "done": job.done, "total": job.total}
+        running |= {"seconds_left": job.seconds_left}
+    return {
+        "last_backup": record.backup and asdict(record.backup),
+        "last_trial": record.trial and asdict(record.trial),
+        "running": running,
+    }

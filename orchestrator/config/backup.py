@@ -1,0 +1,94 @@
+"""The section [backup] of cluster.toml."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from urllib.parse import unquote
+
+from attrs import field, frozen
+
+from orchestrator.config.supervise import TIME_OF_DAY, UNREAD_PREFIX
+
+LOGIN_IN_URL = re.compile(r"(?<=://)[^/:@]*:(.*)@")
+BACKUP_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
+S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+
+
+@frozen
+class BackupSection:
+    """[backup]: Where and when the pair [backs itself up](backup.md), with restic."""
+
+    repository: str = field(default="", repr=False)  # a URL may have a password
+    """As restic names it: `/FOLDER`, `sftp:USER@HOST:/FOLDER`, `rest:https://USER:PASSWORD@HOST/NAME` or
+    `s3:HOST/BUCKET`. Empty: no backups. Values: text, a [secret](security.md#secrets-outside-clustertoml)."""
+    password: str = field(default="", repr=False)
+    """Encrypts the repository. **Without it, no backup can be read.** Values: text, a
+    [secret](security.md#secrets-outside-clustertoml)."""
+    environment: dict[str, str] = field(factory=dict, repr=False)
+    """More variables for restic. S3 needs `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`. Values: table: name to text,
+    each a [secret](security.md#secrets-outside-clustertoml)."""
+    at: tuple[str, ...] = ("22:00",)
+    """When a backup begins each day, in the supervisor's local time. Empty: only by `orchestrate backups now`.
+    Values: times such as `"22:00"`."""
+    upload_limit: float = 0.0
+    """How fast a backup may send. 0: no limit. Values: Mbit/s."""
+    trial_days: float = 7.0
+    """How often a backup is followed by a [trial restore](backup-reference.md#the-trial-restore). 0: never.
+    Values: days, up to 366."""
+    trial_percent: float = 2.0
+    """How much of the repository each trial reads. The parts take turns. Values: percent, 0 to 100."""
+    restore: str = ""
+    """The backup that `up` [restores onto a blank pair](fire.md) before it serves. `init --from-sheet` writes it.
+    Values: a time that `orchestrate backups list` prints."""
+
+    @property
+    def shown_repository(self) -> str:
+        """Without the login that its URL may have."""
+        return LOGIN_IN_URL.sub("", self.repository)
+
+    @property
+    def minutes(self) -> tuple[int, ...]:
+        """`at` as minutes of the day."""
+        times = (re.fullmatch(TIME_OF_DAY, one) for one in self.at)
+        return tuple(60 * int(found[1]) + int(found[2]) for found in times if found)
+
+    @property
+    def secrets(self) -> tuple[str, ...]:
+        """The texts that nothing may show, the longest first."""
+        found = {
+            self.password,
+            *(form for one in LOGIN_IN_URL.findall(self.repository) for form in (one, unquote(one))),
+        }
+        found |= {one for name, one in self.environment.items() if re.search("PASS|SECRET|KEY|TOKEN", name)}
+        return tuple(sorted(filter(None, found), key=len, reverse=True))
+
+    def problems(self, mounts: Mapping[str, str]) -> Iterator[str]:
+        """Each as `key: what was expected`. `mounts`: of the replicated file systems."""
+        if self == BackupSection():
+            return
+        yield from self.access_problems()
+        if not mounts:
+            yield "backup: a [service.NAME] with a `mount` was expected in this file, or a [filesystem.NAME]"
+        if any(f"{self.repository}/".startswith(f"{mount}/") for mount in mounts.values()):
+            yield "backup.repository: a place outside the replicated disk was expected"
+        if len(self.minutes) < len(self.at):
+            yield f'backup.at: times like ["12:30", "22:00"] were expected, found {list(self.at)}'
+        for key, most in (("upload_limit", 100_000), ("trial_days", 366), ("trial_percent", 100)):
+            if not 0 <= getattr(self, key) <= most:
+                yield f"backup.{key}: a number from 0 to {most} was expected, found {getattr(self, key):g}"
+        if self.restore and not re.fullmatch(BACKUP_TIME, self.restore, re.ASCII):
+            yield f'backup.restore: a time like "2026-01-31T21:00:00Z" was expected, found {self.restore!r}'
+
+    def access_problems(self) -> Iterator[str]:
+        """Those of the keys that open the repository. They never have a value in them."""
+        if not re.fullmatch(f"(/|sftp:|rest:https?://|s3:|{UNREAD_PREFIX})[^\\x00-\\x1f]+", self.repository):
+            yield "backup.repository: a folder was expected, or a place that begins with sftp:, rest:https:// or s3:"
+        if not re.fullmatch(r"[^\x00-\x1f]+", self.password):
+            yield "backup.password: a password on one line was expected. To make one: openssl rand -hex 16"
+        for name, value in self.environment.items():
+            is_ours = name.startswith(("RESTIC_PASSWORD", "RESTIC_REPOSITORY"))
+            if is_ours or "\0" in value or not re.fullmatch(r"[A-Za-z_]\w*", name, re.ASCII):
+                yield "backup.environment: variables were expected that name neither the repository nor its password"
+        if self.repository.startswith("s3:") and not all(map(self.environment.get, S3_KEYS)):
+            yield f"backup.environment: S3 needs {' and '.join(S3_KEYS)}"

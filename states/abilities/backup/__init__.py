@@ -1,0 +1,1 @@
+"""The backup elsewhere: when one is due, why one has failed, and whether one may be restored."""

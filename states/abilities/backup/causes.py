@@ -1,0 +1,68 @@
+"""Why a job has failed. restic has exit codes for causes only from 0.17 on, and only for three, so its words are read."""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+
+from states.abilities.backup.record import Failure, Stage
+
+NOT_FOUND, SOME_FILES_UNREAD = 127, 3
+CACHE = "/var/cache/orchestrate"
+SHOWN_CHARACTERS = 300
+
+
+class Cause(Enum):
+    """The value is its name in JSON."""
+
+    NOT_INSTALLED = "not-installed"
+    NO_SNAPSHOT = "no-snapshot"
+    OTHER_PAIR = "other-pair"
+    UNREADABLE_FILES = "unreadable-files"
+    DIFFERS = "differs"
+    WRONG_PASSWORD = "wrong-password"  # noqa: S105 - the name of a cause
+    LOCKED = "locked"
+    NODE_FULL = "node-full"
+    FULL = "full"
+    LOGIN_REFUSED = "login-refused"
+    UNREACHABLE = "unreachable"
+    MISSING = "missing"
+    DAMAGED = "damaged"
+    UNKNOWN = "unknown"
+
+
+SIGNS = {
+    Cause.WRONG_PASSWORD: r"wrong password or no key found",
+    Cause.LOCKED: r"repository is already locked",
+    Cause.NODE_FULL: rf"({CACHE}|/run/orchestrate)\S* no space left",
+    Cause.FULL: r"no space left|insufficient storage|quota exceeded|cap exceeded|minimum free (disk|drive) threshold",
+    Cause.LOGIN_REFUSED: r"401 unauthorized|403 forbidden|access denied|permission denied \(|host key verification"
+    r"|access key id .* does not exist|signature we calculated|x509:",
+    Cause.UNREACHABLE: r"connection (refused|reset|timed out|lost)|no route to host|network is unreachable|no such host"
+    r"|could not resolve|i/o timeout|handshake timeout|unable to start the sftp session|no answer within|: 50[234] ",
+    Cause.MISSING: r"(repository|config/?>|file|key|bucket) does not exist|no such file or directory",
+    Cause.DAMAGED: r"ciphertext verification failed|is damaged|invalid data returned|not found in (the )?(index|repo)"
+    r"|does not match id|hash does not match|repository contains errors",
+}
+"""The first one that fits counts. Case is ignored."""
+BY_STAGE = {Stage.SNAPSHOT: Cause.NO_SNAPSHOT, Stage.OWNER: Cause.OTHER_PAIR, Stage.COMPARE: Cause.DIFFERS}
+READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
+
+
+def diagnose(failure: Failure) -> tuple[Cause, str]:
+    """The cause, and the line that shows it."""
+    lines = failure.said.splitlines() or [f"exit {failure.code}"]
+    if failure.code == NOT_FOUND:
+        return Cause.NOT_INSTALLED, lines[-1]
+    if failure.stage in BY_STAGE:
+        return BY_STAGE[failure.stage], lines[0][:SHOWN_CHARACTERS]
+    if (failure.stage, failure.code) == (Stage.BACKUP, SOME_FILES_UNREAD):
+        return Cause.UNREADABLE_FILES, lines[0][:SHOWN_CHARACTERS]
+    for cause, sign in SIGNS.items():
+        line = next((one for one in lines if re.search(sign, one, re.IGNORECASE)), None)
+        if line is not None and cause is Cause.MISSING and failure.stage is not Stage.OPEN:
+            if failure.stage in READING_STAGES and failure.code:  # a part of the repository is missing
+                return Cause.DAMAGED, line[:SHOWN_CHARACTERS]
+        elif line is not None:
+            return cause, line[:SHOWN_CHARACTERS]
+    return Cause.UNKNOWN, lines[-1][:SHOWN_CHARACTERS]

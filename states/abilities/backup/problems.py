@@ -1,0 +1,110 @@
+"""The alarms about backups, trial restores, and a restore that has not ended."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from states.abilities.backup.causes import CACHE, Cause, diagnose
+from states.abilities.backup.record import BackupRecord, Failure, Job, Stage
+from states.abilities.backup.schedule import BackupSchedule
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.resync_estimate import format_time_left
+from states.model.size_format import format_size
+
+BACKUP_FAILED = ProblemKind("backup-failed", Severity.WARNING)
+BACKUP_OLD = ProblemKind("backup-old", Severity.WARNING)
+TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING)
+TRIAL_OLD = ProblemKind("trial-restore-old", Severity.WARNING)
+RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True)
+ALARM_KINDS = (BACKUP_FAILED, BACKUP_OLD, TRIAL_FAILED, TRIAL_OLD, RESTORE_UNFINISHED)
+SUBJECT = "backup"
+BACK_UP_NOW = orchestrate_command("backups", "now")
+
+EXPLANATIONS = {
+    Cause.NOT_INSTALLED: ("{node} lacks a program", "install restic and python3 on both nodes"),
+    Cause.NO_SNAPSHOT: ("the files had no usable snapshot", "correct what the quoted message names"),
+    Cause.OTHER_PAIR: (
+        "the repository has the backups of another pair",
+        "write a new `repository` into [backup]. If you want those files back, read `orchestrate explain fire` instead",
+    ),
+    Cause.UNREADABLE_FILES: ("some files cannot be read", "look for errors of the disk in `dmesg` on {node}"),
+    Cause.DIFFERS: ("a restored file differs from its original", "check the memory and the root disk of {node}"),
+    Cause.WRONG_PASSWORD: ("the repository has another password", "correct `password` in [backup]"),
+    Cause.LOCKED: (
+        "the repository is locked",
+        "wait until the other restic has ended. A lock that it has left is removed after 30 minutes",
+    ),
+    Cause.NODE_FULL: ("the root disk of {node} is full", f"make room for {CACHE} on {{node}}"),
+    Cause.FULL: ("the repository is full", "give it more room, or delete old backups with `restic forget --prune`"),
+    Cause.LOGIN_REFUSED: (
+        "the login to the repository has failed",
+        "check the login in [backup], and that {node} trusts the server's key or certificate",
+    ),
+    Cause.UNREACHABLE: ("{node} cannot reach the repository", "check its server, and the network between them"),
+    Cause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
+    Cause.DAMAGED: (
+        "the repository is damaged",
+        "run `restic check --read-data` on it and follow its advice, or write a new `repository` into [backup]",
+    ),
+    Cause.UNKNOWN: ("of an error on {node}", "correct what the quoted message names"),
+}
+"""What follows "because", and what a person has to do."""
+ACTIVITIES = {
+    Stage.BACKUP: "backs up",
+    Stage.SAMPLE: "tries a restore",
+    Stage.COMPARE: "tries a restore",
+    Stage.CHECK: "checks the repository",
+    Stage.RESTORE: "restores the files",
+}
+
+
+def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[str, ...]) -> Problem:
+    """`work`: what has failed, as the subject of a sentence. `then`: the command that repeats it."""
+    cause, seen = diagnose(failure)
+    because, task = (words.format(node=failure.node) for words in EXPLANATIONS[cause])
+    advice = Advice(command=then, first=ManualTask(ManualTaskKind.REPAIR_NODE, task, failure.node))
+    return Problem(kind, SUBJECT, f"{work} has failed, because {because}", seen, advice, cause=cause.value)
+
+
+def describe_job(job: Job) -> str:
+    """Such as "nas02 backs up: 40 % of 2.0 TiB, 3 h left"."""
+    share = f": {min(100 * job.done // job.total, 99)} % of {format_size(job.total / 1024)}" if job.total else ""
+    left = f", {format_time_left(job.seconds_left)} left" if job.seconds_left else ""
+    return f"{job.node} {ACTIVITIES.get(job.stage, 'opens the repository')}{share}{left}"
+
+
+def backup_problems(
+    schedule: BackupSchedule, record: BackupRecord, job: Job | None, now: float, *, is_watched: bool
+) -> Iterator[Problem]:
+    """`job`: one that runs, or else a restore that has failed. `is_watched`: a supervisor starts the backups."""
+    if job is not None and job.restores:
+        yield restore_problem(job)
+        return
+    if record.backup_failure is not None:
+        yield explain_failure(BACKUP_FAILED, "the last backup", record.backup_failure, BACK_UP_NOW)
+    if record.trial_failure is not None:
+        yield explain_failure(TRIAL_FAILED, "the trial restore from the backup", record.trial_failure, BACK_UP_NOW)
+    if schedule.is_overdue(record, now) or not (is_watched or record.backup or record.backup_failure or job):
+        age = format_time_left(abs(now - record.backup.at)) if record.backup else ""
+        what = f"the last backup is {age} old" if age else "the files have no backup yet"
+        yield Problem(BACKUP_OLD, SUBJECT, what, *_why_overdue(record, job))
+    elif schedule.is_trial_overdue(record, now) and record.trial_failure is None:
+        what = f"a restore from the backup is not tried as often as trial_days = {schedule.trial_days:g} asks"
+        advice = Advice("to try one now", (*BACK_UP_NOW, "--trial"))
+        yield Problem(TRIAL_OLD, SUBJECT, what, describe_job(job) if job else "each trial was interrupted", advice)
+
+
+def _why_overdue(record: BackupRecord, job: Job | None) -> tuple[str, Advice]:
+    if job is not None:
+        return describe_job(job), Advice("to follow it", BACK_UP_NOW)
+    idle = "none was started, or each was interrupted. A supervisor starts them while files are served, but not in maintenance"
+    return "the last attempt has failed" if record.backup_failure else idle, Advice("to back up now", BACK_UP_NOW)
+
+
+def restore_problem(job: Job) -> Problem:
+    """A restore that runs, or that has failed."""
+    if job.failure is not None:
+        return explain_failure(RESTORE_UNFINISHED, "the restore of the backup", job.failure, UP)
+    what = "no files are served until the backup is restored"
+    return Problem(RESTORE_UNFINISHED, SUBJECT, what, describe_job(job), Advice("to follow it, and then serve", UP))

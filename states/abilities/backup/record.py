@@ -1,0 +1,146 @@
+"""What the nodes keep about backups, and the job that runs on one. Times are seconds since the epoch."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from enum import Enum
+from typing import Any
+
+from attrs import asdict, frozen
+
+FORMAT = 1
+
+
+class Stage(Enum):
+    """The parts of a job. `on_node.py` has the same words."""
+
+    START = "start"
+    SNAPSHOT = "snapshot"
+    OPEN = "open"
+    OWNER = "owner"  # whether the repository belongs to this pair
+    BACKUP = "backup"
+    SAMPLE = "sample"
+    COMPARE = "compare"
+    CHECK = "check"
+    RESTORE = "restore"
+
+
+@frozen
+class Failure:
+    """`code`: restic's exit code; 0 if something else has failed. `said`: lines without secrets."""
+
+    at: float
+    node: str
+    stage: Stage
+    code: int
+    said: str
+
+    @classmethod
+    def from_json(cls, found: dict[str, Any]) -> Failure:
+        """Raises ValueError, KeyError and TypeError."""
+        stage = Stage(found["stage"])
+        return cls(_seconds(found["at"]), str(found["node"]), stage, int(found["code"]), str(found["said"]))
+
+
+@frozen
+class GoodBackup:
+    """`at`: when its snapshot was taken. `read_files`: those that were new or changed."""
+
+    at: float
+    node: str
+    files: int
+    bytes: int
+    read_files: int
+    added_bytes: int
+
+
+@frozen
+class GoodTrial:
+    """`files`: so many were restored and compared. `number`: counts the good trials, and chooses the part to read."""
+
+    at: float
+    node: str
+    files: int
+    number: int
+
+
+@frozen
+class BackupRecord:
+    """`serial` grows with each change, so that the newer of two records is known without a clock. `since`: when the pair
+    got this repository. `started`: the last attempt. `skipped`: when a person last stopped a backup. A failure stays until
+    the same work succeeds."""
+
+    serial: int = 0
+    repository: str = ""
+    since: float = 0.0
+    started: float = 0.0
+    skipped: float = 0.0
+    backup: GoodBackup | None = None
+    backup_failure: Failure | None = None
+    trial: GoodTrial | None = None
+    trial_failure: Failure | None = None
+
+    def to_json(self) -> dict[str, Any]:
+        """What `parse_record` reads."""
+        plain = asdict(self, value_serializer=lambda _, __, one: one.value if isinstance(one, Stage) else one)
+        return {"format": FORMAT, **plain}
+
+
+def parse_record(text: str) -> BackupRecord:
+    """A damaged record counts as none, so that a backup is due."""
+    try:
+        found = json.loads(text)
+        backup, trial = found["backup"], found["trial"]
+        sizes = (int(backup[key]) for key in ("files", "bytes", "read_files", "added_bytes"))
+        return BackupRecord(
+            int(found["serial"]),
+            str(found["repository"]),
+            _seconds(found["since"]),
+            _seconds(found["started"]),
+            _seconds(found["skipped"]),
+            backup and GoodBackup(_seconds(backup["at"]), str(backup["node"]), *sizes),
+            found["backup_failure"] and Failure.from_json(found["backup_failure"]),
+            trial and GoodTrial(_seconds(trial["at"]), str(trial["node"]), int(trial["files"]), int(trial["number"])),
+            found["trial_failure"] and Failure.from_json(found["trial_failure"]),
+        )
+    except (ValueError, KeyError, TypeError, OverflowError):
+        return BackupRecord()
+
+
+def _seconds(value: float) -> float:
+    if not 0 <= value < 1e11:
+        raise ValueError(value)
+    return value
+
+
+def newest_record(records: Iterable[BackupRecord], repository: str) -> BackupRecord:
+    """What another repository has got says nothing about this one."""
+    newest = max(records, key=lambda one: (one.serial, one.started), default=BackupRecord())
+    return newest if newest.repository == repository else BackupRecord(newest.serial, repository)
+
+
+@frozen
+class Job:
+    """The last one on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a restore."""
+
+    node: str
+    runs: bool
+    restores: bool
+    stage: Stage
+    began: float
+    done: int = 0
+    total: int = 0
+    seconds_left: float | None = None
+    failure: Failure | None = None
+
+
+def parse_job(node: str, text: str, *, runs: bool) -> Job | None:
+    """None if it cannot be read."""
+    try:
+        found = json.loads(text)
+        failure = found["failure"] and Failure.from_json(found["failure"])
+        progress = int(found["done"]), int(found["total"]), found["seconds_left"]
+        return Job(node, runs, found["kind"] == "restore", Stage(found["stage"]), found["began"], *progress, failure)
+    except (ValueError, KeyError, TypeError):
+        return None

@@ -1,0 +1,89 @@
+"""Which backup is restored, and whether the file systems may take it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from attrs import evolve, field, frozen
+
+from states.model.goal import Goal, Refused
+from states.model.layer_id import layer_id
+from states.model.profiles import NO_STACK
+from states.model.remedy import UP, Advice, advise_edit, orchestrate_command
+from states.model.size_format import format_size
+
+
+@frozen
+class StoredBackup:
+    """A complete backup. `time`: of its snapshot, in UTC; it is also its name. `bytes`: by the name of each file system."""
+
+    time: str
+    cluster: str
+    files: int
+    bytes: Mapping[str, int] = field(eq=False)
+
+
+@frozen
+class RestoreTarget:
+    """A mounted file system. `is_used`: it has a file or a user. `restoring`, `restored`: the time of a backup."""
+
+    name: str
+    total_bytes: int
+    is_used: bool
+    restoring: str
+    restored: str
+
+
+def goal_without_servers(goal: Goal) -> Goal:
+    """Mounts the file systems, and starts nothing above them. It installs no supervisor, because that would."""
+    stack = goal.stack or NO_STACK
+    mounts = (one.name for one in stack.layers if layer_id(one.name).kind == "mount")
+    above = {f"{one.name} on {node}" for mount in mounts for one in stack.layers_above(mount) for node in one.nodes}
+    return evolve(goal, cluster="", left_alone=goal.left_alone | above)
+
+
+def is_restored(time: str, targets: Sequence[RestoreTarget]) -> bool:
+    """Nothing is left to do."""
+    return any(one.restored == time for one in targets) and not any(one.restoring for one in targets)
+
+
+def refuse_restore(time: str, targets: Sequence[RestoreTarget], *, is_served: bool) -> Refused | None:
+    """`is_served`: a file server or a supervisor runs, and would use the files too early."""
+    what = f"restore the backup of {time}"
+    if used := [one.name for one in targets if one.is_used and not one.restoring]:
+        seen = f"the file system {used[0]} has files or users, and a restore would replace them"
+        return Refused("restore-onto-blank", what, seen, advise_edit("delete `restore` from [backup]", UP))
+    if is_served:
+        advice = Advice("to read how to stop them", orchestrate_command("explain", "fire"))
+        return Refused(
+            "restore-onto-blank", what, "the empty file system is served, or a supervisor would serve it", advice
+        )
+    return None
+
+
+def refuse_unfit_targets(backup: StoredBackup, room: Mapping[str, int]) -> Refused | None:
+    """`room`: the bytes of each file system in cluster.toml."""
+    what = f"restore the backup of {backup.time}"
+    for name, needed in backup.bytes.items():
+        if name not in room:
+            advice = advise_edit(f"add a [service.{name}] or a [filesystem.{name}], with a `mount`", UP)
+            return Refused(
+                "restore-onto-blank", what, f"the backup has the file system {name}, and cluster.toml lacks it", advice
+            )
+        if needed > room[name]:
+            seen = f"the files of {name} need {format_size(needed / 1024)}, and it has {format_size(room[name] / 1024)}"
+            return Refused(
+                "restore-onto-blank",
+                what,
+                seen,
+                Advice("to read how to grow it", orchestrate_command("explain", "growing")),
+            )
+    return None
+
+
+def shrinking_warning(backups: Sequence[StoredBackup], chosen: StoredBackup) -> str:
+    """The newest backup may have been made after the files were deleted. "" if nothing points to that."""
+    larger = [one for one in backups if one.time < chosen.time and one.files > 2 * chosen.files]
+    if not larger:
+        return ""
+    return f"It has only {chosen.files} files, and the backup of {larger[-1].time} has {larger[-1].files}."

@@ -1,0 +1,126 @@
+"""Two containers with real Samba and restic, and a third one with restic's REST server in append-only mode.
+
+Only the snapshot is not real: it is a read-only mount of the shared folder. ORCHESTRATE_RESTIC may name another restic
+for the nodes, such as that of Debian 12.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import time
+from contextlib import asynccontextmanager, contextmanager
+from types import SimpleNamespace
+from unittest import mock
+
+import anyio
+
+from fixtures.lab.containers import NAMES
+from orchestrator.abilities.backup.nodes import BackupNodes
+from orchestrator.abilities.backup.probe import PROBES
+from orchestrator.abilities.backup.restore import restore_backup
+from orchestrator.config import load
+from orchestrator.probes.probe import Question
+from states.model.facts import ClusterFacts, LayerFact, NodeFacts
+from states.model.state_enums import Layer, Node
+from tests.support.containers import started
+from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
+
+PASSWORD, LOGIN = "correct-horse-7", "login-word-9"
+REPOSITORY = f"rest:http://nas:{LOGIN}@10.99.0.13:8000/nas"
+BACKUP = f'[backup]\nrepository = "{REPOSITORY}"\npassword = "{PASSWORD}"\ntrial_percent = 100\n'
+VIEW = "/run/orchestrate/backup/r0"
+SERVE = """
+[ ! -e /run/server ] || { kill $(cat /run/server); while ss -Hltn sport 8000 | grep -q .; do sleep 0.1; done; }
+restic-rest-server --path /root/store --append-only --no-auth --listen :8000 "$@" >>/root/server.log 2>&1 &
+echo $! >/run/server
+until ss -Hltn sport 8000 | grep -q .; do sleep 0.1; done
+"""
+LIST_FILES = """
+import hashlib, os, pathlib, sys
+top = pathlib.Path(sys.argv[1])
+for path in sorted([top, *top.rglob("*")]):
+    if not {".orchestrate", ".ctdb", "lost+found"} & set(path.parts):
+        found, is_file = path.lstat(), path.is_file() and not path.is_symlink()
+        names = sorted(os.listxattr(path, follow_symlinks=False))
+        attributes = [(name, os.getxattr(path, name, follow_symlinks=False).hex()) for name in names]
+        content = (found.st_mtime_ns, found.st_nlink, hashlib.sha256(path.read_bytes()).hexdigest()) if is_file else ()
+        print(ascii((str(path), found.st_uid, found.st_gid, oct(found.st_mode), attributes, content)))
+"""
+ODD_FILES = r"""
+cd "$1" && mkdir -p 'a [b]*' empty && cd 'a [b]*' || exit
+for name in ' Grüße $HOME ' 'back\slash?' "$(printf 'two\nlines')" '#1' '-x'; do echo "$name" >"./$name"; done
+ln -- -x hard && ln -s /etc/shadow link && head -c 3000000 /dev/urandom >large && chown 1234:4321 large && chmod 2750 .
+"""
+
+
+class Office(Pair):
+    """`vault`: the third machine."""
+
+    def __init__(self, folder, nodes, vault):
+        super().__init__(folder, nodes)
+        self.folder, self.vault, self.shared = folder, vault, "/mnt"
+        self.path.write_text(CLUSTER + BACKUP)
+
+    def serve_repository(self, *options):
+        self.vault.run(SERVE, *options, check=True)
+
+    def facts(self):
+        """The node that serves has all layers below Samba."""
+        up = tuple(LayerFact(name, Layer.UP) for name in ("ctdb", *(f"mount {one}" for one in load(self.path).mounts)))
+        nodes = (NodeFacts(one.name, Node.REACHABLE, layers=up * (one is self.server)) for one in self.nodes)
+        return ClusterFacts(tuple(nodes))
+
+    @asynccontextmanager
+    async def view(self, *_, **__):
+        node = next((one for one in self.nodes if one not in (self.server, *self.silent)), self.server)
+        node.run(f"mkdir -p {VIEW}; umount {VIEW}; mount -o bind,ro {self.shared} {VIEW}", check=True)
+        check = ("sh", "-c", "[ ! -e /run/overflows ] || { rm /run/overflows; : >/run/overflowed; exit; }; [ ! -e /run/overflowed ]")
+        folders = {"/srv/files": VIEW}
+        yield SimpleNamespace(node=node.name, folder=VIEW, folders=folders, validity_check=check, leave_to=mock.AsyncMock())
+
+    def alarms(self, *, leads=False, later=0):
+        """What the probe answers. `leads`: to the leading supervisor."""
+        remote = SimpleNamespace(config=load(self.path), transport=self)
+        question = Question(remote, self.facts(), time.time() + later, may_repair=leads)
+        return [(one.code, one.cause) for one in anyio.run(PROBES[0].ask, question).problems]
+
+    def restore(self, show=lambda _: None):
+        config = load(self.path)
+        facts = self.facts()
+        facts = facts.with_node(facts.node(self.server.name).with_layer(LayerFact("ctdb", Layer.DOWN)))
+        return anyio.run(restore_backup, config, BackupNodes(self, config.backup), facts, show)
+
+    def files(self):
+        return self.server.run('python3 - "$1"', self.shared, stdin=LIST_FILES, check=True).stdout.splitlines()
+
+    def carry_repository_to(self, other):
+        with subprocess.Popen(self.vault.argv("tar", "-cC", "/root", "store"), stdout=subprocess.PIPE) as packing:
+            subprocess.run(other.vault.argv("tar", "-xC", "/root"), stdin=packing.stdout, check=True)
+
+    @contextmanager
+    def in_use(self):
+        with (
+            mock.patch("orchestrator.abilities.backup.start.consistent_view", self.view),
+            mock.patch("orchestrator.cli.backups.look_at_all_nodes", mock.AsyncMock(side_effect=lambda _: self.facts())),
+            mock.patch("orchestrator.abilities.backup.restore.POLL_SECONDS", 0.5),
+        ):
+            yield self
+
+
+@contextmanager
+def started_office(folder, *, both_serve=False):
+    folder.mkdir(exist_ok=True)
+    with started(folder, (*NAMES, "vault")) as (*nodes, vault):
+        if restic := os.environ.get("ORCHESTRATE_RESTIC"):
+            shutil.copy(restic, folder / "shared/restic")
+        for node in nodes:
+            node.run("[ ! -e /srv/files/restic ] || cp /srv/files/restic /usr/local/bin", check=True)
+            node.run("cat >>/etc/samba/smb.conf" if both_serve else PREPARE, stdin=OWN_SHARES, check=True)
+        (folder / "shared/restic").unlink(missing_ok=True)
+        office = Office(folder, tuple(nodes), vault)
+        office.shared = "/srv/files" if both_serve else "/mnt"
+        office.serve_repository()
+        with office.in_use():
+            yield office

@@ -1,0 +1,130 @@
+"""When a backup is due, why one has failed, and what may be restored."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from attrs import evolve
+
+from states.abilities.backup.causes import Cause, diagnose
+from states.abilities.backup.problems import EXPLANATIONS, backup_problems
+from states.abilities.backup.record import (
+    BackupRecord,
+    Failure,
+    GoodBackup,
+    GoodTrial,
+    Job,
+    Stage,
+    newest_record,
+    parse_record,
+)
+from states.abilities.backup.restore import (
+    RestoreTarget,
+    StoredBackup,
+    is_restored,
+    refuse_restore,
+    refuse_unfit_targets,
+    shrinking_warning,
+)
+from states.abilities.backup.schedule import BackupSchedule
+
+HOUR, DAY = 3600, 86400
+MIDNIGHT = 20000 * DAY
+NIGHTLY = BackupSchedule((22 * 60,), 7, 2)
+LAST_NIGHT = MIDNIGHT - 2 * HOUR
+GOOD = BackupRecord(
+    4, "/b", 1, LAST_NIGHT, 0, GoodBackup(LAST_NIGHT + 9, "n2", 5, 6, 7, 8), trial=GoodTrial(LAST_NIGHT, "n2", 3, 50)
+)
+
+
+def failure(stage=Stage.BACKUP, said="", code=1, at=MIDNIGHT):
+    return Failure(at, "n2", stage, code, said)
+
+
+def due_hours(record, schedule=NIGHTLY):
+    return [hour for hour in range(24) if schedule.is_due(record, MIDNIGHT + hour * HOUR, hour * HOUR)]
+
+
+def test_a_backup_is_due_at_its_time_and_until_it_is_made():
+    assert due_hours(GOOD) == [22, 23]
+    assert due_hours(GOOD, evolve(NIGHTLY, minutes=(12 * 60, 22 * 60)))[0] == 12
+    assert due_hours(BackupRecord())[0] == 0
+    assert due_hours(BackupRecord(), evolve(NIGHTLY, minutes=())) == []
+
+
+def test_a_failure_is_repeated_after_an_hour_an_interruption_sooner_and_a_stop_not_before_the_next_time():
+    begun = BackupRecord(started=MIDNIGHT - 600)
+    assert due_hours(begun)[0] == 0
+    assert due_hours(evolve(begun, started=MIDNIGHT - 60))[0] == 1
+    assert due_hours(evolve(begun, backup_failure=failure()))[0] == 1
+    assert due_hours(evolve(begun, skipped=MIDNIGHT))[0] == 22
+
+
+def test_a_record_from_a_wrong_clock_holds_no_backup_back():
+    future = MIDNIGHT + 400 * DAY
+    assert due_hours(evolve(GOOD, started=future, skipped=future, backup=evolve(GOOD.backup, at=future)))[0] == 0
+
+
+def test_a_failed_trial_is_repeated_with_the_same_part():
+    assert [NIGHTLY.is_trial_due(GOOD, LAST_NIGHT + days * DAY) for days in (6, 6.9)] == [False, True]
+    failed = evolve(GOOD, trial_failure=failure())
+    assert NIGHTLY.is_trial_due(failed, MIDNIGHT)
+    assert NIGHTLY.part_to_read(failed) == NIGHTLY.part_to_read(GOOD) == "1/50"
+    assert evolve(NIGHTLY, trial_percent=0.01).part_to_read(GOOD) == "51/256"
+
+
+def test_what_is_old_is_an_alarm_with_the_progress_of_the_job():
+    def alarms(record, days, job=None):
+        return list(backup_problems(NIGHTLY, record, job, LAST_NIGHT + days * DAY, is_watched=True))
+
+    assert alarms(GOOD, 1.9) == []
+    (old,) = alarms(GOOD, 3, Job("n2", True, False, Stage.BACKUP, 0, 1 << 39, 1 << 40, 7200))
+    assert (old.code, old.evidence) == ("backup-old", "n2 backs up: 50 % of 1.0 TiB, 2 h left")
+    untried = evolve(GOOD, trial=evolve(GOOD.trial, at=LAST_NIGHT - 14 * DAY))
+    assert [one.code for one in alarms(untried, 1)] == ["trial-restore-old"]
+
+
+def test_a_record_is_read_as_it_was_written_and_counts_only_for_its_repository():
+    record = evolve(GOOD, backup_failure=failure(said="two\nlines"))
+    assert parse_record(json.dumps(record.to_json())) == record
+    for damaged in ("", "[]", json.dumps(record.to_json() | {"since": float("nan")}), '{"backup": 1}'):
+        assert parse_record(damaged) == BackupRecord()
+    assert newest_record([GOOD, evolve(record, serial=5)], "/b").backup_failure
+    assert newest_record([GOOD], "/other") == BackupRecord(4, "/other")
+
+
+@pytest.mark.parametrize(
+    ("found", "cause"),
+    [
+        (failure(said="write /var/cache/orchestrate/restic/ab/tmp-1: no space left on device"), Cause.NODE_FULL),
+        (failure(said="write /mnt/backups/data/ab/tmp-1: no space left on device"), Cause.FULL),
+        (failure(Stage.OPEN, "subprocess ssh: Host key verification failed.\nunable to start the sftp session"), Cause.LOGIN_REFUSED),
+        (failure(said="/files/quota exceeded.txt: input/output error", code=3), Cause.UNREADABLE_FILES),
+        (failure(Stage.CHECK, "dial tcp: connection refused\nFatal: repository contains errors"), Cause.UNREACHABLE),
+        (failure(Stage.CHECK, "pack ab: <data/ab> file does not exist"), Cause.DAMAGED),
+        (failure(Stage.START, "python3: not found", 127), Cause.NOT_INSTALLED),
+        (failure(Stage.START, "FileNotFoundError: No such file or directory", 0), Cause.UNKNOWN),
+    ],
+)
+def test_causes_that_look_alike(found, cause):
+    assert diagnose(found)[0] is cause
+
+
+def test_each_cause_is_explained():
+    assert set(EXPLANATIONS) == set(Cause)
+
+
+def test_only_a_blank_file_system_or_an_unfinished_restore_is_overwritten():
+    blank = RestoreTarget("files", 1000, False, "", "")
+    unfinished, done = evolve(blank, is_used=True, restoring="T1"), evolve(blank, is_used=True, restored="T1")
+    assert [refuse_restore("T2", [one], is_served=False) is None for one in (blank, unfinished, done)] == [True, True, False]
+    assert refuse_restore("T1", [blank], is_served=True)
+    assert [is_restored("T1", one) for one in ([done], [done, blank], [done, unfinished], [blank])] == [True, True, False, False]
+
+
+def test_a_backup_needs_each_of_its_file_systems_and_their_room():
+    backup = StoredBackup("T3", "nas", 10, {"files": 1000})
+    assert [refuse_unfit_targets(backup, one) is None for one in ({"files": 1000}, {"files": 999}, {})] == [True, False, False]
+    assert "T1 has 21" in shrinking_warning([evolve(backup, time="T1", files=21), backup], backup)
+    assert not shrinking_warning([evolve(backup, time="T1", files=20), backup], backup)

@@ -1,0 +1,141 @@
+"""[backup], the sheet, and the cluster.toml of a rebuilt pair."""
+
+from __future__ import annotations
+
+import tomllib
+from itertools import product
+
+import pytest
+
+from orchestrator.abilities.backup.new_config import merge_configs
+from orchestrator.abilities.backup.on_node import JobError, choose_sample, compare_restored
+from orchestrator.abilities.backup.sheet import read_sheet, render_sheet
+from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.config import load
+from orchestrator.config.without_secrets import config_without_secrets
+from orchestrator.errors import ConfigError
+from states.abilities.backup.restore import goal_without_servers
+from states.abilities.installation.plan import installs
+from states.model.state_enums import Direction
+
+TIME = "2026-01-31T21:00:00Z"
+SERVERS = """
+[cluster]
+name = "nas"
+[node.{0}1]
+address = "10.{1}.0.1"
+fence = {{agent = "fence_ipmilan", options = {{ip = "10.{1}.1.1"}}}}
+[node.{0}2]
+address = "10.{1}.0.2"
+fence = {{agent = "fence_ipmilan", options = {{ip = "10.{1}.1.2"}}}}
+[resource.r0]
+disk = "/dev/{0}/r0"
+[supervise]
+on_nodes = true
+"""
+LAYOUTS = (
+    '[service.{2}]\nresource = "r0"\nmount = "/srv/{2}"\naddress = "10.{1}.0.50/24"\n',
+    '[filesystem.{2}]\nresource = "r0"\nmount = "/srv/{2}"\n[samba]\nclustering = "ctdb"\nname = "nas"\naddresses = ["10.{1}.0.50/24"]\n',
+)
+OFFICE = """
+[share."pay roll"]
+path = "hr/pay"
+write = ["@hr"]
+options = {"hide dot files" = "no"}
+[supervise.alerts]
+mail_to = ["it@example.com"]
+"""
+BACKUP = """
+[backup]
+repository = "s3:https://user:url-word@s3.example.com/nas"
+password = "Grüße \\" #word"
+at = ["1:30"]
+environment = {AWS_ACCESS_KEY_ID = "id-word", AWS_SECRET_ACCESS_KEY = "key-word"}
+"""
+
+
+def loaded(folder, text):
+    (folder / "cluster.toml").write_text(text)
+    return load(folder / "cluster.toml")
+
+
+def old_pair(folder, layout=LAYOUTS[0], backup=BACKUP):
+    return loaded(folder, (SERVERS + layout).format("old", 1, "data") + OFFICE + backup)
+
+
+def test_only_the_sheet_has_the_secrets(tmp_path):
+    config = old_pair(tmp_path)
+    assert "word" not in repr(config.backup) + str(config_without_secrets(config)["backup"].values())
+    assert config.backup.shown_repository == "s3:https://s3.example.com/nas"
+    (tmp_path / "sheet").write_text(render_sheet(config, 1 << 40))
+    sheet = read_sheet(tmp_path / "sheet")
+    assert (sheet.repository, sheet.secrets) == (config.backup.repository, config.backup.secrets)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '[backup]\npassword = "a-word',
+        '[backup]\npassword = "a-word"',
+        "backup = 1",
+        '[backup]\nrepository = "a-word"\npassword = "b"',
+    ],
+)
+def test_a_mistake_in_the_sheet_is_named_without_its_text(tmp_path, text):
+    (tmp_path / "sheet").write_text(text)
+    with pytest.raises(ConfigError) as refused:
+        read_sheet(tmp_path / "sheet")
+    assert "a-word" not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    ("lines", "words"),
+    [
+        ('repository = "/b"', "backup.password"),
+        ('password = "a"', "backup.repository"),
+        ('repository = "/srv/data/b"\npassword = "a"', "outside the replicated disk"),
+        ('repository = "s3:host/b"\npassword = "a"', "S3 needs"),
+        ('repository = "/b"\npassword = "a"\nat = ["24:00"]', "backup.at"),
+        ('repository = "/b"\npassword = "a"\nrestore = "latest"', "backup.restore"),
+        ('repository = "/b"\npassword = "a"\nenvironment = {RESTIC_PASSWORD_FILE = "b"}', "backup.environment"),
+    ],
+)
+def test_mistakes_in_the_table(tmp_path, lines, words):
+    with pytest.raises(ConfigError, match=words):
+        old_pair(tmp_path, backup=f"[backup]\n{lines}\n")
+
+
+@pytest.mark.parametrize(("before", "after"), list(product(LAYOUTS, repeat=2)), ids=["1-1", "1-2", "2-1", "2-2"])
+def test_new_servers_get_the_old_shares_and_start_none_before_the_restore(tmp_path, before, after):
+    old = old_pair(tmp_path, before)
+    saved = tomllib.loads(settings_files(old)[0].content.decode())
+    blank = (SERVERS + after).format("new", 2, "files").replace('"nas"', '"other"') + '[share.files]\nwrite = ["*"]\n'
+    blank += "" if "[samba]" in blank else '[samba]\nadmins = ["@admins"]\n'
+    new = loaded(tmp_path, merge_configs(blank, saved, "data", old.backup, TIME))
+    assert (new.node_names, new.samba_addresses, new.server_name) == (("new1", "new2"), ("10.2.0.50",), "NAS")
+    assert [(name, new.folder_of(one), one.write, one.options) for name, one in new.share.items()] == [
+        ("pay roll", "/srv/data/hr/pay", ["@hr"], {"hide dot files": "no"})
+    ]
+    assert (new.supervise, new.backup.secrets, new.backup.at) == (old.supervise, old.backup.secrets, ("1:30",))
+    assert (new.backup.restore, new.ssh.key, new.samba.admins) == (TIME, "", old.samba.admins)
+    goal = goal_without_servers(new.build_goal(Direction.UP))
+    started = {one.spec.name for one in goal.stack.layers if not goal.leaves_layer_alone(one.name, "new1")}
+    assert "mount" in started
+    assert not started & {"users", "ctdb", "samba", "units", "shares"}
+    assert not installs(goal)
+
+
+def test_a_trial_notices_other_content_and_other_rights(tmp_path):
+    for side in ("original", "restored"):
+        (tmp_path / side / "folder").mkdir(parents=True)
+        (tmp_path / side / "folder/file").write_text("same")
+    (tmp_path / "original/link").symlink_to("/etc")
+    original, restored = tmp_path / "original", tmp_path / "restored"
+    (sample,) = choose_sample(original, 1)
+    compare_restored(original, restored, [sample])
+    (restored / sample).write_text("some")
+    with pytest.raises(JobError, match="folder/file differs in its content"):
+        compare_restored(original, restored, [sample])
+    (restored / "folder").chmod(0o701)
+    with pytest.raises(JobError, match="folder differs in its mode"):
+        compare_restored(original, restored, [sample])

@@ -1,0 +1,38 @@
+"""`up` with a backup to restore, on the simulator: Samba starts only after the restore."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from fixtures.sim.layers.service.serving import file_server_config
+from fixtures.sim.layers.stage import stack_config
+from orchestrator.abilities.backup.nodes import nodes_with
+from orchestrator.config.backup import BackupSection
+from orchestrator.config.share import ShareSection
+from states.model.state_enums import Layer
+from tests.sim.long_copy_support import during_first_copy, with_fencing
+
+pytestmark = pytest.mark.long
+CONFIGS = {
+    "one-serves": lambda: with_fencing(file_server_config()),
+    "both-serve": lambda: evolve(stack_config(), share={"team": ShareSection("opt", "team", write=["*"])}),
+}
+
+
+@pytest.mark.parametrize("layout", CONFIGS)
+def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
+    found = []
+
+    def restore(config, facts, *_, **__):
+        is_mounted = all(nodes_with(config, facts, f"mount {name}") for name in config.mounts)
+        running = {one.name.split()[0] for node in facts.nodes for one in node.layers if one.state is Layer.UP}
+        found.append((is_mounted, bool(running & {"users", "ctdb", "samba", "units"})))
+
+    async def act(_, typed):
+        await typed("up", "--no-wait")
+
+    monkeypatch.setattr("orchestrator.cli.backups.restore_before_serving", restore)
+    backup = BackupSection("/mnt/backups", "a-password", restore="2026-01-31T21:00:00Z")
+    during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=backup))
+    assert found == [(True, False), (True, True)]

@@ -1,0 +1,211 @@
+"""Backups, their failures, and the fire, with the real programs."""
+
+from __future__ import annotations
+
+import re
+from unittest import mock
+
+import pytest
+
+from fixtures.lab import LabError
+from orchestrator.abilities.backup.sheet import render_sheet
+from orchestrator.cli.discover import BlankServersError
+from orchestrator.cli.init_from_sheet import write_rebuilt_pair
+from orchestrator.cli.init_new_pair import NewPairOptions
+from orchestrator.config import load
+from orchestrator.config.backup import BackupSection
+from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.errors import RefusedError, StepFailedError
+from tests.backup.office_support import BACKUP, LOGIN, ODD_FILES, PASSWORD, REPOSITORY, started_office
+from tests.lab.task_pages import DOCS
+from tests.layers.ctdb import pair_support as ctdb
+from tests.preparation.servers_support import SERVERS, TYPED
+from tests.support.containers import started
+from tests.users.pair_support import CLUSTER, Pair
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+DAY = 86400
+
+
+def fill(office):
+    """Returns the users."""
+    for name in ("anna", "bob", "leaver"):
+        office.type(f"user add {name} --group sales", f"{name}s-word")
+    office.put_file_for("anna", "annas-word", "diary", "anna")
+    office.server.run(ODD_FILES, "/srv/files/all", check=True)
+    office.type("user remove leaver --yes")
+    return office.type("user list")
+
+
+def assert_all_is_back(office, users, files):
+    assert office.files() == files
+    assert office.type("user list") == users | {"server": office.account_nodes.config.server_name}
+    assert office.can("anna", "annas-word", "get diary -")
+    assert office.can("bob", "bobs-word", share="sales")
+    assert not office.can("bob", "bobs-word", "get diary -")
+    assert not office.can("leaver", "leavers-word")
+
+
+def get_a_folder_back(office):
+    """With the lines of the manual."""
+    lines = re.search(r"```sh\n(export .*?)```", (DOCS / "backup.md").read_text(), re.DOTALL)[1]
+    lines = re.sub(r"rest:\S+", REPOSITORY, lines).replace("/files/accounts", "/all")
+    lines = lines.replace("restic restore ID", "restic restore --tag mount=files latest")
+    office.server.run(f"set -e; export RESTIC_PASSWORD={PASSWORD}\n{lines}", check=True)
+    office.server.run("cd /srv/files && mv restored/all/diary all/former", check=True)
+    assert [office.can(name, f"{name}s-word", "get former -") for name in ("anna", "bob")] == [True, False]
+
+
+def describe_from_sheet(office, sheet, time):
+    """Containers have no disks, so `init` gets those of other servers."""
+    (office.folder / "sheet.toml").write_text(sheet)
+    office.path.unlink()
+    with (
+        mock.patch("orchestrator.cli.init.discover_cluster", side_effect=BlankServersError("", TYPED)),
+        mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=office),
+        mock.patch("orchestrator.cli.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
+    ):
+        line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
+        assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))
+        office.type(line)
+    config = load(office.path)
+    assert (config.backup.restore, config.samba_addresses, list(config.share)) == (time, ("192.0.2.50",), ["described"])
+
+
+def test_backups_through_a_take_over_and_the_fire(tmp_path):
+    with started_office(tmp_path / "old") as old:
+        old.serve(old.first)
+        users = fill(old)
+        assert old.alarms() == [("backup-old", "")]
+        assert old.alarms(leads=True) == []
+        first = old.type("backups now")
+        assert (first["last_backup"]["node"], first["last_backup"]["read_files"]) == (old.second.name, 8)
+        assert first["last_trial"]["files"] == 8
+        assert old.alarms(leads=True) == []
+        assert old.alarms(later=3 * DAY) == [("backup-old", "")]
+
+        old.serve(old.second)
+        second = old.type("backups now")["last_backup"]
+        assert (second["node"], second["files"], second["read_files"]) == (old.first.name, 8, 0)
+        assert all(node.run("cat /var/lib/orchestrate/last/*").stdout.count("\n") == 2 for node in old.nodes)
+        assert not [text for text in old.visible if PASSWORD in text or LOGIN in text]
+        assert not old.first.run(
+            f"grep -rlsE '{PASSWORD}|{LOGIN}' /run/orchestrate/backup-job /var/lib/orchestrate"
+        ).stdout
+        files, time = old.files(), old.type("backups list")["backups"][-1]["time"]
+        get_a_folder_back(old)
+
+        with started_office(tmp_path / "new") as new:
+            old.carry_repository_to(new)
+            new.server = new.first
+            new.first.run("mount --bind /mnt /srv/files", check=True)
+            assert "another pair" in str(new.type("backups now", code=4))
+            assert new.alarms() == [("backup-failed", "other-pair")]
+
+            describe_from_sheet(new, render_sheet(load(old.path), None), time)
+            new.first.run("touch /mnt/all/precious", check=True)
+            with pytest.raises(RefusedError, match="has files or users"):
+                new.restore()
+            new.first.run("rm /mnt/all/precious", check=True)
+            new.vault.run(
+                "cd /root/store/nas && mv $(ls -S data/*/* | head -n 1 | tee /root/place) /root/pack", check=True
+            )
+            with pytest.raises(StepFailedError, match="repository is damaged"):
+                new.restore()
+            assert new.alarms() == [("restore-unfinished", "damaged")]
+            with pytest.raises(LabError, match="restore of a backup has not ended"):
+                new.serve(new.first)
+            new.vault.run("cd /root/store/nas && mv /root/pack $(cat /root/place)", check=True)
+            assert new.restore()
+            assert not new.restore()
+            new.serve(new.second)
+            assert_all_is_back(new, users, files)
+            new.type("backups now")
+            assert len(new.type("backups list")["backups"]) == 3
+            assert new.alarms() == []
+
+
+def test_each_failure_is_an_alarm_with_its_cause(tmp_path):
+    with started_office(tmp_path) as office:
+        office.serve(office.first)
+        office.first.run(ODD_FILES, "/srv/files/all", check=True)
+        office.type("backups now")
+
+        def failure(line="backups now"):
+            said = office.type(line, code=4)
+            assert PASSWORD not in str(said)
+            assert LOGIN not in str(said)
+            return office.alarms()
+
+        office.path.write_text(CLUSTER + BACKUP.replace(PASSWORD, "wrong-word"))
+        assert failure() == [("backup-failed", "wrong-password")]
+        office.path.write_text(CLUSTER + BACKUP)
+
+        office.vault.run("kill $(cat /run/server) && rm /run/server && mv /root/store/nas /root/away", check=True)
+        assert failure() == [("backup-failed", "unreachable")]
+        office.serve_repository()
+        assert failure() == [("backup-failed", "missing")]
+        office.vault.run("mv /root/away /root/store/nas", check=True)
+
+        office.first.run("head -c 2000000 /dev/urandom >/srv/files/all/more", check=True)
+        office.path.write_text(f"{CLUSTER}{BACKUP}upload_limit = 0.1\n")
+        assert office.type("backups now --no-wait")["running"]["node"] == office.second.name
+        office.vault.run("until ls /root/store/nas/locks | grep -qx '[0-9a-f]*'; do sleep 0.1; done", check=True)
+        assert office.type("backups stop") == {"stopped_on": office.second.name}
+        assert not office.second.run("pgrep -r R,S -x restic; ls /run/orchestrate/backup-job/settings").stdout
+        office.path.write_text(CLUSTER + BACKUP)
+
+        office.serve_repository("--max-size", "4000000")
+        assert failure() == [("backup-failed", "full")]
+        office.serve_repository()
+
+        office.vault.write("/root/word", PASSWORD)
+        hold = "restic -r /root/store/nas -p /root/word key passwd --new-password-file /root/never"
+        office.vault.run(f"mkfifo /root/never; {hold} >/dev/null 2>&1 & echo $! >/run/holder", check=True)
+        office.vault.run("until ls /root/store/nas/locks | grep -qx '[0-9a-f]*'; do sleep 0.1; done", check=True)
+        assert failure() == [("backup-failed", "locked")]
+        office.vault.run("kill -KILL $(cat /run/holder); rm /root/store/nas/locks/*", check=True)
+
+        office.second.run("touch /run/overflows", check=True)
+        assert failure() == [("backup-failed", "no-snapshot")]
+        assert len(office.type("backups list")["backups"]) == 1
+        office.second.run("rm /run/overflowed", check=True)
+
+        spoil = "pack=$(ls -S /root/store/nas/data/*/* | head -n 1); chmod u+w $pack; echo damage | dd of=$pack bs=1 seek=999 conv=notrunc"
+        office.vault.run(spoil, check=True)
+        assert failure("backups now --trial") == [("trial-restore-failed", "damaged")]
+
+
+def test_with_ctdb_the_passwords_and_the_sid_come_back(tmp_path):
+    def described(office, more=""):
+        layers = ctdb.Pair(office.folder, *office.nodes)
+        layers.configure(ctdb.with_ctdb() + BACKUP + more)
+        office.path, office.server = layers.config.path, office.first
+        return layers
+
+    with started_office(tmp_path / "old", both_serve=True) as old:
+        old.first.run("install -d -m 777 /srv/files/all", check=True)
+        described(old).start("ctdb", "users", "samba")
+        users = fill(old)
+        old.type("backups now")
+        files, time = old.files(), old.type("backups list")["backups"][-1]["time"]
+        with started_office(tmp_path / "new", both_serve=True) as new:
+            old.carry_repository_to(new)
+            for node in old.nodes:
+                node.power_off()
+            layers = described(new, f'restore = "{time}"\n')
+            assert new.restore()
+            layers.start("ctdb", "users", "samba")
+            for new.server in new.nodes:  # noqa: B020 - each node serves in turn
+                assert_all_is_back(new, users, files)
+
+
+def test_init_installs_restic_on_a_blank_server(tmp_path):
+    with started(tmp_path, flavour="office-blank") as nodes:
+        assert nodes[0].run("command -v restic").returncode
+        sheet, typed = BackupSection("/mnt", PASSWORD), {nodes[0].name: SshDestination(nodes[0].address)}
+        with (
+            mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=Pair(tmp_path, nodes)),
+            pytest.raises(StepFailedError, match="finds no repository there"),
+        ):
+            write_rebuilt_pair(tmp_path / "new.toml", typed, NewPairOptions(), sheet, None)
