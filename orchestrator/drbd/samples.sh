@@ -7,6 +7,7 @@ read_samples() { # DISK KIB: into $sums the checksums of its head, and of 32 pie
 	signature=$(blkid -p -n nodrbd -o export "$1" 2>/dev/null | grep -E '^(PT)?(TYPE|UUID)=')
 	if [ -z "$signature" ]; then add_piece "$1" 0; else add_sum "$1" "$(printf '%s\n' "$signature" | sha256sum)"; fi || return
 	while [ $piece -lt 32 ]; do
+		# shellcheck disable=SC2017 # dividing first keeps the product within 64 bits
 		add_piece "$1" $(($2 / 64 * (2 * piece + 1) / 64)) || return
 		piece=$((piece + 1))
 	done

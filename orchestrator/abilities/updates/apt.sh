@@ -18,12 +18,12 @@ look_for_updates() { # PACKAGE...: also prints the installed versions of these
 	command -v apt-get >/dev/null || return 127
 	# Without that mode, apt takes a source that it cannot reach for one without updates.
 	with_log env LC_ALL=C apt-get update -q -o APT::Update::Error-Mode=any || return
-	echo ==unfinished
+	echo '==unfinished'
 	LC_ALL=C dpkg --audit
-	echo ==installed
+	echo '==installed'
 	dpkg-query -W "$@" 2>/dev/null # it fails for a package that the node never had
-	[ ! -e "$REBOOT_MARK" ] || echo ==reboot
-	echo ==simulated
+	[ ! -e "$REBOOT_MARK" ] || echo '==reboot'
+	echo '==simulated'
 	apt_upgrade --simulate 2>&1 || [ -n "$(dpkg --audit)" ]
 }
 
