@@ -34,6 +34,7 @@ COMMANDS_BY_JOB = {
         "move": ("orchestrator.cli.move", "Move a service to the other node."),
         "user": ("orchestrator.cli.users", "Add, list and remove the users of the shares, and set their passwords."),
         "group": ("orchestrator.cli.users", "Add, list and remove groups of users."),
+        "versions": ("orchestrator.cli.versions", "Take, list and restore previous versions of the shares."),
         "history": (
             "orchestrator.cli.history",
             "Tell the incidents of the last days, or write a report. Changes nothing.",

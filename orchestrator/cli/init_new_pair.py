@@ -96,7 +96,11 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
     size = format_size(pair.share_kib)
     return [
         f"The share {pair.share} gets {size}, and its copy goes over {pair.replication}.",
-        *([] if pair.both_serve else ["A fifth of the smaller disk stays free for the snapshots of backups."]),
+        *(
+            []
+            if pair.both_serve or pair.has_versions
+            else ["A fifth of the smaller disk stays free for the snapshots of backups."]
+        ),
         *remarks_on(pair),
         init_alerts.remark_on_alerts(alerts),
     ]

@@ -71,6 +71,8 @@ from states.abilities.installation.facts import Installed
 from states.abilities.installation.plan import installs
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.upgrade.plan import next_node_to_upgrade
+from states.abilities.versions.layout import describe_conversion
+from states.abilities.versions.problems import CONVERT_FLAG
 from states.health.resync_summary import describe_life_during_resync, running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
 from states.health.unserved import SHARE_REFUSES, facts_with_refusing_shares
@@ -105,6 +107,7 @@ MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate statu
     help="With --degraded: serve from a node that cannot know whether the other one wrote later, and do not ask.",
 )
 @click.option(REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace a cluster.toml that somebody else applied.")
+@click.option(CONVERT_FLAG, is_flag=True, help="For [versions]: put the volumes into thin pools, and do not ask.")
 @click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
@@ -116,6 +119,7 @@ def up(
     degraded: bool,
     risks: bool,
     replace_config: bool,
+    convert_volumes: bool,
     no_wait: bool,
     as_json: bool,
     quiet: bool,
@@ -148,6 +152,8 @@ def up(
             outcome = reach(evolve(goal, risks_old_data=True))
         if not degraded and not running_resyncs(goal, outcome[1]):
             outcome = _upgrade_running_nodes(config, goal, outcome, journal, screen)
+        if not degraded and config.versions is not None:
+            outcome = _convert_volumes(config, outcome, journal, screen, agreed=convert_volumes, may_ask=not as_json)
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=True)
     return 0
 
@@ -176,6 +182,23 @@ def _upgrade_running_nodes(
         if node:
             screen.show_message(f"Upgrading {node} to DRBD 9.")
             outcome = _restart_node(config, goal, node, outcome, journal, screen, reboot=False)
+    return outcome
+
+
+def _convert_volumes(
+    config: Config, outcome: Outcome, journal: Journal, screen: ProgressScreen, *, agreed: bool, may_ask: bool
+) -> Outcome:
+    """Give each node the pool that versions need. Raises RefusedError and StepFailedError."""
+    from orchestrator.cli.versions_convert import convert_volume, volumes_to_convert
+
+    for volume in volumes_to_convert(config, outcome[1], screen, agreed=agreed, may_ask=may_ask):
+        screen.show_message(describe_conversion(volume))
+        stops = 0 if volume.pool else stop_node(config, volume.node, outcome[1], journal, screen)[2]
+        try:
+            anyio.run(convert_volume, config, volume)
+        finally:
+            reached, facts, starts = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
+        outcome = reached, facts, outcome[2] + stops + 1 + starts
     return outcome
 
 

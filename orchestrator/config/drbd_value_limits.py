@@ -52,11 +52,9 @@ ONE_SIDED = re.compile(r"discard-(local|remote|node-.*)")
 def resource_value_problems(section: ResourceSection) -> Iterator[str]:
     """What DRBD would not take of a [resource.NAME], each as `key: what was expected`."""
     yield from _number_problems(section, NUMBERS)
-    if not re.fullmatch(r"[A-Za-z0-9_-]*", section.verify_alg) or len(section.verify_alg) > MAX_ALGORITHM_BYTES:
-        yield (
-            f"verify_alg: the name of a hash of at most {MAX_ALGORITHM_BYTES} characters was expected, found "
-            f"{section.verify_alg!r}"
-        )
+    for key, name in (("verify_alg", section.verify_alg), ("csums_alg", section.csums_alg)):
+        if not re.fullmatch(r"[A-Za-z0-9_-]*", name) or len(name) > MAX_ALGORITHM_BYTES:
+            yield f"{key}: the name of a hash of at most {MAX_ALGORITHM_BYTES} characters was expected, found {name!r}"
     if section.primaries not in (0, 1, 2):
         yield f"primaries: 0, 1 or 2 was expected, found {section.primaries}"
     elif section.protocol not in ("A", "B", "C"):

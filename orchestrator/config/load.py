@@ -26,6 +26,7 @@ from orchestrator.config.tolerated_mistakes import (
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
 from orchestrator.config.validate_shares import share_warnings
+from orchestrator.config.validate_versions import apply_versions_defaults
 
 MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESOURCES, "service": MOST_RESOURCES}
 """DRBD connects 32 nodes at most, and each file system or service has a resource of its own."""
@@ -74,6 +75,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         Config, data, path=path, given=_explicit_resource_keys(data), ssh_given=_explicit_ssh_keys(data), found={}
     )
     config = apply_file_server_defaults(apply_service_defaults(normalize_node_name_case(config)))
+    config = apply_versions_defaults(config)
     mistakes = [*reading.mistakes, *shared.reading.mistakes]
     lines = {one.line for one in mistakes}
     mistakes += [one for one in structurer.mistakes if one.line not in lines and (whole or not one.missing)]

@@ -33,6 +33,7 @@ from orchestrator.config.stack_sections import (
     server_name_from,
 )
 from orchestrator.config.supervise import SuperviseSection
+from orchestrator.config.versions import VersionsSection
 from states.arbiters.agents import AGENTS
 from states.arbiters.arbiter import Arbiter
 from states.arbiters.by_hand import BY_HAND, NO_ARBITER
@@ -234,6 +235,9 @@ class ResourceSection:
     verify_alg: str = ""
     """The checksum that [`orchestrate verify`](commands.md#verify) requires. `"crc32c"` is fast. Values: as in
     drbd.conf(5), up to 63 characters."""
+    csums_alg: str = field(default="", kw_only=True)
+    """With this checksum, a resync skips equal blocks, so that a thin volume stays thin. With `[versions]`, empty means
+    `"sha256"`. Values: as in drbd.conf(5), up to 63 characters."""
     after_sb_0pri: str = "disconnect"
     """What DRBD does after a split brain if no node is Primary. Values: a policy of drbd.conf(5), except those that
     name one side (`discard-local`)."""
@@ -332,6 +336,7 @@ class Config:
     witness: WitnessSection | None = None
     domain: DomainSection = Factory(DomainSection)
     prepare: PrepareSection = field(factory=PrepareSection, kw_only=True)
+    versions: VersionsSection | None = field(default=None, kw_only=True)
     backup: BackupSection = field(factory=BackupSection, kw_only=True)
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
@@ -736,6 +741,8 @@ def drbd_net_settings(section: ResourceSection) -> tuple[tuple[str, str], ...]:
         pairs |= {"shared-secret": section.shared_secret, "cram-hmac-alg": "sha1"}
     if section.verify_alg:
         pairs["verify-alg"] = section.verify_alg
+    if section.csums_alg:
+        pairs["csums-alg"] = section.csums_alg
     return tuple(sorted(pairs.items()))
 
 

@@ -17,6 +17,7 @@ from orchestrator.config.validate_exports import export_problems
 from orchestrator.config.validate_on_nodes import on_nodes_problems
 from orchestrator.config.validate_services import service_problems
 from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stack_problems
+from orchestrator.config.validate_versions import versions_problems
 from orchestrator.config.validate_volumes import volume_problems
 from states.model.profiles import NO_STACK, STACKS
 
@@ -106,6 +107,7 @@ def find_config_problems(config: Config) -> list[str]:
     from orchestrator.arbiters.all_arbiters import DRIVERS  # the drivers need this package's sections first
 
     found += [] if found else [*on_nodes_problems(config), *DRIVERS[config.arbiter].problems(config)]
+    found += [] if found else versions_problems(config)
     if config.supervise.layers and not found:
         found += _unknown_layer_problems(config)
     if not config.resource:

@@ -13,7 +13,7 @@ from states.model.facts import DrbdGeneration
 
 QUOTED = frozenset({"shared-secret"})
 FLAGS_83 = frozenset({"allow-two-primaries"})
-OUTSIDE_NET_83 = frozenset({"protocol", "verify-alg"})
+OUTSIDE_NET_83 = frozenset({"protocol", "verify-alg", "csums-alg"})
 """Of 8.3's syntax: what is a switch, and what stands outside of `net`."""
 FENCING = "fencing resource-and-stonith;"
 MIN_PING_TIMEOUT_TENTHS = 20
@@ -101,9 +101,8 @@ def _render_resync_options(section: ResourceSection) -> str:
 
 
 def _render_syncer_section(section: ResourceSection) -> str:
-    return brace_block(
-        "syncer", f"rate {section.resync.rate};", f"verify-alg {section.verify_alg};" if section.verify_alg else ""
-    )
+    hashes = (("verify-alg", section.verify_alg), ("csums-alg", section.csums_alg))
+    return brace_block("syncer", f"rate {section.resync.rate};", *(f"{key} {name};" for key, name in hashes if name))
 
 
 def _render_host_section(config: Config, name: str, node: str, generation: DrbdGeneration) -> str:

@@ -117,7 +117,7 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-ABILITIES_WITH_PROBES: tuple[str, ...] = ("backup",)
+ABILITIES_WITH_PROBES: tuple[str, ...] = ("backup", "versions")
 """Folders of `orchestrator/abilities` whose `probe.py` has `PROBES`."""
 
 PROBES: tuple[Probe, ...] = (

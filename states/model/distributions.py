@@ -29,6 +29,7 @@ PACKAGES: dict[str, Names] = {
     "dlm_controld": ("dlm-controld", "dlm", "libdlm"),
     "lvmlockd": ("lvm2-lockd", "lvm2-lockd", "lvm2-lockd"),
     "vgs": ("lvm2", "lvm2", "lvm2"),
+    "thin_check": ("thin-provisioning-tools", "device-mapper-persistent-data", "thin-provisioning-tools"),
     "mkfs.gfs2": ("gfs2-utils", "gfs2-utils", "gfs2-utils"),
     "smbd": ("samba", "samba", "samba"),
     "winbindd": ("winbind", "samba-winbind", "samba-winbind"),

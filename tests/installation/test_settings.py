@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from orchestrator.abilities.installation.hand_over import hand_over_files
 from orchestrator.abilities.installation.program import packed_program, program_digest
-from orchestrator.abilities.installation.settings import _toml_value, settings_files
+from orchestrator.abilities.installation.settings import settings_files, toml_value
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
@@ -49,7 +49,7 @@ def test_a_node_wishes_what_the_owner_wishes(tmp_path, text):
 def test_any_text_stays_text(text):
     import tomllib
 
-    assert tomllib.loads(f"key = {_toml_value({text: [text]})}") == {"key": {text: [text]}}
+    assert tomllib.loads(f"key = {toml_value({text: [text]})}") == {"key": {text: [text]}}
 
 
 def test_shared_settings_are_part_of_the_nodes_file(tmp_path):

@@ -6,6 +6,7 @@ import pytest
 
 from fixtures.lab.layout import CLIENT
 from tests.lab.cluster import DISK, N1, N2
+from tests.lab.long_copy_support import with_rate
 from tests.lab.office import Writer, reboot, until
 from tests.lab.task_pages import type_well
 from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
@@ -24,7 +25,11 @@ def test_with_15_tb_the_client_is_served_during_the_first_copy(tmp_path):
     with blank_office(tmp_path, "15T") as pair:
         lab = pair.lab
         lab.run(CLIENT, f"systemd-run sh -c '{EAGER_CLIENT}'", check=True)
-        typed_at = type_step(pair, "".join(steps()[:4]), patiently=False)
+        type_step(pair, steps()[0], patiently=False)
+        with_rate(
+            pair.at, "20M"
+        )  # equal blocks are not sent, so no limit of the link leaves the nodes some processor time
+        typed_at = type_step(pair, "".join(steps()[1:4]), patiently=False)
         until(lambda: "written" in pair.sh(CLIENT, "ls /run"), "the eager client has written")
         to_write = int(pair.sh(CLIENT, "stat -c %Y /run/written")) - typed_at["orchestrate up --no-wait"]
         print(f"from the start of `up` to the client's first file: {to_write:.0f} s")

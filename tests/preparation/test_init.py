@@ -54,7 +54,7 @@ def test_the_file_of_the_readme_is_the_one_that_init_writes(ask):
 
 def test_up_looks_for_all_programs_of_that_file(ask, tmp_path):
     programs = needed_programs(loaded(tmp_path, render_new_pair(ask())), "linux-nas01")
-    assert set(programs) >= {"drbdadm", "vgs", "smbd", "smbclient", "fence_ipmilan", "ipmitool", "ssh"}
+    assert set(programs) >= {"drbdadm", "vgs", "thin_check", "smbd", "smbclient", "fence_ipmilan", "ipmitool", "ssh"}
 
 
 def test_the_tables_of_the_second_tutorial_are_those_that_init_writes(ask, tmp_path):
@@ -76,12 +76,14 @@ def test_both_tutorials_have_as_many_commands():
 
 @pytest.mark.parametrize("mib", [96, 257, 4099, 102_500, 104_000, 953_869, 15 << 20, 200 << 20])
 def test_the_gfs2_fits_its_volume_and_fills_it(ask, tmp_path, mib):
-    gfs2 = loaded(tmp_path, render_new_pair(ask(servers=with_disks_of(mib * MIB), **BOTH))).filesystem["files"]
-    volume = new_volume_kib([mib * MIB], has_gfs2=True)
+    config = loaded(tmp_path, render_new_pair(ask(servers=with_disks_of(mib * MIB), **BOTH)))
+    gfs2, has_versions = config.filesystem["files"], config.versions is not None
+    assert has_versions == (mib >= 1024)
+    volume = new_volume_kib([mib * MIB], has_gfs2=True, has_versions=has_versions)
     kib = lvm_size_in_bytes(gfs2.size) // 1024
     assert volume + MIB <= mib * MIB, "LVM keeps the first MiB of the disk"
     assert kib + MIB + internal_metadata_kib(volume, 1) <= volume, "and that of DRBD's device"
-    assert kib >= mib * MIB * 0.97 - 12 * MIB
+    assert kib >= mib * MIB * (0.77 if has_versions else 0.97) - 12 * MIB
     assert gfs2.journal == 128 if mib > 4000 else 2 * gfs2.journal * MIB < kib / 5
 
 

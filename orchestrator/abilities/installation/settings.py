@@ -12,9 +12,10 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
 
-from attrs import NOTHING, Factory, evolve, fields, has
+from attrs import NOTHING, Factory, evolve, fields, fields_dict, has
 
 from orchestrator.abilities.installation.archive import PackedFile
+from orchestrator.abilities.versions.files import guard_files
 from orchestrator.config import Config
 from orchestrator.config.on_node_paths import NODE_JOURNALS, NODE_UNIT, STEPS_UNIT
 from orchestrator.config.section_introspection import section_key_types
@@ -67,6 +68,7 @@ def settings_files(config: Config) -> list[PackedFile]:
             PackedFile(f"{unit}.service", read_scripts(f"abilities/installation/{unit}.service").encode())
             for unit in (NODE_UNIT, STEPS_UNIT)
         ),
+        *(PackedFile(name, text.encode()) for name, text in guard_files(config).items()),
         *files,
     ]
 
@@ -95,7 +97,8 @@ def config_as_toml(config: Config) -> str:
             tables += [table for name, one in value.items() for table in _tables((kind, name), one, written)]
         else:
             sudo = config.ssh_given.get("", frozenset()) & {"sudo"}
-            tables += _tables((kind,), value, SSH_KEYS | sudo if kind == "ssh" else frozenset(), if_empty=False)
+            written = SSH_KEYS | sudo if kind == "ssh" else frozenset()
+            tables += _tables((kind,), value, written, if_empty=fields_dict(Config)[kind].default is None)
     return "".join(tables)
 
 

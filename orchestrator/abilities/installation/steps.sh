@@ -37,6 +37,7 @@ copy_program() { # OWNER DIGEST. `can_import` reads $folder
 	exec 7<$folder && flock -s 7
 	export PYTHONPATH=$folder
 	[ "\$1 \$2" != 'supervise --standby' ] || exec $python -P -OO -X no_debug_ranges -m orchestrator "\$@"
+	[ "\$1" != --module ] || { shift; exec $python -P -m "\$@"; }
 	exec $python -P -m orchestrator "\$@"
 	END
 	chmod 755 $PROGRAMS/orchestrate.new && env sync -f $PROGRAMS && mv $PROGRAMS/orchestrate.new $PROGRAMS/orchestrate || return
@@ -136,10 +137,14 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 		rm -f $UPLOAD_FILE
 		return 1
 	done <$ON_NODE/peers
+	if [ -e $ON_NODE/versions.json ] && ! tar -tzf $UPLOAD_FILE | grep -q 'versions[.]json$'; then
+		remove_guard_of_versions || { rm -f $UPLOAD_FILE; return 1; }
+	fi
 	rm -rf $ON_NODE/files
 	now
 	mkdir -p "$RUN" && printf '%s - {"complete": false, "failures": []}\n' "${uptime%.*}" >$REHEARSAL_FILE # these settings are untried
-	unpack_over && enable_unit orchestrate-node && note settings "$settings"
+	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit orchestrate-versions; } || return
+	enable_unit orchestrate-node && note settings "$settings"
 }
 
 enable_unit() { # UNIT: and start it anew
@@ -151,7 +156,20 @@ remove_unit() { # UNIT
 	[ ! -e "$UNITS/$1.service" ] || { systemctl -q disable --now "$1" && rm "$UNITS/$1.service" && systemctl daemon-reload; }
 }
 
+remove_guard_of_versions() {
+	local kept
+	[ -e $ON_NODE/versions.json ] || return 0
+	for kept in /dev/mapper/*_version_2*; do
+		[ -e "$kept" ] || continue
+		echo 'it still has versions, which would fill their pool without a guard. To delete them: orchestrate versions delete --all'
+		return 1
+	done
+	remove_unit orchestrate-versions && $PROGRAMS/orchestrate --module orchestrator.abilities.versions.on_node let_writes_go_on &&
+		rm -rf $ON_NODE/versions.json "$STATE/last/version" "$STATE/versions-lost" "$RUN/versions"
+}
+
 remove_supervisor() { # its journal stays
+	remove_guard_of_versions || return
 	remove_unit orchestrate-node && remove_unit orchestrate-steps || return
 	[ ! -r $ON_NODE/user ] || authorize "$(cat $ON_NODE/user)" '' || return
 	[ "$(readlink /usr/local/bin/orchestrate)" != $PROGRAMS/orchestrate ] || rm /usr/local/bin/orchestrate

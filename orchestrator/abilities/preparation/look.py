@@ -12,6 +12,7 @@ from attrs import evolve
 from orchestrator.abilities.preparation.hardware import parse_description
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.config import Config
+from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.drbd.step_call import yes_or_no
 from orchestrator.layers.fencing.files import fence_agents_of_node
 from orchestrator.layers.profiles import expected_stack
@@ -72,7 +73,9 @@ async def read_package_plan(config: Config, transport: Transport) -> Plan:
 
 def _plan(config: Config, answers: Mapping[str, OutputSections]) -> Plan:
     servers = [_parse(config, *one) for one in answers.items()]
-    return plan_preparation(servers, next(iter(config.resource)), has_gfs2=bool(config.filesystem))
+    resource = next(iter(config.resource))
+    has_versions = resource == versioned_resource(config)
+    return plan_preparation(servers, resource, has_gfs2=bool(config.filesystem), has_versions=has_versions)
 
 
 def needed_programs(config: Config, node: str) -> list[str]:
@@ -85,6 +88,7 @@ def needed_programs(config: Config, node: str) -> list[str]:
             *(program_providing_unit(unit.removesuffix(".service")) for unit in service.units),
         ]
     programs += ["vgs"] * (node in config.prepare.disks) + ["ssh", "ping", "tar", "gzip"] * config.supervise.on_nodes
+    programs += ["thin_check"] * (config.versions is not None and node in config.storage_nodes)
     programs += ["smbclient"] * ("smbd" in programs) + ["ipmitool"] * ("fence_ipmilan" in programs)
     # Debian's ctdb only recommends it, and without it finds no link on any card that has an address of the clients
     programs += ["ethtool"] * ("ctdbd" in programs and bool(config.samba.addresses))

@@ -15,6 +15,7 @@ from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination, quote_toml_key, quote_toml_string
 from states.abilities.preparation.plan import EXTENT_KIB, new_volume_kib
+from states.abilities.versions.layout import LEAST_DISK_KIB
 from states.model.sizes import MIB, internal_metadata_kib
 
 Address = IPv4Interface | IPv6Interface
@@ -62,9 +63,16 @@ class NewPair:
         return self.addresses[0].network
 
     @property
+    def has_versions(self) -> bool:
+        """The disks are large enough for them."""
+        return min(disk.kib for disk in self.disks.values()) >= LEAST_DISK_KIB
+
+    @property
     def share_kib(self) -> int:
         """The size of the file system."""
-        volume = new_volume_kib([disk.kib for disk in self.disks.values()], has_gfs2=self.both_serve)
+        volume = new_volume_kib(
+            [disk.kib for disk in self.disks.values()], has_gfs2=self.both_serve, has_versions=self.has_versions
+        )
         return _gfs2_kib(volume) if self.both_serve else volume
 
 
@@ -94,6 +102,7 @@ def render_new_pair(pair: NewPair) -> str:
         *([_table("witness", address=witness.host, user=witness.user, port=witness.port)] if witness else []),
         _table("prepare", packages=True, sudo_without_password=asks, **disks),
         *(_tables_if_both_serve(pair) if pair.both_serve else _tables_if_one_serves(pair)),
+        *([_table("versions")] if pair.has_versions else []),
         _table("supervise", on_nodes=True, verify_days=30),
     ]
     return "\n".join(tables)
@@ -196,6 +205,8 @@ def remarks_on(pair: NewPair) -> Iterator[str]:
         yield from _remarks_on_disk(server.node, pair.disks[server.node])
         if pair.protection.witness and not server.watchdog:
             yield f"{server.node} shows no watchdog, so the kernel's softdog is used: orchestrate explain witness"
+    if pair.has_versions:
+        yield "[versions] keeps previous versions in a fifth of each disk, and slows writes down: orchestrate explain versions"
     if pair.both_serve:
         yield "The second server begins to serve when the first copy has ended. Until then the other one has both addresses."
     if pair.both_serve and any(one.is_virtual for one in pair.servers):

@@ -22,10 +22,15 @@ def _call(argv: Callable[[kinds.Preparing], list[str]]) -> StepCall:
     return StepCall(lambda out: argv(out.step.arguments(kinds.Preparing)), SCRIPTS)
 
 
+def _make_volume_argv(to: kinds.Preparing) -> list[str]:
+    pool = (to.pool.data_kib, to.pool.metadata_kib, to.pool.chunk_kib) if to.pool else ()
+    return ["make_volume", to.server.disk, *to.server.volume.split("/")[2:], *map(str, (to.kib, *pool))]
+
+
 CALLS = {
     kinds.INSTALL_PACKAGES: _call(
         lambda to: ["install_packages", " ".join(NOT_STARTED_UNITS), *to.server.missing_packages]
     ),
     kinds.ALLOW_SUDO: _call(lambda to: ["allow_sudo", to.server.sudo_asks]),
-    kinds.MAKE_VOLUME: _call(lambda to: ["make_volume", to.server.disk, *to.server.volume.split("/")[2:], str(to.kib)]),
+    kinds.MAKE_VOLUME: _call(_make_volume_argv),
 }

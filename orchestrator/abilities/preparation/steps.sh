@@ -47,13 +47,20 @@ allow_sudo() { # USER: sudo ignores a file with a dot in its name, so the new on
 		chmod 440 $rules.new && visudo -cqf $rules.new && sync $rules.new && mv $rules.new $rules && sync ${rules%/*}
 }
 
-make_volume() { # DISK GROUP NAME KIB: the volume gets its name only when it is blank
+make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the volume gets its name only when it is blank
 	local used
 	if ! is_unfinished "$1" "$2"; then
 		used=$(why_disk_is_used "$1")
 		[ -z "$used" ] || { printf '%s %s\n' "$1" "$used"; return 76; }
 		vgcreate -q --addtag "$UNFINISHED" "$2" "$1" || return
 	fi
-	lvchange -q -ay "$2/$3-new" 2>/dev/null || lvcreate -q -y -L "$4k" -n "$3-new" "$2" || return
+	lvchange -q -ay "$2/$3-new" 2>/dev/null || create_volume "$@" || return
 	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && lvrename -q "$2" "$3-new" "$3" && vgchange -q --deltag "$UNFINISHED" "$2"
+}
+
+create_volume() { # as make_volume. A pool zeroes its new chunks, or the two copies would differ where nothing was written
+	[ $# -gt 4 ] || { lvcreate -q -y -L "$4k" -n "$3-new" "$2"; return; }
+	lvremove -q -y "$2" && # the half of a pool that an earlier try has left
+		lvcreate -q -y --type thin-pool -L "$5k" --poolmetadatasize "$6k" --chunksize "$7k" --zero y -n "$3_pool" "$2" &&
+		lvcreate -q -y --type thin -V "$4k" --thinpool "$3_pool" -n "$3-new" "$2"
 }

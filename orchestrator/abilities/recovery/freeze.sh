@@ -22,14 +22,14 @@ freezer() { # NUMBER MOUNT DEADLINE
 thaw_after_freezers() {
 	printf '%s\n' 'for note in "${0%/*}"/*.mount; do [ ! -e "$note" ] || [ -e "${note%.mount}.ended" ] || fsfreeze -u "$(cat "$note")"; done; exit 0' \
 		>"$notes/after" || return
-	set -- flock $FREEZE_LOCK sh -c "[ ! -e '$notes/after' ] || exec sh '$notes/after'"
+	set -- flock "$FREEZE_LOCK" sh -c "[ ! -e '$notes/after' ] || exec sh '$notes/after'"
 	[ -d /run/systemd/system ] && timeout -k 1 20 systemd-run -q --collect --description='orchestrate: leaves nothing frozen' "$@" 8>&- && return
 	setsid "$@" </dev/null >/dev/null 2>&1 8>&- &
 }
 
 freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `thaw` or for so many seconds
 	local limit="$1" where deadline number note; shift
-	exec 8>$FREEZE_LOCK
+	exec 8>"$FREEZE_LOCK"
 	flock -w 120 8 || { printf 'an earlier freeze has not ended\n' >&2; return 1; }
 	thaw_after_freezers || return
 	for where; do sync -f "$where"; done # most of the writing, while clients still go on

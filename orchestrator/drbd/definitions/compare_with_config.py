@@ -43,6 +43,7 @@ KEYS: dict[Option, str] = {
     ("net", "after-sb-2pri"): "after_sb_2pri",
     ("net", "shared-secret"): "shared_secret",
     ("net", "verify-alg"): "verify_alg",
+    ("net", "csums-alg"): "csums_alg",
     ("net", "ping-timeout"): "ping_timeout",
     ("net", "max-buffers"): "resync.max_buffers",
     ("disk", "resync-rate"): "resync.rate",
@@ -59,7 +60,7 @@ NUMBERS = frozenset({"ping_timeout", "resync.max_buffers", "resync.c_plan_ahead"
 TWO_PRIMARIES, SECRET, HASH = ("net", "allow-two-primaries"), ("net", "shared-secret"), ("net", "cram-hmac-alg")
 FENCING_84, FENCING_9 = ("disk", "fencing"), ("net", "fencing")
 ONLY_IF_CONFIGURED = frozenset(
-    {SECRET, HASH, ("net", "verify-alg"), ("options", "quorum"), ("options", "on-no-quorum")}
+    {SECRET, HASH, ("net", "verify-alg"), ("net", "csums-alg"), ("options", "quorum"), ("options", "on-no-quorum")}
 )
 """Options that a file of `orchestrate` has only if cluster.toml asks for them."""
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Iterator
 
+from orchestrator.abilities.versions.files import stopping_lines
 from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
 from orchestrator.config.share_access import admins_of
@@ -36,6 +37,7 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
     yield from (f"{key} = {value}" for key, value in options.items())
+    yield from stopping_lines(config)
 
 
 def guest_lines(config: Config) -> Iterator[str]:

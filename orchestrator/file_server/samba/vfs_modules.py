@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from attrs import frozen
 
+from orchestrator.abilities.versions.files import shadow_copy_lines
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.share_access import admins_of
@@ -33,6 +34,11 @@ def _streams(config: Config, share: ShareSection) -> VfsPart:
     return VfsPart(("fruit", "streams_xattr"), tuple(lines))
 
 
+def _previous_versions(config: Config, share: ShareSection) -> VfsPart:
+    lines = shadow_copy_lines(config, share)
+    return VfsPart(("shadow_copy2",), lines) if lines else VfsPart()
+
+
 def _windows_rights(_config: Config, _share: ShareSection) -> VfsPart:
     return VfsPart(("acl_xattr",))
 
@@ -46,6 +52,7 @@ def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
 
 PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
     _streams,
+    _previous_versions,
     _windows_rights,
     _flush_at_close,
 )

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from attrs import evolve
 
 from states.abilities.preparation.steps import TABLE, Preparing, ServerFacts, states_to_leave
+from states.abilities.versions.layout import holds_versions, pool_layout
 from states.model.goal import Refused, Step
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_edit
@@ -20,20 +21,22 @@ EXTENT_KIB = 4096
 UNPREPARED = ProblemKind("unprepared", Severity.WARNING, comes_first=True)
 
 
-def new_volume_kib(disks_kib: Sequence[int], *, has_gfs2: bool = False) -> int:
-    """A fifth of the smallest disk stays free for the snapshots of a backup. A GFS2 has no snapshots, and leaves only
-    a hundredth, so that a replacement of another make fits."""
+def new_volume_kib(disks_kib: Sequence[int], *, has_gfs2: bool = False, has_versions: bool = False) -> int:
+    """A fifth of the smallest disk is left for versions, or for the snapshots of a backup. A GFS2 without versions leaves
+    only a hundredth, so that a replacement of another make fits."""
     smallest = min(disks_kib, default=0)
-    kib = smallest - max(smallest // 100, EXTENT_KIB) if has_gfs2 else smallest * 4 // 5
+    kib = smallest - max(smallest // 100, EXTENT_KIB) if has_gfs2 and not has_versions else smallest * 4 // 5
     return max(kib, 0) // EXTENT_KIB * EXTENT_KIB
 
 
-def plan_preparation(servers: Sequence[ServerFacts], resource: str, *, has_gfs2: bool = False) -> Plan:
+def plan_preparation(
+    servers: Sequence[ServerFacts], resource: str, *, has_gfs2: bool = False, has_versions: bool = False
+) -> Plan:
     """An unfit disk refuses a new pair. Beside a volume that exists it is only a warning, because `up` must still
     start the other node."""
     existing = [one.volume_kib for one in servers if one.volume_kib]
     disks = [one.disk_kib for one in servers if one.disk_kib]
-    kib = min(existing) if existing else new_volume_kib(disks, has_gfs2=has_gfs2)
+    kib = min(existing) if existing else new_volume_kib(disks, has_gfs2=has_gfs2, has_versions=has_versions)
     servers = [evolve(one, disk_unfit=one.disk_unfit or _why_too_small(one, kib)) for one in servers]
     unfit = [
         f"{one.disk} on {one.node} {one.disk_unfit}"
@@ -43,7 +46,7 @@ def plan_preparation(servers: Sequence[ServerFacts], resource: str, *, has_gfs2:
     advice = "name an unused disk in `disks` of [prepare]"
     if unfit and not existing:
         return Plan(refused=Refused("wipe-unused-only", "make volume", "; ".join(unfit), advise_edit(advice)))
-    items = tuple(item for one in servers for item in _items_of(one, resource, kib))
+    items = tuple(item for one in servers for item in _items_of(one, resource, kib, has_versions=has_versions))
     return Plan(items, warnings=tuple(f"no volume is made, because {why}; {advice}" for why in unfit))
 
 
@@ -60,7 +63,10 @@ def _why_too_small(server: ServerFacts, kib: int) -> str:
     return f"has {format_size(server.disk_kib)}, and needs {format_size(needed)}" if server.disk_kib < needed else ""
 
 
-def _items_of(server: ServerFacts, resource: str, kib: int) -> list[PlanItem]:
+def _items_of(server: ServerFacts, resource: str, kib: int, *, has_versions: bool) -> list[PlanItem]:
+    """If the disk has no room for versions, the volume is thick, so that the pair has its copy all the same."""
+    layout = pool_layout(server.disk_kib)
+    pool = layout if has_versions and holds_versions(layout.data_kib, kib) else None
     about = server.disk_description
     words = {
         "packages": ", ".join(one.partition("|")[0] for one in server.missing_packages),
@@ -68,11 +74,11 @@ def _items_of(server: ServerFacts, resource: str, kib: int) -> list[PlanItem]:
         "disk": f"{server.disk} ({', '.join(about.traits)})" if about and about.traits else server.disk,
         "contents": about.contents if about else "is unused",
         "volume": server.volume,
-        "size": format_size(kib),
+        "size": format_size(kib) + (f", in a thin pool of {format_size(pool.data_kib)}" if pool else ""),
     }
     items: list[PlanItem] = []
     for row in filter(None, (choose_row(TABLE, state) for state in states_to_leave(server))):
-        step = Step.from_row(row, server.node, resource, words=words, args=Preparing(server, kib))
+        step = Step.from_row(row, server.node, resource, words=words, args=Preparing(server, kib, pool))
         what, needs = step.kind.words, tuple(one.key for one in items[-1:])
         items.append(PlanItem(step.key, what, server.node, resource, step.because, needs, step))
     return items

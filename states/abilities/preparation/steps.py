@@ -7,6 +7,7 @@ from functools import partial
 
 from attrs import frozen
 
+from states.abilities.versions.layout import PoolLayout
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import GENERAL_RULES, NONE, StepKind
@@ -54,10 +55,11 @@ class ServerFacts:
 
 @frozen
 class Preparing:
-    """A server, and the size that its volume is to have."""
+    """A server, and the size that its volume is to have. `pool`: None for a thick volume."""
 
     server: ServerFacts
     kib: int
+    pool: PoolLayout | None = None
 
 
 # the general rules are about a resource, which a blank server does not have

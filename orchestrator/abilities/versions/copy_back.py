@@ -1,0 +1,337 @@
+"""Makes files what they were in a version, with their owners, ACLs, other attributes and times. Runs on a node, as root.
+
+Clients may change any name at any moment. So each folder is opened from the one above it, and never through a link.
+A file that has kept its inode gets only the blocks that differ. Those were written after the version, so they take no
+new room in the pool. A file gets its time last, so one that was cut short is found again by the next run.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from typing import Protocol
+
+from attrs import Factory, define
+
+from orchestrator.config.share import HIDDEN_FOLDERS
+
+PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
+MOST_LISTED = 1000
+FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
+"""They would hit every further file, too."""
+READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
+NEW, CHANGED, DELETED, KEPT, FAILED = "new", "changed", "deleted", "kept", "failed"
+
+Names = tuple[str, ...]
+
+
+class RoomWatch(Protocol):
+    """Hears of each change before it is made."""
+
+    def before_writing(self, count: int) -> None:
+        """Raises an error if the pool has no room for so many bytes."""
+
+    def after_freeing(self, count: int) -> None:
+        """So many bytes are free in the file system, and can be given back to the pool."""
+
+
+@define
+class Changes:
+    """`counts`, by what is done to a name. `listed`: the first names of each kind. `written_bytes`: of data."""
+
+    counts: Counter[str] = Factory(Counter)
+    listed: list[tuple[str, str, str]] = Factory(list)  # what is done, path, why it failed
+    written_bytes: int = 0
+    seen: int = 0
+
+    def add(self, kind: str, names: Names, why: str = "") -> None:
+        """One name."""
+        self.counts[kind] += 1
+        if self.counts[kind] <= MOST_LISTED:
+            self.listed.append((kind, "/".join(names), why))
+
+
+@contextmanager
+def opened(name: str, flags: int, folder: int | None = None) -> Iterator[int]:
+    """A new file is root's alone."""
+    descriptor = os.open(name, flags, 0o600, dir_fd=folder)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+@contextmanager
+def folder_at(top: int, names: Sequence[str]) -> Iterator[int | None]:
+    """None if there is no such folder."""
+    with ExitStack() as stack:
+        folder: int | None = top
+        for name in names:
+            found = status_of(folder, name)
+            is_folder = found is not None and stat.S_ISDIR(found.st_mode)
+            folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, folder)) if is_folder else None
+        yield folder
+
+
+def status_of(folder: int | None, name: str) -> os.stat_result | None:
+    """None if the name or its folder is missing."""
+    try:
+        return None if folder is None else os.stat(name, dir_fd=folder, follow_symlinks=False)
+    except FileNotFoundError:
+        return None
+
+
+def _rights(file: int) -> tuple[int, int, int, dict[str, bytes]]:
+    found = os.fstat(file)
+    attributes = {name: os.getxattr(file, name) for name in os.listxattr(file)}
+    return found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode), attributes
+
+
+def _copy_rights(old: int, new: int) -> None:
+    user, group, mode, attributes = wanted = _rights(old)
+    if _rights(new) == wanted:
+        return
+    os.fchmod(new, 0o600)  # never wider than before or afterwards
+    os.fchown(new, user, group)
+    for name in set(os.listxattr(new)) - attributes.keys():
+        os.removexattr(new, name)
+    for name, value in attributes.items():
+        os.setxattr(new, name, value)
+    os.fchmod(new, mode)
+
+
+def _differing_runs(old: int, now: int | None) -> Iterator[tuple[int, bytes]]:
+    """Offset and data. Beyond its end `now` counts as zeros, so holes stay holes."""
+    for offset in range(0, os.fstat(old).st_size, PIECE_BYTES):
+        wanted = os.pread(old, PIECE_BYTES, offset)
+        found = (b"" if now is None else os.pread(now, len(wanted), offset)).ljust(len(wanted), b"\0")
+        start = None
+        for at in range(0, len(wanted) + BLOCK_BYTES, BLOCK_BYTES) if wanted != found else ():
+            differs = wanted[at : at + BLOCK_BYTES] != found[at : at + BLOCK_BYTES]
+            if differs and start is None:
+                start = at
+            elif not differs and start is not None:
+                yield offset + start, wanted[start:at]
+                start = None
+
+
+def _is_untouched(old: os.stat_result, now: os.stat_result) -> bool:
+    """A program can set the time of the last write back, but not that of the last change."""
+    return all(getattr(old, key) == getattr(now, key) for key in ("st_ino", "st_ctime_ns", "st_mtime_ns", "st_size"))
+
+
+@define
+class CopyBack:
+    """`old_top`, `top`: open folders, the version and the mount. `deletes`: also what the version lacks. `room`: None
+    if nothing is changed, and the changes are only counted."""
+
+    old_top: int
+    top: int
+    deletes: bool
+    room: RoomWatch | None
+    on_progress: Callable[[Changes], None]
+    changes: Changes = Factory(Changes)
+    _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
+
+    def run(self, source: Names, target: Names) -> Changes:
+        """Both are below the mount. Raises OSError, and what `room` raises."""
+        if source == target:
+            self._make_missing_folders(source[:-1])
+        with folder_at(self.old_top, source[:-1]) as old_folder, folder_at(self.top, target[:-1]) as folder:
+            old_name, name = (names[-1] if names else "." for names in (source, target))
+            old = status_of(old_folder, old_name)
+            if old_folder is None or old is None:
+                raise FileNotFoundError(errno.ENOENT, "the version has no such file or folder", "/".join(source))
+            if folder is None and (self.room is not None or source != target):
+                raise FileNotFoundError(errno.ENOENT, "there is no such folder", "/".join(target[:-1]))
+            self._drop_newer(old_folder, old_name, folder, name, target)  # first, because the room may be needed
+            self._restore(old_folder, old_name, folder, name, target)
+        return self.changes
+
+    def _make_missing_folders(self, names: Names) -> None:
+        for depth, name in enumerate(names, 1):
+            with folder_at(self.old_top, names[:depth]) as old, folder_at(self.top, names[: depth - 1]) as above:
+                if old is None or status_of(above, name) is not None:
+                    continue
+                self.changes.add(NEW, names[:depth])
+                if self.room is not None and above is not None:
+                    os.mkdir(name, 0o700, dir_fd=above)
+                    with opened(name, READ | os.O_DIRECTORY, above) as new:
+                        _copy_rights(old, new)
+
+    @contextmanager
+    def _noting_failure(self, names: Names) -> Iterator[None]:
+        self.changes.seen += 1
+        self.on_progress(self.changes)
+        try:
+            yield
+        except OSError as error:
+            if error.errno in FATAL_ERRORS:
+                raise
+            self.changes.add(FAILED, names, error.strerror or str(error))
+
+    def _names_in(self, folder: int) -> list[str]:
+        """The server's own folders have the users and passwords, which never go back in time."""
+        is_top = any(os.path.sameopenfile(folder, top) for top in (self.top, self.old_top))
+        return sorted(name for name in os.listdir(folder) if not (is_top and name in HIDDEN_FOLDERS))
+
+    # -- what the version lacks ------------------------------------------------------------------------------------------
+
+    def _drop_newer(self, old_above: int, old_name: str, above: int | None, name: str, names: Names) -> None:
+        if above is None:
+            return
+        with self._noting_failure(names), folder_at(old_above, [old_name]) as old, folder_at(above, [name]) as folder:
+            if old is None or folder is None:
+                return
+            with os.scandir(old) as entries:
+                is_folder = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
+            for inner in self._names_in(folder):
+                if is_folder.get(inner):
+                    self._drop_newer(old, inner, folder, inner, (*names, inner))
+                elif inner not in is_folder and self.deletes:
+                    self._delete(folder, inner, (*names, inner))
+                elif inner not in is_folder:
+                    self.changes.add(KEPT, (*names, inner))
+
+    def _delete(self, above: int, name: str, names: Names) -> None:
+        with self._noting_failure(names), folder_at(above, [name]) as folder:
+            for inner in self._names_in(folder) if folder is not None else ():
+                self._delete(folder or 0, inner, (*names, inner))
+            self._remove_name(above, name)
+            self.changes.add(DELETED, names)
+
+    def _remove_name(self, folder: int, name: str) -> None:
+        if self.room is not None and (found := status_of(folder, name)) is not None:
+            (os.rmdir if stat.S_ISDIR(found.st_mode) else os.unlink)(name, dir_fd=folder)
+            self.room.after_freeing(found.st_blocks * 512)
+
+    # -- what the version has --------------------------------------------------------------------------------------------
+
+    def _restore(self, old_above: int, old_name: str, above: int | None, name: str, names: Names) -> None:
+        """`above` is None only while changes are counted."""
+        with self._noting_failure(names):
+            old, now = os.stat(old_name, dir_fd=old_above, follow_symlinks=False), status_of(above, name)
+            if above is not None and now is not None and stat.S_IFMT(now.st_mode) != stat.S_IFMT(old.st_mode):
+                if not self.deletes:
+                    raise FileExistsError(
+                        errno.EEXIST, "another kind of file has this name now, which --delete removes"
+                    )
+                self._delete(above, name, names)
+                now = None
+            if stat.S_ISDIR(old.st_mode):
+                self._restore_folder(old_above, old_name, above, name, names, is_new=now is None)
+            elif stat.S_ISREG(old.st_mode):
+                if not self._restore_further_name(old, now, above, names):
+                    self._restore_file(old_above, old_name, above, now, names)
+                    if old.st_nlink > 1:
+                        self._first_names[old.st_ino] = names
+            elif stat.S_ISLNK(old.st_mode):
+                self._restore_link(old, os.readlink(old_name, dir_fd=old_above), above, now, names)
+            elif now is None:
+                raise OSError(errno.ENOTSUP, "devices, pipes and sockets are not restored")
+
+    def _restore_folder(
+        self, old_above: int, old_name: str, above: int | None, name: str, names: Names, *, is_new: bool
+    ) -> None:
+        if is_new and self.room is not None:
+            self.room.before_writing(0)
+            os.mkdir(name, 0o700, dir_fd=above)
+        with ExitStack() as stack:
+            old = stack.enter_context(opened(old_name, READ | os.O_DIRECTORY, old_above))
+            is_there = self.room is not None or not is_new
+            folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, above)) if is_there else None
+            if folder is None or is_new or _rights(old) != _rights(folder):
+                if folder is not None and self.room is not None:
+                    _copy_rights(old, folder)
+                self.changes.add(NEW if is_new else CHANGED, names)
+            for inner in self._names_in(old):
+                self._restore(old, inner, folder, inner, (*names, inner))
+            if folder is not None and self.room is not None and is_new:
+                found = os.fstat(old)
+                os.utime(folder, ns=(found.st_atime_ns, found.st_mtime_ns))
+
+    def _restore_further_name(
+        self, old: os.stat_result, now: os.stat_result | None, above: int | None, names: Names
+    ) -> bool:
+        """False if this is the first name of its file."""
+        if (first := self._first_names.get(old.st_ino)) is None:
+            return False
+        with folder_at(self.top, first[:-1]) as folder:
+            file = status_of(folder, first[-1])
+            if now is None or file is None or now.st_ino != file.st_ino:
+                if self.room is not None and above is not None:
+                    if folder is None:
+                        return False
+                    self._remove_name(above, names[-1])
+                    os.link(first[-1], names[-1], src_dir_fd=folder, dst_dir_fd=above, follow_symlinks=False)
+                self.changes.add(NEW if now is None else CHANGED, names)
+        return True
+
+    def _restore_file(
+        self, old_above: int, old_name: str, above: int | None, now: os.stat_result | None, names: Names
+    ) -> None:
+        if now is not None and _is_untouched(os.stat(old_name, dir_fd=old_above, follow_symlinks=False), now):
+            return
+        with ExitStack() as stack:
+            old = stack.enter_context(opened(old_name, READ, old_above))
+            was, file = os.fstat(old), None
+            if now is not None:
+                file = stack.enter_context(opened(names[-1], os.O_RDWR | READ if self.room else READ, above))
+                found = os.fstat(file)
+                is_alike = (was.st_size, was.st_mtime_ns, _rights(old)) == (
+                    found.st_size,
+                    found.st_mtime_ns,
+                    _rights(file),
+                )
+                if is_alike and not any(_differing_runs(old, file)):
+                    return
+                # whoever has put another file here may still have it open, and must not get the old content through it
+                if (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink:
+                    stack.close()
+                    old, file = stack.enter_context(opened(old_name, READ, old_above)), None
+            if self.room is None:
+                runs = () if file is None else _differing_runs(old, file)
+                self.changes.written_bytes += (
+                    was.st_blocks * 512 if file is None else sum(len(data) for _, data in runs)
+                )
+            else:
+                if file is None and above is not None:
+                    self._remove_name(above, names[-1])
+                    file = stack.enter_context(opened(names[-1], os.O_RDWR | os.O_CREAT | os.O_EXCL, above))
+                self.write_in_place(old, file or 0, self.room)
+        self.changes.add(NEW if now is None else CHANGED, names)
+
+    def write_in_place(self, old: int, file: int, room: RoomWatch) -> None:
+        """Both are open files."""
+        was = os.fstat(old)
+        room.before_writing(0)
+        _copy_rights(old, file)
+        for offset, data in _differing_runs(old, file):
+            room.before_writing(len(data))
+            done = 0
+            while done < len(data):
+                done += os.pwrite(file, data[done:], offset + done)
+            self.changes.written_bytes += done
+            self.on_progress(self.changes)
+        if (size := os.fstat(file).st_size) != was.st_size:
+            os.ftruncate(file, was.st_size)
+            room.after_freeing(max(size - was.st_size, 0))
+        _copy_rights(old, file)  # a write takes the set-user-ID bit away
+        os.utime(file, ns=(was.st_atime_ns, was.st_mtime_ns))
+
+    def _restore_link(
+        self, old: os.stat_result, target: str, above: int | None, now: os.stat_result | None, names: Names
+    ) -> None:
+        name = names[-1]
+        if now is not None and os.readlink(name, dir_fd=above) == target:
+            return
+        if self.room is not None and above is not None:
+            self._remove_name(above, name)
+            os.symlink(target, name, dir_fd=above)
+            os.chown(name, old.st_uid, old.st_gid, dir_fd=above, follow_symlinks=False)
+            os.utime(name, ns=(old.st_atime_ns, old.st_mtime_ns), dir_fd=above, follow_symlinks=False)
+        self.changes.add(NEW if now is None else CHANGED, names)

@@ -1,0 +1,66 @@
+"""What [versions] adds to the files of a node."""
+
+from __future__ import annotations
+
+import re
+
+from orchestrator.abilities.preparation.section import LOGICAL_VOLUME
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.config import Config
+from orchestrator.config.share import ShareSection
+from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.text.read_shell_scripts import read_scripts
+
+
+def volume_of_mapper_name(name: str) -> str:
+    """ "GROUP/VOLUME", without the name of a layer of LVM's own, such as "-tpool"."""
+    return "/".join(part.replace("--", "-") for part in re.split(r"(?<!-)-(?!-)", name)[:2])
+
+
+def volume_of_disk(disk: str) -> str:
+    """ "GROUP/VOLUME" if the path is that of a logical volume, else ""."""
+    if found := LOGICAL_VOLUME.fullmatch(disk):
+        return f"{found[1]}/{found[2]}"
+    volume = volume_of_mapper_name(disk.removeprefix("/dev/mapper/")) if disk.startswith("/dev/mapper/") else ""
+    return volume if "/" in volume else ""
+
+
+def guard_settings(config: Config) -> GuardSettings | None:
+    """None without [versions]."""
+    resource = versioned_resource(config)
+    if config.versions is None or not resource:
+        return None
+    mounts = [
+        VersionedMount(name, one.mount, f"{one.vg}/{one.lv}" if one.lv else "")
+        for name, one in config.service.items()
+        if one.resource == resource
+    ]
+    mounts += [
+        VersionedMount(name, one.mount, "/".join(config.lvm_group_and_volume(name)))
+        for name, one in config.filesystem.items()
+        if one.resource == resource
+    ]
+    volumes = {node: volume_of_disk(config.backing_disk_of(resource, node)) for node in config.storage_nodes}
+    return GuardSettings(config.versions, volumes, tuple(mounts))
+
+
+def guard_files(config: Config) -> dict[str, str]:
+    """The text of each file that is installed with the supervisor's settings."""
+    if (settings := guard_settings(config)) is None:
+        return {}
+    unit = f"{places.UNIT}.service"
+    return {places.SETTINGS_FILE.name: settings.to_json(), unit: read_scripts(f"abilities/versions/{unit}")}
+
+
+def shadow_copy_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
+    """The options of vfs_shadow_copy2(8); none without [versions]."""
+    if config.versions is None:
+        return ()
+    folder = places.MOUNTS_DIR / (share.service or share.filesystem)
+    return f"shadow:snapdir = {folder}", f"shadow:mountpoint = {config.mount_of(share)}", "shadow:sort = desc"
+
+
+def stopping_lines(config: Config) -> tuple[str, ...]:
+    """The last lines of each share. Samba skips the file while it is missing."""
+    return () if config.versions is None else (f"include = {places.STOPPED_FILE}",)

@@ -1,0 +1,36 @@
+# Thin pools, and what the guard of the versions reports. Reads only. The caller sets $report_file.
+show_report() { # sets $has_report
+	local now written report
+	has_report=no
+	[ -r "$report_file" ] && read -r written report <"$report_file" && read -r now _ </proc/uptime || return 0
+	[ $((${now%.*} - written)) -lt 60 ] || return 0
+	has_report=yes
+	printf 'report %s\n' "$report"
+}
+
+show_pool() { # DISK: starts a process only for a thin volume. Device mapper is asked, because lvs reads every disk
+	local device below name
+	for device in /sys/block/dm-*; do
+		[ "$1" -ef "/dev/${device##*/}" ] || continue
+		for below in "$device"/slaves/*; do
+			[ -r "$below/dm/name" ] && read -r name <"$below/dm/name" || continue
+			case $name in *-tpool) printf 'pool %s ' "$name" && dmsetup status --noflush "$name" || echo ;; esac
+		done
+	done
+}
+
+show_pools() { # GUARDED-DISK [DISK]...: the first one may be empty
+	local disk
+	show_report
+	[ $has_report = yes ] || [ -z "$1" ] || show_pool "$1"
+	shift
+	for disk; do show_pool "$disk"; done
+}
+
+describe_volume() { # GROUP/VOLUME
+	export LC_ALL=C LVM_SUPPRESS_FD_WARNINGS=1
+	command -v lvs >/dev/null || return 0
+	lvm version 2>/dev/null
+	! command -v thin_check >/dev/null || echo 'has thin_check'
+	lvs --noheadings --nosuffix --units k --separator '|' -o lv_full_name,lv_size,vg_free,pool_lv "${1%/*}"
+}

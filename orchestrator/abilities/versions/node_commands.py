@@ -1,0 +1,75 @@
+"""Calls `on_node.py` on a node."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import anyio
+
+from orchestrator.abilities.recovery.freeze import failure
+from orchestrator.abilities.recovery.node_disk import describe_outcome
+from orchestrator.abilities.versions import places
+from orchestrator.errors import StepFailedError
+from orchestrator.node_call import ask_each
+from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
+from orchestrator.transport import CommandExited, Transport
+
+LIMIT_SECONDS = 30 * 86400.0
+SILENCE_SECONDS = 3600.0
+
+
+async def run_on_node(
+    transport: Transport,
+    node: str,
+    what: str,
+    word: str,
+    on_progress: Callable[[dict[str, int]], None] = lambda _: None,
+    then: str = "correct that, and type the same again",
+    **request: object,
+) -> Any:
+    """The result. Raises StepFailedError, which says that the node could not `what`."""
+    # only such a command can be streamed. Each of these can be repeated
+    command = Command(node, (*places.ON_NODE, word, json.dumps(request)), CommandEffect.READ, LIMIT_SECONDS)
+    last: dict[str, Any] = {}
+    rest = b""
+    with anyio.move_on_after(SILENCE_SECONDS) as silence:
+        async with transport.stream_bytes(command, 1 << 62) as output:
+            async for piece in output:
+                silence.deadline = anyio.current_time() + SILENCE_SECONDS
+                *lines, rest = (rest + piece).split(b"\n")
+                for last in (json.loads(line) for line in lines if line.startswith(b"{")):
+                    if "seen" in last:
+                        on_progress(last)
+    if "result" in last:
+        return last["result"]
+    if "error" in last:
+        raise failure(f"{node} could not {what}", sanitize_text(last["error"]), then)
+    if silence.cancelled_caught:
+        seen = f"it has sent nothing for {SILENCE_SECONDS:.0f} s"
+    elif isinstance(output.outcome, CommandExited):
+        seen = decode_and_sanitize(output.outcome.stderr).strip().rpartition("\n")[2] or f"exit {output.outcome.code}"
+    else:
+        seen = describe_outcome(output.outcome)
+    raise failure(f"{node} could not {what}", seen, "type `orchestrate up`, and then the same again")
+
+
+async def run_on_each(
+    transport: Transport, nodes: Iterable[str], what: str, word: str, **request: Any
+) -> dict[str, Any]:
+    """The same on several nodes at once. If one fails, the others still come to their end."""
+    failed: list[StepFailedError] = []
+
+    async def attempt(node: str) -> Any:
+        try:
+            return await run_on_node(transport, node, what, word, **request)
+        except StepFailedError as error:  # the task group would wrap it
+            failed.append(error)
+            return None
+
+    results = await ask_each(nodes, attempt)
+    if failed:
+        raise failed[0]
+    return results

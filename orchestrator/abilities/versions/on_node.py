@@ -1,0 +1,212 @@
+"""The program that works on a node's own versions: its guard, and its part of each command.
+
+A command gives one word, and a request in JSON. Each line of the answer is JSON, and the last one has the result.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import resource
+import stat
+import sys
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any
+
+from attrs import asdict, define
+
+from orchestrator.abilities.versions import places, writers
+from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, opened, status_of
+from orchestrator.abilities.versions.guard import Guard
+from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.abilities.versions.store import (
+    NodeError,
+    VersionStore,
+    changing_versions,
+    mount_points,
+    run,
+    unwritten_bytes,
+    write_lvm_settings,
+)
+from states.abilities.versions.room import MIB, Room
+
+ASK_POOL_BYTES = 2 * MIB
+NAME_BYTES = 64 << 10
+"""So much of the pool may go for a new name."""
+RESERVE_BYTES = 8 * MIB
+"""A restore stays so far from the limit at which the guard would delete its version."""
+PROGRESS_SECONDS = 2.0
+DEEPEST_FOLDER = 2048
+FOLDER = os.O_RDONLY | os.O_DIRECTORY
+
+
+def say(**words: object) -> None:
+    """One line of the answer."""
+    print(json.dumps(words), flush=True)
+
+
+@define
+class PoolWatch:
+    """Ends a restore before the pool is full, and first gives the pool back what the restore has freed."""
+
+    store: VersionStore
+    mount: str
+    _trim_below_bytes: int | None = None
+    _unasked_bytes: int = ASK_POOL_BYTES
+    _freed_bytes: int = 0
+
+    def after_freeing(self, count: int) -> None:
+        """See RoomWatch."""
+        self._freed_bytes += count
+
+    def before_writing(self, count: int) -> None:
+        """See RoomWatch. Trimming takes a little room before it gives any, so it is not left to the last moment."""
+        self._unasked_bytes += count or NAME_BYTES
+        if self._unasked_bytes < ASK_POOL_BYTES:
+            return
+        self._unasked_bytes, spare = 0, self._spare_bytes()
+        if self._trim_below_bytes is None:
+            self._trim_below_bytes = max(spare // 2, 0)
+        if spare - unwritten_bytes() > self._trim_below_bytes:
+            return
+        run("sync", "-f", self.mount)
+        if self._spare_bytes() <= self._trim_below_bytes and self._freed_bytes >= ASK_POOL_BYTES:
+            run("fstrim", "--minimum", "1M", self.mount)
+            self._freed_bytes = 0
+        if (spare := self._spare_bytes()) <= 0:
+            raise NodeError("its pool has no room for the rest")
+        self._trim_below_bytes = spare // 2
+
+    def _spare_bytes(self) -> int:
+        volume = self.store.read_volume()
+        if volume is None or volume.use.room() is Room.LAST:
+            return 0
+        return volume.use.bytes_above(Room.LAST) - RESERVE_BYTES
+
+
+@define
+class Commands:
+    """Each method raises NodeError and OSError."""
+
+    settings: GuardSettings
+    store: VersionStore
+
+    def _mount(self, name: str) -> VersionedMount:
+        found = next((one for one in self.settings.mounts if one.name == name), None)
+        if found is None or found.real_path not in mount_points():
+            raise NodeError(f"{name} is not mounted there")
+        return found
+
+    def history(self, mount: str, names: list[str]) -> list[dict[str, object]]:
+        """One name in each version, and last in the mount, whose time is None."""
+        tops: dict[int | None, str] = {
+            at: str(places.version_folder(mount, at)) for at in self.store.mounted_versions()
+        }
+        rows: list[dict[str, object]] = []
+        for at, path in {**tops, None: self._mount(mount).path}.items():
+            if at is None or path in mount_points():
+                with opened(path, FOLDER) as top, folder_at(top, names[:-1]) as folder:
+                    found = status_of(folder, names[-1] if names else ".")
+                kind = None if found is None else "folder" if stat.S_ISDIR(found.st_mode) else "file"
+                rows.append(
+                    {"at": at, "kind": kind, "bytes": found and found.st_size, "written": found and found.st_mtime}
+                )
+        return rows
+
+    def restore(self, mount: str, at: int, source: list[str], target: list[str], deletes: bool, writes: bool) -> object:
+        """Without `writes` it only counts."""
+        path, old_path = self._mount(mount).path, str(places.version_folder(mount, at))
+        said_at = [time.monotonic()]
+
+        def on_progress(changes: Changes) -> None:
+            if time.monotonic() - said_at[0] > PROGRESS_SECONDS:
+                said_at[0] = time.monotonic()
+                say(seen=changes.seen, written_bytes=changes.written_bytes)
+
+        sys.setrecursionlimit(8 * DEEPEST_FOLDER)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        with ExitStack() as stack:
+            note = stack.enter_context(places.RESTORING_FILE.open("a"))
+            _lock_for_restore(note.fileno())
+            note.truncate(0)
+            print(at, file=note, flush=True)
+            if old_path not in mount_points():
+                raise NodeError("it no longer has that version")
+            old_top, top = (stack.enter_context(opened(one, FOLDER)) for one in (old_path, path))
+            room = PoolWatch(self.store, path) if writes else None
+            changes = CopyBack(old_top, top, deletes, room, on_progress).run(tuple(source), tuple(target))
+        if writes:
+            run("sync", "-f", path)
+        return {**asdict(changes), "counts": dict(changes.counts)}
+
+    @changing_versions()
+    def delete(self, versions: list[int] | None) -> list[int]:
+        """None: all. Returns those that were there."""
+        listed = [at for at in self.store.list_snapshots()[0] if versions is None or at in versions]
+        for at in listed:
+            if not self.store.remove(at):
+                self._delete_by_force(at)
+        places.CHANGED_FILE.touch()
+        return listed
+
+    def _delete_by_force(self, at: int) -> None:
+        self.store.release(at)
+        self.store.remove(at)
+        places.CHANGED_FILE.touch()
+
+    @changing_versions()
+    def make_room(self) -> list[int]:
+        """Deletes the oldest versions until the pool has enough room, and returns them."""
+        deleted: list[int] = []
+        for at in self.store.list_snapshots()[0]:
+            if (volume := self.store.read_volume()) is None or volume.use.room() is Room.ENOUGH:
+                break
+            self._delete_by_force(at)
+            deleted.append(at)
+        return deleted
+
+    def let_writes_go_on(self) -> None:
+        """After `make_room` on both nodes."""
+        writers.let_writes_go_on([one.real_path for one in self.settings.mounts])
+        places.CHANGED_FILE.touch()
+
+
+def _lock_for_restore(note: int) -> None:
+    """The guard takes the lock for an instant, to learn whether it is held."""
+    for _ in range(20):
+        try:
+            fcntl.flock(note, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            time.sleep(0.05)
+        else:
+            return
+    raise NodeError("another restore is running there")
+
+
+def main(word: str, request: str = "{}") -> int:
+    """The exit code."""
+    settings, node = GuardSettings.from_json(places.SETTINGS_FILE.read_text()), os.uname().nodename
+    store = VersionStore(settings.volumes.get(node, ""), settings.mounts)
+    places.NOTES_DIR.mkdir(parents=True, exist_ok=True)
+    if word == "guard":
+        places.LVM_SETTINGS_FILE.unlink(missing_ok=True)
+        Guard(settings, node, store).run()
+    command: Callable[..., Any] = getattr(Commands(settings, store), word)
+    try:
+        if not places.LVM_SETTINGS_FILE.exists():
+            write_lvm_settings()
+        say(result=command(**json.loads(request)))
+    except (NodeError, OSError) as error:
+        say(
+            error=str(error)
+            if isinstance(error, NodeError)
+            else ": ".join(filter(None, (error.filename, error.strerror)))
+        )
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,62 @@
+"""Where a node has its versions, and the records of its guard."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.text.node_records import RUN, STATE
+
+UNIT = "orchestrate-versions"
+SETTINGS_FILE = NODE_FOLDER / "versions.json"
+PROGRAM = "/usr/local/lib/orchestrate/orchestrate"
+ON_NODE = (PROGRAM, "--module", "orchestrator.abilities.versions.on_node")
+MOUNTS_DIR = Path("/run/orchestrate-versions")
+"""/NAME/@GMT-TIME. smbd enters it as the client's user, so it is not in the folder of our records."""
+
+NOTES_DIR = Path(RUN, "versions")
+REPORT_FILE = NOTES_DIR / "report"  # UPTIME JSON
+CHANGED_FILE = NOTES_DIR / "changed"  # empty; until the guard has seen what a command has done
+TAKING_FILE = NOTES_DIR / "taking"  # empty; touched when a snapshot is taken that is no version yet
+LVM_SETTINGS_FILE = NOTES_DIR / "lvm-settings"  # the value of --config
+LVM_LOCK_FILE = NOTES_DIR / "lvm-lock"  # locked and not empty while LVM is at work for us
+CHANGING_LOCK_FILE = NOTES_DIR / "changing"  # locked while versions are mounted or removed
+STOP_WANTED_FILE = NOTES_DIR / "stop-wanted"  # the other node's name; until writes are stopped here, too
+RESTORING_FILE = NOTES_DIR / "restoring"  # a version's time; while it is locked
+
+STOPPED_FILE = Path(STATE, "writes-stopped.conf")  # "# NODE", then lines for each share; until `versions resume`
+LOST_FILE = Path(STATE, "versions-lost")  # when a protected version was last deleted
+LAST_FILE = Path(STATE, "last", "version")  # the time of the newest version
+
+STAMP = "%Y.%m.%d-%H.%M.%S"
+INFIX, UNFINISHED = "_version_", "_new"
+
+
+def stamp_of(at: int) -> str:
+    """A version's time in UTC, as Samba's shadow_copy2 reads it."""
+    return datetime.fromtimestamp(at, UTC).strftime(STAMP)
+
+
+def time_of(stamp: str) -> int | None:
+    """None for any other text."""
+    try:
+        at = int(datetime.strptime(stamp, STAMP).replace(tzinfo=UTC).timestamp())
+    except ValueError:
+        return None
+    return at if stamp_of(at) == stamp else None
+
+
+def snapshot_name(volume: str, at: int) -> str:
+    """`volume` with or without its group."""
+    return f"{volume}{INFIX}{stamp_of(at)}"
+
+
+def version_folder(name: str, at: int) -> Path:
+    """`name`: of a service or a file system."""
+    return MOUNTS_DIR / name / f"@GMT-{stamp_of(at)}"
+
+
+def mapper_name(volume: str) -> str:
+    """Of "GROUP/VOLUME": LVM doubles the dashes of both."""
+    return volume.replace("-", "--").replace("/", "-")

@@ -1,0 +1,74 @@
+"""The probes for thin pools and for versions. Only one of the two asks a pair."""
+
+from __future__ import annotations
+
+from orchestrator.abilities.versions.reports import possibly_thin_disks, read_reports
+from orchestrator.config import Config
+from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
+from states.abilities.installation.facts import Installed
+from states.abilities.versions.problems import (
+    THIN_POOL_FULL,
+    VERSION_KINDS,
+    pool_problem,
+    unguarded_problem,
+    version_problems,
+)
+from states.model.facts import NodeFacts
+
+
+def _has_unguarded_volumes(config: Config) -> bool:
+    return config.versions is None and any(possibly_thin_disks(config, node) for node in config.storage_nodes)
+
+
+def _has_settings(node: NodeFacts) -> bool:
+    return node.installation is not None and node.installation.settings is Installed.SAME
+
+
+async def _ask_pools(question: Question) -> Answer:
+    if not _has_unguarded_volumes(question.config):
+        return Answer()
+    answers = await read_reports(question.config, question.remote.transport, question.reachable)
+    pools = (pool for answer in answers.values() for pool in answer.pools)
+    return Answer(filter(None, map(pool_problem, pools)), frozenset(question.config.storage_nodes) - answers.keys())
+
+
+async def _ask_versions(question: Question) -> Answer:
+    config, resource = question.config, versioned_resource(question.config)
+    if config.versions is None:
+        return Answer()
+    answers = await read_reports(config, question.remote.transport, question.reachable)
+    reports = [answer.report for answer in answers.values() if answer.report is not None]
+    nodes = (question.facts.node(name) for name, answer in answers.items() if answer.report is None)
+    found = [
+        *version_problems(resource, reports, question.now, config.versions.every_hours),
+        *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
+        *filter(None, (pool_problem(pool) for answer in answers.values() for pool in answer.pools)),
+    ]
+    return Answer(found, frozenset(config.storage_nodes) - answers.keys() | frozenset([] if reports else [resource]))
+
+
+PROBES = (
+    Probe(
+        "thin pools",
+        _ask_pools,
+        AlarmRule(
+            (THIN_POOL_FULL,),
+            lambda config, _: config.supervise.policy != "off" and _has_unguarded_volumes(config),
+            every_seconds=120,
+            first_after_seconds=30,
+        ),
+    ),
+    Probe(
+        "versions",
+        _ask_versions,
+        AlarmRule(
+            (THIN_POOL_FULL, *VERSION_KINDS),
+            lambda config, _: config.versions is not None,
+            every_seconds=60,
+            must_last_seconds=15,  # the guard may just be starting, or deleting old versions
+            first_after_seconds=15,
+            while_raised_seconds=20,
+        ),
+    ),
+)

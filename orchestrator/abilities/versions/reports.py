@@ -1,0 +1,78 @@
+"""Asks the nodes for their thin pools, and for the reports of their guards."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+
+from attrs import frozen
+
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.files import volume_of_disk, volume_of_mapper_name
+from orchestrator.config import Config
+from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import Transport
+from states.abilities.versions.problems import GuardReport, NamedPool
+from states.abilities.versions.room import PoolUse, parse_pool_status
+
+SCRIPT = f"report_file={places.REPORT_FILE}\n{read_scripts('abilities/versions/look.sh')}"
+POOL_LINE = re.compile(r"^pool (\S+) \d+ (\d+) thin-pool (.*)$", re.MULTILINE)
+
+
+@frozen
+class NodeAnswer:
+    """`report`: None if no guard runs. `pools`: those that it does not look after."""
+
+    report: GuardReport | None
+    pools: tuple[NamedPool, ...]
+
+
+def possibly_thin_disks(config: Config, node: str) -> list[str]:
+    """By their names."""
+    disks = config.backing_disks_on_node(node)
+    return [disk for disk in disks if volume_of_disk(disk) or disk.startswith(("/dev/disk/by-id/dm-", "/dev/dm-"))]
+
+
+async def read_reports(config: Config, transport: Transport, nodes: Iterable[str]) -> dict[str, NodeAnswer]:
+    """Of those nodes with storage that answer."""
+    resource = versioned_resource(config)
+
+    async def ask(node: str) -> NodeAnswer | None:
+        guarded = config.backing_disk_of(resource, node) if resource else ""
+        others = (disk for disk in possibly_thin_disks(config, node) if disk != guarded)
+        said = output_of(await call_node(transport, node, SCRIPT, ("show_pools", guarded, *others)))
+        return None if said is None else parse_answer(node, said)
+
+    answers = await ask_each((node for node in nodes if node in config.storage_nodes), ask)
+    return {node: answer for node, answer in answers.items() if answer is not None}
+
+
+def parse_answer(node: str, said: str) -> NodeAnswer | None:
+    """None if it cannot be read."""
+    try:
+        found = re.search(r"^report (.*)$", said, re.MULTILINE)
+        report = _parse_report(node, found[1]) if found else None
+        pools = {
+            name: NamedPool(node, volume_of_mapper_name(name), parse_pool_status(int(sectors), status))
+            for name, sectors, status in POOL_LINE.findall(said)
+        }
+    except (ValueError, KeyError, TypeError, AttributeError):
+        return None
+    guarded = report.pool.name if report is not None and report.pool is not None else ""
+    return NodeAnswer(report, tuple(one for one in pools.values() if one.name != guarded))
+
+
+def _parse_report(node: str, text: str) -> GuardReport:
+    found = json.loads(text)
+    volume = found["volume"]
+    return GuardReport(
+        node,
+        NamedPool(node, volume_of_mapper_name(volume["pool_device"]), PoolUse(**volume["use"])) if volume else None,
+        volume["size_bytes"] if volume else 0,
+        volume["mapped_bytes"] if volume else 0,
+        tuple(found["versions"]),
+        *(found[key] for key in ("last", "stopped_by", "lost_at", "take_failure", "own_failure")),
+    )

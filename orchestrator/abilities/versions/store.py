@@ -1,0 +1,324 @@
+"""The snapshots of one thin volume, and their mounts. Runs on a node."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import re
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from attrs import frozen
+
+from orchestrator.abilities.recovery.lvm_metadata import LvmError, parse_logical_volumes
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.device_mapper import MAPPER, ask_device, device_names, pool_of
+from orchestrator.abilities.versions.settings import VersionedMount
+from states.abilities.versions.room import PoolUse, parse_pool_status
+
+HEAD_BYTES = 2 << 20
+UNFINISHED_SECONDS = 900
+MOUNT_OPTIONS = "ro,nosuid,nodev,noexec"
+
+
+class NodeError(Exception):
+    """Something has failed on this node. The message is for the user."""
+
+
+def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
+    """What the program prints. It has no time limit, because LVM that is killed leaves devices suspended. `keep`:
+    descriptors that it inherits. Raises NodeError."""
+    env = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
+    try:
+        done = subprocess.run(
+            argv, input=stdin, capture_output=True, text=True, errors="replace", env=env, pass_fds=keep, check=False
+        )
+    except OSError as error:
+        raise NodeError(f"{argv[0]} cannot be started: {error.strerror}") from error
+    if done.returncode:
+        name, said = Path(argv[0]).name, " ".join((done.stderr or done.stdout).split()) or f"exit {done.returncode}"
+        raise NodeError(said if said.startswith(f"{name}:") else f"{name}: {said}")
+    return done.stdout
+
+
+def replace_file(path: Path, text: str, *, durably: bool = False) -> None:
+    """A reader sees the old text or the new one."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    new = path.with_name(f".{path.name}.new")
+    new.write_text(text)
+    if durably:
+        sync_paths(new)
+    new.replace(path)
+    if durably:
+        sync_paths(path.parent)
+
+
+def sync_paths(*paths: Path) -> None:
+    """Files or folders."""
+    for path in paths:
+        descriptor = os.open(path, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+
+
+def read_note(path: Path) -> str:
+    """Empty if there is none."""
+    try:
+        return path.read_text().strip()
+    except FileNotFoundError:
+        return ""
+
+
+def read_time(path: Path) -> int | None:
+    """None if there is none."""
+    return int(text) if (text := read_note(path)).isdecimal() else None
+
+
+def mount_points() -> set[str]:
+    """No file system is asked."""
+    lines = Path("/proc/self/mounts").read_text(errors="surrogateescape").splitlines()
+    return {unescape(line.split(" ")[1]) for line in lines}
+
+
+def unescape(path: str) -> str:
+    """The kernel and exportfs write some bytes as octal numbers."""
+    return os.fsdecode(re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), os.fsencode(path)))
+
+
+def unwritten_bytes() -> int:
+    """What programs have written, and is not on a disk yet."""
+    found = re.findall(r"^(?:Dirty|Writeback): +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
+    return 1024 * sum(map(int, found))
+
+
+def write_lvm_settings() -> None:
+    """Our LVM commands must never wait for DRBD, which may be suspended, or for the cluster's locks."""
+    own = run("lvmconfig", "--typeconfig", "full", "devices/global_filter").strip().partition("=")[2].strip("[]")
+    rejects = ",".join(filter(None, ('"r|^/dev/drbd|"', "" if own == '"a|.*|"' else own)))
+    settings = f"devices{{global_filter=[{rejects}]}} global{{use_lvmlockd=0}} backup{{archive=0}}"
+    replace_file(places.LVM_SETTINGS_FILE, f"{settings}\n")
+
+
+@frozen
+class ThinVolume:
+    """The volume below DRBD at one moment."""
+
+    size_bytes: int
+    mapped_bytes: int
+    pool_device: str
+    use: PoolUse
+
+
+@frozen
+class VersionStore:
+    """`volume`: "GROUP/VOLUME". Each method raises NodeError and OSError."""
+
+    volume: str
+    mounts: tuple[VersionedMount, ...]
+
+    # -- without a process -----------------------------------------------------------------------------------------------
+
+    def read_volume(self) -> ThinVolume | None:
+        """None unless it is thin and active."""
+        name = places.mapper_name(self.volume)
+        table = ask_device(name, table=True) if name else None
+        if table is None or table.kind != "thin" or (pool := pool_of(table)) is None:
+            return None
+        status = ask_device(name)
+        mapped = status.words.partition(" ")[0] if status is not None else ""
+        use = parse_pool_status(pool.sectors, pool.words)
+        return ThinVolume(table.sectors * 512, int(mapped) * 512 if mapped.isdecimal() else 0, pool.name, use)
+
+    def active_versions(self) -> list[int]:
+        """Those that take room in the pool, the oldest first."""
+        prefix = places.mapper_name(self.volume) + places.INFIX
+        times = (places.time_of(name.removeprefix(prefix).replace("--", "-")) for name in device_names(prefix))
+        return sorted(at for at in times if at is not None and self._kind_of(at) == "thin")
+
+    def mounted_versions(self) -> list[int]:
+        """Those that clients see, the oldest first."""
+        prefix = f"{places.MOUNTS_DIR}/"
+        stamps = (path.rpartition("/@GMT-")[2] for path in mount_points() if path.startswith(prefix))
+        return sorted({at for at in map(places.time_of, stamps) if at is not None})
+
+    def _device(self, at: int) -> str:
+        return places.mapper_name(places.snapshot_name(self.volume, at))
+
+    def _kind_of(self, at: int) -> str:
+        found = ask_device(self._device(at), table=True)
+        return "" if found is None else found.kind
+
+    # -- without LVM -----------------------------------------------------------------------------------------------------
+
+    def release(self, at: int) -> None:
+        """Give the room of a version back at once, also if it is being read, or if LVM hangs. `remove` does the rest."""
+        table = ask_device(self._device(at), table=True)
+        if table is None or table.kind != "thin" or (pool := pool_of(table)) is None:
+            return
+        with suppress(NodeError, OSError):  # the room matters more, and `remove` tries again
+            self._unmount(at, "--lazy")
+        run("dmsetup", "wipe_table", "--force", "--nolockfs", "--noflush", "--noudevsync", table.name)
+        run("dmsetup", "message", pool.name, "0", f"delete {table.words.split()[1]}")
+
+    def resume_after_killed_lvm(self) -> None:
+        """LVM suspends the volume and its pool for a moment, and one of our commands may have ended meanwhile."""
+        with places.LVM_LOCK_FILE.open("r+") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return
+            if not lock.read():
+                return
+            names = device_names(places.mapper_name(self.volume.partition("/")[0] + "/"))
+            for name in sorted(names, key=lambda name: (not name.endswith(("_tmeta", "_tdata")), "-tpool" not in name)):
+                if (device := ask_device(name)) is not None and device.is_suspended:
+                    run("dmsetup", "resume", "--noudevsync", name)
+            lock.truncate(0)
+
+    # -- with LVM --------------------------------------------------------------------------------------------------------
+
+    def _lvm(self, *argv: str) -> str:
+        with _lvm_lock() as lock:
+            return run(*argv, "--config", read_note(places.LVM_SETTINGS_FILE), keep=[lock])
+
+    def list_snapshots(self) -> tuple[list[int], list[str]]:
+        """The versions, active or not, and the snapshots of takes that were cut short."""
+        group, _, name = self.volume.partition("/")
+        listed = self._lvm("lvs", "--noheadings", "-o", "lv_name", group).split()
+        stamps = [one.removeprefix(name + places.INFIX) for one in listed if one.startswith(name + places.INFIX)]
+        versions = sorted(at for at in map(places.time_of, stamps) if at is not None)
+        taking = places.TAKING_FILE
+        if taking.exists() and abs(time.time() - taking.stat().st_mtime) < UNFINISHED_SECONDS:
+            return versions, []
+        unfinished = (one for one in stamps if places.time_of(one.removesuffix(places.UNFINISHED)) is not None)
+        return versions, [self.volume + places.INFIX + one for one in unfinished if one.endswith(places.UNFINISHED)]
+
+    def remove_snapshot(self, name: str) -> None:
+        """`name`: "GROUP/VOLUME"."""
+        self._lvm("lvremove", "-qq", "-f", name)
+
+    def is_released(self, at: int) -> bool:
+        """Only `remove` is left to do."""
+        return self._kind_of(at) == "error"
+
+    def remove(self, at: int) -> bool:
+        """False if a program still has the version open."""
+        is_unmounted = False
+        try:
+            self._unmount(at)
+            is_unmounted = True
+            for mount in self.mounts:
+                if ask_device(name := _view_name(mount, at)) is not None:
+                    run("dmsetup", "remove", "--retry", name)
+            if self.is_released(at):  # LVM would try to deactivate the pool with it
+                run("dmsetup", "remove", "--retry", self._device(at))
+            self.remove_snapshot(places.snapshot_name(self.volume, at))
+        except NodeError:
+            if not _is_open(self._device(at)):
+                raise
+            if is_unmounted:  # a container keeps a copy of the mount, perhaps for months
+                self.release(at)
+            return False
+        return True
+
+    def activate(self, versions: Sequence[int]) -> None:
+        """A boot skips them, so that it reaches DRBD's volume sooner."""
+        if names := [places.snapshot_name(self.volume, at) for at in versions if not self._kind_of(at)]:
+            self._lvm("lvchange", "-qq", "--activate", "y", "--ignoreactivationskip", *names)
+
+    def activate_or_remove(self, at: int) -> None:
+        """LVM still lists a version that was released just before a power cut."""
+        try:
+            self.activate([at])
+        except NodeError as error:
+            if os.strerror(errno.ENODATA) not in str(error):
+                raise
+            self.remove(at)
+
+    def mount(self, at: int) -> None:
+        """Each file system that the version has."""
+        mounted = mount_points()
+        for mount in self.mounts:
+            folder = places.version_folder(mount.name, at)
+            if str(folder) not in mounted and (device := self._device_of(mount, at)):
+                _mount(device, folder, at)
+
+    def _device_of(self, mount: VersionedMount, at: int) -> Path | None:
+        """LVM must not see a volume group twice, so a volume in the snapshot is mapped without it."""
+        snapshot, name = MAPPER / self._device(at), _view_name(mount, at)
+        if not mount.volume:
+            return snapshot
+        if ask_device(name) is None:
+            with snapshot.open("rb") as file:
+                head = file.read(HEAD_BYTES)
+            try:
+                found = next((one for one in parse_logical_volumes(head) or () if one.name == mount.volume), None)
+            except LvmError as error:
+                raise NodeError(f"{snapshot}: {error}") from error
+            if found is None:  # it was made later
+                return None
+            if found.why:
+                raise NodeError(found.why)
+            table = "".join(f"{one.start} {one.count} linear {snapshot} {one.first}\n" for one in found.segments)
+            run("dmsetup", "create", "--readonly", name, stdin=table)
+        return MAPPER / name
+
+    def _unmount(self, at: int, *options: str) -> None:
+        """Samba would list an empty folder as a version."""
+        mounted = mount_points()
+        for folder in places.MOUNTS_DIR.glob(f"*/{places.version_folder('-', at).name}"):
+            if str(folder) in mounted:
+                run("umount", *options, str(folder))
+            folder.rmdir()
+
+
+@contextmanager
+def changing_versions() -> Iterator[None]:
+    """So that the guard does not mount a version that a command is deleting."""
+    with places.CHANGING_LOCK_FILE.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@contextmanager
+def _lvm_lock() -> Iterator[int]:
+    """As `with_lvm` in take.sh."""
+    with places.LVM_LOCK_FILE.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        was_empty = not os.fstat(lock.fileno()).st_size
+        print("busy", file=lock, flush=True)
+        yield lock.fileno()
+        if was_empty:  # after a failure the note stays, because LVM may have been killed
+            lock.truncate(0)
+
+
+def _view_name(mount: VersionedMount, at: int) -> str:
+    return f"orchestrate-version-{mount.name}-{at}"
+
+
+def _is_open(name: str) -> bool:
+    found = ask_device(name)
+    return found is not None and found.open_count > 0
+
+
+def _mount(device: Path, folder: Path, at: int) -> None:
+    # without these types, blkid finds the metadata of DRBD at the end
+    kind = run("blkid", "-p", "-n", "gfs2,xfs,ext4,ext3,ext2", "-o", "value", "-s", "TYPE", str(device)).strip()
+    own = {
+        "gfs2": f"lockproto=lock_nolock,locktable=version{at}:{folder.parent.name},acl",
+        "xfs": "nouuid,norecovery",
+    }
+    for one in (places.MOUNTS_DIR, folder.parent, folder):
+        one.mkdir(exist_ok=True)
+        one.chmod(0o755)
+    try:
+        run("mount", "-t", kind, "-o", f"{MOUNT_OPTIONS},{own.get(kind, 'noload')}", str(device), str(folder))
+    except NodeError:
+        folder.rmdir()
+        raise

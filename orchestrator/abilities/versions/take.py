@@ -1,0 +1,166 @@
+"""Takes a version: one freeze, and a snapshot on each node that has every write. The script on the nodes is `take.sh`.
+
+It holds no lease, so no take-over waits for it. A snapshot becomes a version only if its node has stayed in sync.
+"""
+
+from __future__ import annotations
+
+import secrets
+import shlex
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+
+import anyio
+from attrs import frozen
+
+from orchestrator.abilities.recovery.backup import look_again
+from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
+from orchestrator.abilities.recovery.freeze import NodeShell, failure, while_frozen
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.reports import read_reports
+from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import ask_each
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import Transport
+from states.abilities.versions.schedule import is_due
+from states.abilities.versions.take import choose_trim, nodes_for_version
+from states.model.facts import ClusterFacts
+from states.model.goal import Refused
+from states.rules.backup import primary_nodes, stayed_in_sync
+
+SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('abilities/versions/take.sh')}"
+FREEZE_SECONDS = 20
+"""Well below the minute after which Windows gives a server up."""
+TRIM_SECONDS = 6 * 3600.0
+FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "LAST_FILE")
+
+
+@frozen
+class TakenVersion:
+    """`left_out`: why each other node has not got it."""
+
+    at: int
+    nodes: tuple[str, ...]
+    left_out: Mapping[str, str]
+    frozen_seconds: float
+
+
+def node_shell(transport: Transport, node: str) -> NodeShell:
+    """With the functions of `take.sh`."""
+    known = {name.lower(): getattr(places, name) for name in FILES}
+    known["notes"] = places.NOTES_DIR / f"freeze.{secrets.token_hex(8)}"
+    lines = (f"{name}={shlex.quote(str(path))}" for name, path in known.items())
+    return NodeShell(transport, node, "\n".join((*lines, SCRIPT)))
+
+
+async def _failures_on(nodes: Iterable[str], call: Callable[[str], Awaitable[object]]) -> dict[str, StepFailedError]:
+    async def attempt(node: str) -> StepFailedError | None:
+        try:
+            await call(node)
+        except StepFailedError as error:
+            return error
+        return None
+
+    return {node: error for node, error in (await ask_each(nodes, attempt)).items() if error is not None}
+
+
+async def take_version(
+    remote: NodeScriptRunner,
+    settings: GuardSettings,
+    facts: ClusterFacts,
+    note: Callable[[str], None],
+    *,
+    if_due: bool = False,
+) -> TakenVersion | None:
+    """None if it is not due. Raises RefusedError, and StepFailedError if no node has got it."""
+    wanted = remote.config.wanted_resource_state(versioned_resource(remote.config))
+    answers = await read_reports(remote.config, remote.transport, (one.name for one in facts.nodes if one.reachable))
+    reports = {node: answer.report for node, answer in answers.items() if answer.report is not None}
+    chosen = nodes_for_version(facts, wanted, reports)
+    if isinstance(chosen, Refused):
+        raise RefusedError(chosen)
+    shells = {node: node_shell(remote.transport, node) for node in wanted.nodes}
+    for primary in (shells[node] for node in primary_nodes(facts, wanted)):
+        try:
+            clock, used = await _begin(primary, settings)
+            last = max((one.last for one in reports.values() if one.last is not None), default=None)
+            if if_due and not is_due(last, clock, settings.rules.every_hours):
+                return None
+            if not used:
+                continue
+            trims = choose_trim(reports.values(), chosen, sum(used.values()), clock)
+            if isinstance(trims, Refused):
+                raise RefusedError(trims)
+            if trims:
+                note("Giving the free room of the file system back to the pools.")
+                await primary.call("trim its file system", "trim", *used, limit=TRIM_SECONDS)
+                clock, used = await _begin(primary, settings)
+            return await _Take(remote, settings, shells, clock + (last == clock)).run(
+                facts, primary, list(used), dict(chosen)
+            )
+        finally:
+            with anyio.CancelScope(shield=True):  # the node also thaws by itself
+                await _failures_on([primary.node], lambda node: shells[node].call("thaw", "end", limit=30))
+    raise failure("No version was taken", "no node has the file system mounted", "orchestrate status")
+
+
+async def _begin(primary: NodeShell, settings: GuardSettings) -> tuple[int, dict[str, int]]:
+    """The node's time, and the used bytes of each file system that it has mounted."""
+    clock, *lines = (
+        await primary.call("list its mounts", "begin", *(one.path for one in settings.mounts))
+    ).splitlines()
+    return int(clock), {where: int(used) for used, where in (line.split(maxsplit=1) for line in lines)}
+
+
+@frozen
+class _Take:
+    remote: NodeScriptRunner
+    settings: GuardSettings
+    shells: Mapping[str, NodeShell]
+    at: int
+
+    def _name(self, node: str) -> str:
+        return places.snapshot_name(self.settings.volumes[node], self.at)
+
+    async def _snapshot(self, node: str) -> None:
+        words = self.settings.volumes[node], self._name(node) + places.UNFINISHED
+        await self.shells[node].call("take a snapshot", "snapshot", *words)
+
+    async def run(
+        self, facts: ClusterFacts, primary: NodeShell, mounts: list[str], why_not: dict[str, str]
+    ) -> TakenVersion:
+        """`why_not`: for each node, "" if it is to get the version."""
+        wanted = self.remote.config.wanted_resource_state(versioned_resource(self.remote.config))
+        first = next(one.name for one in self.settings.mounts if one.path in mounts)
+        unfinished = [node for node, why in why_not.items() if not why]
+        failed: dict[str, StepFailedError] = {}
+
+        async def snapshot_all() -> None:
+            failed.update(await _failures_on(unfinished, self._snapshot))
+
+        async def finish(node: str) -> None:
+            if not stayed_in_sync(facts, after, wanted, node):
+                raise failure(
+                    "The snapshot may lack writes", "the connection or a role has changed", "type the same again"
+                )
+            words = self._name(node) + places.UNFINISHED, self._name(node), str(self.at)
+            await self.shells[node].call(
+                "finish the version", "finish", *words, str(places.version_folder(first, self.at))
+            )
+            unfinished.remove(node)
+
+        nodes = tuple(unfinished)
+        try:
+            seconds = await while_frozen(primary, mounts, FREEZE_SECONDS, snapshot_all, "type the same again")
+            after = await look_again(self.remote, facts)
+            failed |= await _failures_on([node for node in nodes if node not in failed], finish)
+        finally:
+            with anyio.CancelScope(shield=True):  # a guard also finds such a snapshot by itself
+                await _failures_on(unfinished, lambda node: self.shells[node].call("tidy", "discard", limit=30))
+        if len(failed) == len(nodes):
+            raise failed[nodes[0]]
+        why_not |= {node: " ".join(str(error).partition("\n  next:")[0].split()) for node, error in failed.items()}
+        got = tuple(node for node in nodes if node not in failed)
+        return TakenVersion(self.at, got, {node: why for node, why in why_not.items() if why}, seconds)

@@ -1,0 +1,45 @@
+# Takes a version, and gives a thick volume a pool. After freeze.sh. The caller sets $notes, and a variable for each file of places.py.
+export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
+
+with_lvm() { # COMMAND ARGUMENT...: if it is killed, the guard finds the note, and resumes what LVM had suspended
+	local settings
+	[ -r "$lvm_settings_file" ] && read -r settings <"$lvm_settings_file" || { echo 'its guard has not started yet' >&2; return 1; }
+	{ flock 7 && echo busy >&7 && "$@" --config "$settings" && : >"$lvm_lock_file"; } 7>>"$lvm_lock_file"
+}
+
+begin() { # MOUNT...: says the node's time, and "USED-BYTES MOUNT" for each one that is mounted
+	local where
+	mkdir -p "$notes" && date +%s || return
+	for where; do ! mountpoint -q "$where" || printf '%s %s\n' "$(df -B1 --output=used "$where" | tail -n 1)" "$where"; done
+}
+end() { thaw >/dev/null; rm -rf "$notes"; }
+
+# DRBD fills the ends of each range with zeros, which takes room. So only ranges of many chunks are worth it.
+trim() { local where; for where; do fstrim --minimum 4M "$where" || return; done; } # MOUNT...
+
+snapshot() { : >"$taking_file" && with_lvm lvcreate -qq --autobackup n --snapshot --permission r --name "${2#*/}" "$1"; } # VOLUME UNFINISHED
+discard() { rm -f "$taking_file" && : >"$changed_file"; } # the guard removes it
+
+finish() { # UNFINISHED SNAPSHOT TIME FOLDER: returns when the guard has mounted it
+	local tries=0 where
+	with_lvm lvrename -qq "$1" "$2" && : >"$changed_file" || return
+	mkdir -p "${last_file%/*}" && printf '%s\n' "$3" >"${last_file%/*}/.version" && mv "${last_file%/*}/.version" "$last_file" || return
+	while [ $tries -lt 400 ]; do
+		while read -r _ where _; do [ "$where" != "$4" ] || return 0; done </proc/mounts
+		tries=$((tries + 1))
+		sleep 0.3
+	done
+	echo 'its guard has not mounted the version within two minutes' >&2
+	return 1
+}
+
+make_thin() { # VOLUME CHUNK-KIB METADATA-KIB: DRBD would keep the old limits for discards, so nothing may have the volume open
+	case $(lvs --noheadings -o lv_device_open "$1") in *open*) printf '%s is in use\n' "$1" >&2; return 1 ;; esac
+	lvconvert -qq -y --type thin --zero y --chunksize "$2k" --poolmetadatasize "$3k" "$1"
+}
+
+extend_pool() { # VOLUME KIB
+	local pool
+	pool=$(lvs --noheadings -o pool_lv "$1") && lvextend -qq -L "$2k" "${1%/*}/${pool##* }" || return
+	[ ! -d "${changed_file%/*}" ] || : >"$changed_file"
+}

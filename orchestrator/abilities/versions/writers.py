@@ -1,0 +1,99 @@
+"""Stops the writes of SMB and NFS clients, and lets them go on. Clients can still read, and the servers still answer, so
+no probe takes the node for dead. Runs on a node."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import stat
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape
+from orchestrator.config.share import HIDDEN_FOLDERS
+
+READ_ONLY = "read only = yes\nwrite list =\n"
+EXPORT_TABLE = Path("/var/lib/nfs/etab")
+WRITABLE_EXPORT = re.compile(r"^(\S+)\t(\S+)\(((?:\S*,)?rw(?:,\S*)?)\)$", re.MULTILINE)
+
+
+def stopped_by() -> str:
+    """The node whose pool has stopped the writes; "" if clients may write."""
+    return read_note(places.STOPPED_FILE).partition("\n")[0].removeprefix("# ")
+
+
+def note_stop(node: str) -> None:
+    """Every new SMB connection is then read-only. It does not wait for a disk."""
+    replace_file(places.STOPPED_FILE, f"# {node}\n{READ_ONLY}")
+
+
+def _smbd_processes() -> Iterator[Path]:
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+            if (process / "comm").read_bytes().startswith(b"smbd"):
+                yield process
+
+
+def is_clients_file(path: str, mounts: Sequence[str]) -> bool:
+    """It lies in one of the mounts, and is none of the server's own."""
+    below = (path.removeprefix(f"{mount}/") for mount in mounts if path.startswith(f"{mount}/"))
+    return any(rest.partition("/")[0] not in HIDDEN_FOLDERS for rest in below)
+
+
+def end_writing_sessions(mounts: Sequence[str]) -> int:
+    """Kill each smbd that has a client's file open for writing, and return their number. A session that ended in order
+    would leave its durable handles, with which the client could go on writing."""
+    killed = 0
+    for process in _smbd_processes():
+        if any(is_clients_file(path, mounts) for path in _open_for_writing(process)):
+            with suppress(ProcessLookupError):
+                os.kill(int(process.name), signal.SIGKILL)
+                killed += 1
+    return killed
+
+
+def _open_for_writing(process: Path) -> Iterator[str]:
+    for link in process.glob("fd/*"):
+        with suppress(FileNotFoundError, ProcessLookupError):  # it was closed
+            if link.lstat().st_mode & stat.S_IWUSR:
+                yield str(link.readlink())
+
+
+def writable_exports(table: str, mounts: Sequence[str]) -> list[tuple[str, str]]:
+    """For each one in the mounts: its options for reading only, and CLIENT:PATH. `table`: the text of etab."""
+    return [
+        (re.sub(r"(?<![^,])rw(?![^,])", "ro", options), f"{f'[{client}]' if ':' in client else client}:{path}")
+        for escaped, client, options in WRITABLE_EXPORT.findall(table)
+        if any(f"{(path := unescape(escaped))}/".startswith(f"{mount}/") for mount in mounts)
+    ]
+
+
+def close_exports(mounts: Sequence[str]) -> None:
+    """Starts nothing if no export is writable. Each start of the NFS server makes them writable again."""
+    for options, export in writable_exports(read_note(EXPORT_TABLE), mounts):
+        run("exportfs", "-i", "-o", options, export)
+
+
+def _serves(mounts: Sequence[str]) -> bool:
+    """A standby has no clients, but its trials start an smbd."""
+    return not mount_points().isdisjoint(mounts)
+
+
+def reload_shares(mounts: Sequence[str]) -> None:
+    """A client whose rights have changed has to connect again."""
+    if _serves(mounts) and any(_smbd_processes()):
+        run("smbcontrol", "smbd", "reload-config")
+        run("smbcontrol", "smbd", "close-denied-share", "*")
+
+
+def let_writes_go_on(mounts: Sequence[str]) -> None:
+    """Can be repeated."""
+    places.STOP_WANTED_FILE.unlink(missing_ok=True)
+    places.STOPPED_FILE.unlink(missing_ok=True)
+    sync_paths(places.STOPPED_FILE.parent)
+    if _serves(mounts) and read_note(EXPORT_TABLE):
+        run("exportfs", "-r")
+    reload_shares(mounts)

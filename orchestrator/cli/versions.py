@@ -1,0 +1,442 @@
+"""`orchestrate versions`: takes, lists, restores and deletes previous versions."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager
+from functools import partial
+from itertools import groupby
+from pathlib import Path
+from typing import Any
+
+import anyio
+import click
+from attrs import frozen
+
+from orchestrator.abilities.recovery.freeze import failure
+from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
+from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.node_commands import run_on_each, run_on_node
+from orchestrator.abilities.versions.paths import PathInMount, format_time, parse_path, parse_time, version_at
+from orchestrator.abilities.versions.reports import read_reports
+from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.abilities.versions.take import TakenVersion, take_version
+from orchestrator.advice_output import add_current_config_flag
+from orchestrator.cli.busy_notice import run_with_busy_notice
+from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, look_at_all_nodes, read_config
+from orchestrator.cli.progress_bars import progress_bars
+from orchestrator.cli.suggesting_group import SuggestingGroup
+from orchestrator.config import Config
+from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.text.sanitize import sanitize_text
+from states.abilities.versions.problems import GuardReport
+from states.abilities.versions.room import Room
+from states.abilities.versions.take import refuse_restore_without_room
+from states.model.facts import ClusterFacts
+from states.model.size_format import format_size
+from states.rules.backup import primary_nodes
+
+SOMETHING_TO_DO = 10
+SHOWN_NAMES = 10
+NAME_WEIGHT_BYTES = 16 << 10
+"""For the time left, looking at a name counts as much as writing so many bytes."""
+PLANNED = {
+    NEW: "bring back",
+    CHANGED: "overwrite",
+    DELETED: "delete",
+    KEPT: "leave, as they are newer",
+    FAILED: "cannot restore",
+}
+
+json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+yes_option = click.option("--yes", is_flag=True, help="Do not ask.")
+
+
+@click.group(cls=SuggestingGroup)
+def versions() -> None:
+    """Take, list and restore previous versions of the shares.
+
+    They need [versions] in cluster.toml. Times are those of this machine's time zone."""
+
+
+def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSettings]:
+    """Raises ConfigError."""
+    config = read_config(obj)
+    if (settings := guard_settings(config)) is None:
+        raise ConfigError(
+            f"{config.path} has no [versions].\n  To read how to turn them on: `orchestrate explain versions`"
+        )
+    return config, settings
+
+
+@frozen
+class _Pair:
+    """`reports`: of the nodes whose guards run."""
+
+    remote: NodeScriptRunner
+    facts: ClusterFacts
+    reports: dict[str, GuardReport]
+
+    @property
+    def reachable(self) -> list[str]:
+        return [node for node in self.remote.config.storage_nodes if self.facts.node(node).reachable]
+
+    @property
+    def versions(self) -> list[int]:
+        return sorted({at for one in self.reports.values() for at in one.versions})
+
+    def serving_node(self, at: int | None = None) -> str:
+        """One that has this version, or else the most. Raises StepFailedError."""
+        config = self.remote.config
+        primaries = primary_nodes(self.facts, config.wanted_resource_state(versioned_resource(config)))
+        serving = [self.reports[node] for node in primaries if node in self.reports]
+        if not serving:
+            raise failure(
+                "The files cannot be reached", "no node serves them, and runs its guard", "orchestrate status"
+            )
+        best = max(serving, key=lambda one: (at in one.versions, len(one.versions)))
+        if at is not None and at not in best.versions:
+            then = "move the service to the other node with `orchestrate move`, and type the same again"
+            raise failure(f"{best.node} lacks the version of {format_time(at)}", "only the other node has it", then)
+        return best.node
+
+
+@asynccontextmanager
+async def _open_pair(config: Config) -> AsyncIterator[_Pair]:
+    async with connect_to_nodes(config, compare=False) as remote:
+        facts = await run_with_busy_notice("looking at the nodes", partial(look_at_all_nodes, remote))
+        answers = await read_reports(config, remote.transport, (one.name for one in facts.nodes if one.reachable))
+        yield _Pair(remote, facts, {node: one.report for node, one in answers.items() if one.report is not None})
+
+
+def _note(text: str) -> None:
+    click.echo(text, err=True)
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+# -- take --------------------------------------------------------------------------------------------------------------
+
+
+@versions.command()
+@click.option("--if-due", is_flag=True, help="Do nothing if the current period of `every_hours` has a version.")
+@json_option
+@click.pass_obj
+def take(obj: dict[str, Path | None], if_due: bool, as_json: bool) -> int:
+    """Take a version now. Clients wait for a moment."""
+    taken = anyio.run(_take, *_read_versions_config(obj), if_due)
+    if as_json:
+        found = taken and {"at": taken.at, "nodes": taken.nodes, "left_out": taken.left_out}
+        click.echo(json.dumps({"version": found, "frozen_seconds": taken and round(taken.frozen_seconds, 2)}))
+    else:
+        click.echo("No version is due." if taken is None else _describe_taken(taken))
+    return 0
+
+
+async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -> TakenVersion | None:
+    """Raises RefusedError and StepFailedError."""
+    async with connect_to_nodes(config, compare=False) as remote:
+        facts = await run_with_busy_notice("looking at the nodes", partial(look_at_all_nodes, remote))
+        work = partial(take_version, remote, settings, facts, _note, if_due=if_due)
+        return await run_with_busy_notice("taking a version", work)
+
+
+def _describe_taken(taken: TakenVersion) -> str:
+    """For people."""
+    lines = [f"Took the version of {format_time(taken.at)}. Clients waited for {taken.frozen_seconds:.1f} s."]
+    return "\n".join((*lines, *(f"{node} has not got it: {why}" for node, why in taken.left_out.items())))
+
+
+# -- list --------------------------------------------------------------------------------------------------------------
+
+
+@versions.command(name="list")
+@click.argument("path", required=False)
+@json_option
+@click.pass_obj
+def list_versions(obj: dict[str, Path | None], path: str | None, as_json: bool) -> int:
+    """List the versions, or those in which one file differs. Changes nothing.
+
+    PATH begins with the name of a share or an export: files/letters/offer.odt"""
+    config, _ = _read_versions_config(obj)
+    place = None if path is None else parse_path(config, path)
+    document, lines = anyio.run(_list_all, config) if place is None else anyio.run(_list_one, config, place)
+    click.echo(json.dumps(document) if as_json else "\n".join(lines))
+    return 0
+
+
+async def _list_all(config: Config) -> tuple[object, list[str]]:
+    async with _open_pair(config) as pair:
+        reports = pair.reports
+    if not reports:
+        raise failure("The versions cannot be listed", "no node runs its guard", "orchestrate status")
+    having = {at: [node for node, one in reports.items() if at in one.versions] for at in pair.versions}
+    lines = [
+        format_time(at) + (f"  only on {nodes[0]}" if len(nodes) < len(reports) else "") for at, nodes in having.items()
+    ] or ["There is no version yet."]
+    pools = {node: one.pool for node, one in reports.items() if one.pool is not None}
+    for node, pool in pools.items():
+        spare = format_size(max(pool.use.bytes_above(Room.LOW), 0) // 1024)
+        lines.append(f"The pool on {node} {pool.use}. After {spare} more, old versions are deleted.")
+    lines += [f"{node} cannot be asked." for node in config.storage_nodes if node not in reports]
+    document = {
+        "versions": [{"at": at, "nodes": nodes} for at, nodes in having.items()],
+        "pools": {
+            node: {"name": one.name, "bytes": one.use.size_bytes, "free_bytes": one.use.free_bytes}
+            | {"metadata_percent": round(one.use.metadata_percent, 1)}
+            for node, one in pools.items()
+        },
+        "writes_stopped": any(one.stopped_by for one in reports.values()),
+    }
+    return document, lines
+
+
+async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
+    async with _open_pair(config) as pair:
+        call = partial(run_on_node, pair.remote.transport, pair.serving_node(), "read its versions", "history")
+        rows = await call(mount=place.mount, names=place.names)
+    lines = []
+    for (kind, size, written), same in groupby(rows, lambda row: (row["kind"], row["bytes"], row["written"])):
+        at = list(same)[-1]["at"]
+        what = "folder" if kind == "folder" else f"{size} bytes"
+        lines.append(
+            f"{'now' if at is None else format_time(at):19}  {f'{what}, written {format_time(written)}' if kind else 'missing'}"
+        )
+    return {"versions": rows[:-1], "now": rows[-1]}, lines
+
+
+# -- restore -----------------------------------------------------------------------------------------------------------
+
+
+@frozen
+class _Restore:
+    config: Config
+    settings: GuardSettings
+    source: PathInMount
+    target: PathInMount
+    deletes: bool
+    discards: bool
+
+    async def _call(self, pair: _Pair, at: int, progress: Callable[[dict[str, int]], None], *, writes: bool) -> Any:
+        return await run_on_node(
+            pair.remote.transport,
+            pair.serving_node(at),
+            "restore the files" if writes else "compare the files",
+            "restore",
+            progress,
+            "correct that, and type the same again. To read how: orchestrate explain versions",
+            mount=self.source.mount,
+            at=at,
+            source=self.source.names,
+            target=self.target.names,
+            deletes=self.deletes,
+            writes=writes,
+        )
+
+    async def plan(self, time: str) -> tuple[_Pair, int, dict[str, Any]]:
+        async with _open_pair(self.config) as pair:
+            at = version_at(pair.versions, time)
+            work = partial(self._call, pair, at, lambda _: None, writes=False)
+            return pair, at, await run_with_busy_notice("comparing the files", work)
+
+    async def carry_out(self, at: int, plan: dict[str, Any]) -> dict[str, Any]:
+        def weight(so_far: dict[str, Any]) -> int:
+            return int(so_far["written_bytes"] + so_far["seen"] * NAME_WEIGHT_BYTES)
+
+        async with _open_pair(self.config) as pair:
+            newer = [one for one in pair.versions if one > at]
+            if self.discards and newer:
+                await run_on_each(pair.remote.transport, pair.reachable, "delete versions", "delete", versions=newer)
+            elif not self.discards and _destroys(plan):
+                taken = await take_version(pair.remote, self.settings, pair.facts, _note)
+                click.echo(
+                    f"The files as they are now stay in the version of {format_time(taken.at if taken else 0)}.",
+                    err=True,
+                )
+            with progress_bars(in_bytes=False) as progress:
+                done: dict[str, Any] = await self._call(
+                    pair, at, lambda so_far: progress("restoring", weight(so_far), weight(plan)), writes=True
+                )
+        return done
+
+
+def _destroys(plan: dict[str, Any]) -> bool:
+    return any(kind in plan["counts"] for kind in (CHANGED, DELETED))
+
+
+def _lines_of(changes: dict[str, Any], kinds: Iterable[str]) -> Iterable[str]:
+    for kind in (kind for kind in kinds if kind in changes["counts"]):
+        count, listed = changes["counts"][kind], [one[1:] for one in changes["listed"] if one[0] == kind]
+        yield f"{PLANNED[kind]}: {count}"
+        yield from (f"  {_shown(path)}{why and f': {why}'}" for path, why in listed[:SHOWN_NAMES])
+        if count > SHOWN_NAMES:
+            yield f"  and {count - SHOWN_NAMES} more"
+
+
+def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
+    return {
+        "counts": {kind: changes["counts"].get(kind, 0) for kind in PLANNED},
+        "bytes": changes["written_bytes"],
+        "names": [{"action": kind, "path": name, "why": why or None} for kind, name, why in changes["listed"]],
+    }
+
+
+def _print_restored(pair: _Pair, changes: dict[str, Any]) -> None:
+    click.echo("\n".join(("Restored.", *_lines_of(changes, [FAILED]))))
+    if any(one.stopped_by for one in pair.reports.values()):
+        click.echo(
+            add_current_config_flag("Clients can still only read. To let them write: orchestrate versions resume")
+        )
+
+
+def _shown(path: str) -> str:
+    return sanitize_text(path or ".") if path.isprintable() else ascii(path)
+
+
+@versions.command()
+@click.argument("path")
+@click.option("--at", "time", metavar="TIME", required=True, help='The last version up to then: "2030-05-17 14:00".')
+@click.option("--to", metavar="PATH", help="Restore under this name, and leave PATH as it is.")
+@click.option("--delete", is_flag=True, help="Also delete the files that the version does not have.")
+@click.option(
+    "--discard-newer", is_flag=True, help="If room is short: take no version first, and delete all later ones."
+)
+@click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
+@yes_option
+@json_option
+@click.pass_obj
+def restore(
+    obj: dict[str, Path | None],
+    path: str,
+    time: str,
+    to: str | None,
+    delete: bool,
+    discard_newer: bool,
+    only_plan: bool,
+    yes: bool,
+    as_json: bool,
+) -> int:
+    """Restore a file, a folder or a share, with owners and ACLs.
+
+    PATH begins with the name of a share or an export: files/letters/offer.odt
+
+    It shows what it will do, and asks. Before it overwrites anything, it takes a version. Users and passwords stay as they
+    are. If the command is interrupted, type it again: it continues."""
+    config, settings = _read_versions_config(obj)
+    source, target = parse_path(config, path), parse_path(config, to or path)
+    parse_time(time)
+    if source.mount != target.mount or (to and not target.names):
+        raise ConfigError(f"--to has to name a file or folder in the mount of {source.mount}")
+    work = _Restore(config, settings, source, target, delete, discard_newer)
+    pair, at, changes = anyio.run(work.plan, time)
+    count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
+    if not (as_json and (only_plan or yes)):
+        click.echo("\n".join((f"From the version of {format_time(at)}:", *_lines_of(changes, PLANNED))), err=as_json)
+    if count and discard_newer:
+        _note(f"What is overwritten is lost. Later versions that are deleted: {sum(one > at for one in pair.versions)}")
+    if count and not discard_newer:
+        refused = refuse_restore_without_room(
+            pair.reports.values(), changes["written_bytes"], destroys=_destroys(changes)
+        )
+        if refused is not None:
+            raise RefusedError(refused)
+    if count and not only_plan:
+        if not yes:
+            confirm_or_abort(
+                f"Change {_count(count, 'name')}, and write {format_size(changes['written_bytes'] / 1024)}?"
+            )
+        changes = anyio.run(work.carry_out, at, changes)
+    if as_json:
+        click.echo(json.dumps({"done": not only_plan, "at": at, **_changes_to_json(changes)}))
+    elif not count:
+        click.echo("Nothing is left that can be restored.")
+    elif not only_plan:
+        _print_restored(pair, changes)
+    if only_plan and count:
+        return SOMETHING_TO_DO
+    return StepFailedError.code if FAILED in changes["counts"] else 0
+
+
+# -- delete, resume ----------------------------------------------------------------------------------------------------
+
+
+@versions.command()
+@click.argument("time", required=False)
+@click.option("--all", "everything", is_flag=True, help="Delete every version. It also works without [versions].")
+@yes_option
+@json_option
+@click.pass_obj
+def delete(obj: dict[str, Path | None], time: str | None, everything: bool, yes: bool, as_json: bool) -> int:
+    """Delete the versions of TIME, which is a day, a minute or a second, on both nodes."""
+    if everything == (time is not None):
+        raise click.UsageError("type either a TIME, or --all")
+    config, chosen = read_config(obj), None
+    if time is not None:
+        first, last = parse_time(time)
+        chosen = [at for at in anyio.run(_read_pair, config).versions if first <= at <= last]
+        if not chosen:
+            raise ConfigError(f"there is no version of {time}.\n  To list them: `orchestrate versions list`")
+    if not yes:
+        confirm_or_abort(f"Delete {'every version' if chosen is None else _count(len(chosen), 'version')} for good?")
+    _print_deleted(config, anyio.run(_delete, config, chosen), as_json=as_json)
+    return 0
+
+
+async def _read_pair(config: Config) -> _Pair:
+    async with _open_pair(config) as pair:
+        return pair
+
+
+async def _delete(config: Config, chosen: list[int] | None) -> dict[str, list[int]]:
+    async with _open_pair(config) as pair:
+        work = partial(run_on_each, pair.remote.transport, pair.reachable, "delete versions", "delete", versions=chosen)
+        return await run_with_busy_notice("deleting", work)
+
+
+def _print_deleted(config: Config, deleted: dict[str, list[int]], *, as_json: bool) -> None:
+    if as_json:
+        click.echo(json.dumps({"deleted": deleted}))
+        return
+    for node in config.storage_nodes:
+        if node in deleted:
+            click.echo(f"{node} has deleted {_count(len(deleted[node]), 'version')}.")
+        else:
+            click.echo(f"{node} cannot be reached. Type the same again when it is back.")
+
+
+@versions.command()
+@yes_option
+@json_option
+@click.pass_obj
+def resume(obj: dict[str, Path | None], yes: bool, as_json: bool) -> int:
+    """Let clients write again, after a nearly full pool has stopped them.
+
+    It deletes the oldest versions until the pools have room, also protected ones. So first restore what you need."""
+    config, _ = _read_versions_config(obj)
+    pair = anyio.run(_read_pair, config)
+    pools = [one.pool.use for one in pair.reports.values() if one.pool is not None]
+    has_room = len(pools) == len(pair.reachable) and all(one.room() is Room.ENOUGH for one in pools)
+    if not yes and not has_room:
+        confirm_or_abort("The oldest versions are deleted until the pools have room. That can be all of them. Go on?")
+    deleted = anyio.run(_resume, config, not has_room)
+    _print_deleted(config, deleted, as_json=as_json)
+    if not as_json:
+        click.echo("Clients can write.")
+    return 0
+
+
+async def _resume(config: Config, makes_room: bool) -> dict[str, list[int]]:
+    async with _open_pair(config) as pair:
+        on_each = partial(run_on_each, pair.remote.transport, pair.reachable)
+        deleted: dict[str, list[int]] = {node: [] for node in pair.reachable}
+        if not deleted:
+            raise failure("Writes stay stopped", "no node can be reached", "orchestrate status")
+        if makes_room:
+            deleted = await run_with_busy_notice("making room", partial(on_each, "make room", "make_room"))
+        await on_each("let clients write", "let_writes_go_on")
+    return deleted

@@ -1,0 +1,129 @@
+"""What the nodes report of their pools and versions, and what is wrong with that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from attrs import evolve, frozen
+
+from states.abilities.versions.layout import holds_versions
+from states.abilities.versions.room import DAY_SECONDS, PoolUse, Room
+from states.abilities.versions.schedule import HOUR_SECONDS
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, advise_decision, advise_repair, orchestrate_command
+
+THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING, in_maintenance=True)
+WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, in_maintenance=True, comes_first=True)
+VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
+VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
+NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
+VERSION_KINDS = (WRITES_STOPPED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS)
+
+NEARLY_FULL_PERCENT, FULL_PERCENT = 85, 97
+CONVERT_FLAG = "--convert-volumes"
+CONVERT = (*UP, CONVERT_FLAG)
+
+
+@frozen
+class NamedPool:
+    """A thin pool below DRBD. `name`: "GROUP/POOL"."""
+
+    node: str
+    name: str
+    use: PoolUse
+
+
+@frozen
+class GuardReport:
+    """What the guard of a node says. Times are seconds since the epoch. `pool`: None if the volume is not thin.
+    `mapped_bytes`: what the volume itself takes of it. `versions`: those that are mounted. `last`: the newest one
+    that was ever taken here. `stopped_by`: the node whose pool has stopped the clients' writes. `lost_at`: when a
+    protected version was last deleted. `take_failure`, `own_failure`: of the last try."""
+
+    node: str
+    pool: NamedPool | None = None
+    volume_bytes: int = 0
+    mapped_bytes: int = 0
+    versions: tuple[int, ...] = ()
+    last: int | None = None
+    stopped_by: str = ""
+    lost_at: int | None = None
+    take_failure: str = ""
+    own_failure: str = ""
+
+    @property
+    def holds_versions(self) -> bool:
+        """Its volume is thin, and its pool is large enough."""
+        return self.pool is not None and holds_versions(self.pool.use.size_bytes // 1024, self.volume_bytes // 1024)
+
+
+def pool_problem(pool: NamedPool) -> Problem | None:
+    """Of a pool that no guard looks after."""
+    percent = max(pool.use.data_percent, pool.use.metadata_percent)
+    if percent < NEARLY_FULL_PERCENT and pool.use.mode == "rw":
+        return None
+    is_full = percent >= FULL_PERCENT or pool.use.mode != "rw"
+    what = (
+        f"the thin pool {pool.name} is {'full' if is_full else 'nearly full'}, and DRBD loses its disk if it runs out"
+    )
+    severity = Severity.CRITICAL if is_full else Severity.WARNING
+    kind = evolve(THIN_POOL_FULL, comes_first=pool.use.mode in ("out_of_data_space", "ro"))  # no disk attaches before
+    return Problem(kind, pool.node, what, f"it {pool.use}", _how_to_enlarge(pool), severity)
+
+
+def _how_to_enlarge(pool: NamedPool) -> Advice:
+    if pool.use.mode in ("ro", "Fail"):
+        return advise_decision(f"repair the pool on {pool.node}", "thin-pool-full")
+    if pool.use.metadata_percent > pool.use.data_percent:
+        return Advice("to enlarge its metadata", ("lvextend", "-l", "+100%LV", f"{pool.name}_tmeta"), pool.node)
+    return Advice("to enlarge it", ("lvextend", "-l", "+100%FREE", pool.name), pool.node)
+
+
+def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
+    """The node answers, and its guard does not."""
+    what = "the guard of the versions does not run, so their pool can run full"
+    seen = "orchestrate-versions.service has given no sign for a minute"
+    start = Advice("to start it", ("systemctl", "enable", "--now", "orchestrate-versions"), node)
+    return Problem(VERSIONS_UNGUARDED, node, what, seen, start if is_installed else Advice("to install it", UP))
+
+
+def version_problems(resource: str, reports: Sequence[GuardReport], now: float, every_hours: int) -> Iterator[Problem]:
+    """`reports`: of the nodes whose guards run."""
+    stopped = next((one for one in reports if one.stopped_by), None)
+    if stopped is not None:
+        pool = next((one.pool for one in reports if one.node == stopped.stopped_by), None)
+        what = "clients can only read, because they have changed more files than the versions have room for"
+        seen = f"the thin pool on {stopped.stopped_by} {pool.use if pool else 'was nearly full'}"
+        advice = advise_decision("find out whether ransomware is at work, before writes go on", "writes-stopped")
+        yield Problem(WRITES_STOPPED, resource, what, seen, advice)
+    for one in reports:
+        yield from _problems_of_node(one, now, is_stopped=stopped is not None)
+    last = max((one.last for one in reports if one.last is not None), default=None)
+    failed = next((one for one in reports if one.take_failure), None)
+    is_late = every_hours and (last is None or now - last > 2 * every_hours * HOUR_SECONDS)
+    if failed is not None and is_late and stopped is None and all(one.holds_versions for one in reports):
+        since = "yet" if last is None else f"for {(now - last) / HOUR_SECONDS:.0f} hours"
+        advice = Advice("to try it now", orchestrate_command("versions", "take"))
+        yield Problem(NO_NEW_VERSIONS, resource, f"no version was taken {since}", failed.take_failure, advice)
+
+
+def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> Iterator[Problem]:
+    node, pool = report.node, report.pool
+    if not report.holds_versions:
+        seen = "its volume is not thin" if pool is None else f"its pool {pool.name} is too small for its volume"
+        yield Problem(NO_NEW_VERSIONS, node, "it cannot have versions yet", seen, Advice("to change that", CONVERT))
+    if pool is not None and (not report.versions or pool.use.mode != "rw"):
+        if not report.holds_versions or pool.use.room() >= Room.SHORT:
+            yield from filter(None, [pool_problem(pool)])
+    elif pool is not None and pool.use.room() >= Room.LOW and not is_stopped:
+        what = f"the thin pool {pool.name} is nearly full, and has only protected versions left to delete"
+        advice = advise_decision("find out why clients change so much, or make room", "thin-pool-full")
+        yield Problem(THIN_POOL_FULL, node, what, f"it {pool.use}", advice)
+    if report.lost_at is not None and now - report.lost_at < DAY_SECONDS:
+        what = "protected versions were deleted, so that their pool did not run full"
+        seen = f"that was {max(now - report.lost_at, 0) / 60:.0f} min ago, and {len(report.versions)} are left there"
+        advice = advise_decision("find out what has changed so many files", "versions-lost")
+        yield Problem(VERSIONS_LOST, node, what, seen, advice)
+    if report.own_failure:
+        advice = advise_repair(node, f"on {node}, correct that. The guard tries again by itself")
+        yield Problem(VERSIONS_UNGUARDED, node, "the guard of the versions has a fault", report.own_failure, advice)

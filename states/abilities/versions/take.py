@@ -1,0 +1,81 @@
+"""Which nodes get a new version, and whether the file system is trimmed first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from states.abilities.versions.problems import CONVERT, GuardReport
+from states.abilities.versions.room import DAY_SECONDS, Room, least_free_bytes
+from states.model.facts import ClusterFacts
+from states.model.goal import Refused, WantedResource
+from states.model.remedy import STATUS, Advice, orchestrate_command
+from states.model.size_format import format_size
+from states.rules.backup import refuse_backup
+
+
+def refusal(what: str, seen: str, advice: str | Advice) -> Refused:
+    """By the one rule of this subject."""
+    return Refused("version-needs-room", what, seen, advice)
+
+
+def nodes_for_version(
+    facts: ClusterFacts, wanted: WantedResource, reports: Mapping[str, GuardReport]
+) -> dict[str, str] | Refused:
+    """Each node with the reason why it gets none, or with "". At least one gets it. `reports`: of the guards that run."""
+    what = "take a version"
+    for one in reports.values():
+        if one.stopped_by:
+            advice = Advice("to read what to do", orchestrate_command("explain", "writes-stopped"))
+            return refusal(what, f"the pool of {one.stopped_by} is nearly full, and writes are stopped", advice)
+        if not one.holds_versions:
+            seen = f"{one.node} has no thin pool that is large enough"
+            return refusal(what, seen, Advice("to make one", CONVERT))
+    why_not = {node: _why_none_for(facts, wanted, node, reports.get(node)) for node in wanted.nodes}
+    if all(why_not.values()):
+        seen = "; ".join(f"{node}: {why}" for node, why in why_not.items())
+        return refusal(what, seen, Advice("to see what is wrong", STATUS))
+    return why_not
+
+
+def _why_none_for(facts: ClusterFacts, wanted: WantedResource, node: str, report: GuardReport | None) -> str:
+    if not facts.node(node).reachable:
+        return "it cannot be reached"
+    if report is None or report.pool is None:
+        return "its guard does not run"
+    if report.pool.use.room() >= Room.SHORT:
+        return f"its pool {report.pool.use}"
+    return "its copy may lack writes" if refuse_backup(facts, wanted, node) else ""
+
+
+def choose_trim(
+    reports: Collection[GuardReport], why_not: Mapping[str, str], used_bytes: int, now: float
+) -> bool | Refused:
+    """A volume keeps the room of deleted files until it is trimmed. That is done before the first version of a day, if
+    it frees much, and only if both nodes get it: a resync would write zeros instead.
+
+    The very first version waits for that, because a volume that was thick takes all its room."""
+    is_first = all(one.last is None or one.last // DAY_SECONDS != now // DAY_SECONDS for one in reports)
+    frees_much = any(
+        one.pool is not None and one.mapped_bytes - used_bytes > least_free_bytes(Room.LOW, one.pool.use.size_bytes)
+        for one in reports
+    )
+    missing = next((node for node, why in why_not.items() if why), "")
+    if frees_much and missing and all(one.last is None for one in reports):
+        seen = f"the volume has to be trimmed first, which needs {missing}: {why_not[missing]}"
+        return refusal("take a version", seen, Advice("to see what is wrong", STATUS))
+    return is_first and frees_much and not missing
+
+
+def refuse_restore_without_room(
+    reports: Collection[GuardReport], written_bytes: int, *, destroys: bool
+) -> Refused | None:
+    """`destroys`: it overwrites or deletes files, so a version is taken first. All that it writes then takes new room."""
+    advice = "to give up what is overwritten, and all later versions, type the same with --discard-newer"
+    for one in reports:
+        spare = max(one.pool.use.bytes_above(Room.SHORT), 0) if one.pool is not None else 0
+        if written_bytes > spare:
+            sizes = f"{format_size(spare / 1024)}, and {format_size(written_bytes / 1024)}"
+            return refusal("restore", f"the pool of {one.node} has room for {sizes} are to be written", advice)
+        if destroys and one.stopped_by:
+            return refusal("restore", "writes are stopped, so no version can keep what is overwritten", advice)
+    return None

@@ -1,0 +1,235 @@
+"""Previous versions on a pair that `init` has made, in both layouts: ransomware, full pools, and power cuts."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from fixtures.lab.layout import CLIENT
+from orchestrator.abilities.versions.paths import format_time
+from tests.lab.cluster import N1, N2
+from tests.lab.office import until
+from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_step
+from tests.lab.versions_support import (
+    STOPPED,
+    alarms,
+    assert_disks_are_attached,
+    can_write,
+    describe_files,
+    fill,
+    listed,
+    previous_versions,
+    ransomware,
+    restore_and_resume,
+    run_well,
+    serving,
+    smbclient,
+    take,
+    until_stopped,
+)
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+POOL = "$(dmsetup ls | grep -o '^pair-.*-tpool')"
+SLOW_LVCREATE = """printf '#!/bin/sh\\n%s\\n' '{}' >/usr/local/sbin/lvcreate; chmod +x /usr/local/sbin/lvcreate"""
+
+
+@pytest.fixture(scope="module", params=[ONE_SERVES, BOTH_SERVE])
+def pair(request, tmp_path_factory):
+    with blank_office(tmp_path_factory.mktemp("versions"), "1G") as made, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", str(made.folder))
+        patch.setenv("XDG_STATE_HOME", str(made.folder))
+        type_step(made, steps(request.param)[0], patiently=False)
+        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n"))
+        type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
+        run_well(made, "up")
+        fill(made)
+        yield made
+
+
+def until_whole(pair):
+    until(lambda: pair.run("up", timeout=900).code == 0, "`up` succeeds")
+    until(lambda: all("UpToDate/UpToDate" in said for said in pair.both("cat /proc/drbd").values()), "both are in sync")
+
+
+def only_version(pair):
+    """A new one. The pools are trimmed first, so that each test begins with the same room."""
+    run_well(pair, "versions", "delete", "--all", "--yes")
+    pair.sh(serving(pair), "fstrim -m 1M /srv/files")
+    pair.both("dmesg -C; rm -f /var/lib/orchestrate/versions-lost")
+    return take(pair)
+
+
+def pool_status(pair, node):
+    """Used and all blocks of the metadata, then the same of the data."""
+    return [int(one) for one in re.findall(r"\d+(?=/)|(?<=/)\d+", pair.sh(node, f"dmsetup status {POOL}"))]
+
+
+@contextmanager
+def with_free_room(pair, mib):
+    """Another volume takes the rest of each named node's pool."""
+    for node, free in mib.items():
+        *_, used, chunks = pool_status(pair, node)
+        taken = (chunks - used) // 16 - free
+        pool = pair.sh(node, "lvs --noheadings -o pool_lv pair/r0 2>/dev/null").strip()
+        script = f"lvcreate -qq -V {taken}M -T pair/{pool} -n other; dd if=/dev/zero of=/dev/pair/other bs=1M count={taken} oflag=direct"
+        assert f"{taken}+0 records out" in pair.sh(node, script)
+    try:
+        yield
+    finally:
+        for node in mib:
+            pair.sh(node, "lvremove -f pair/other")
+
+
+def test_no_client_changes_a_version_or_reaches_the_passwords(pair):
+    node = serving(pair)
+    pair.sh(CLIENT, "echo first >/mnt/letter; sync")
+    take(pair)
+    pair.sh(CLIENT, "echo second >/mnt/letter; sync")
+    version = previous_versions(pair, node, "letter")[0]
+    for command in (f"put /etc/hostname {version}/letter", f"rm {version}/letter", f"rename {version}/letter moved"):
+        assert "NT_STATUS" in smbclient(pair, node, command)
+    assert "NT_STATUS" in smbclient(pair, node, f"get {version}/../.orchestrate/users/accounts /dev/null")
+    assert "first" in smbclient(pair, node, f"get {version}/letter -")
+    assert len(run_well(pair, "versions", "list", "files/letter").splitlines()) >= 2
+
+
+def test_a_restore_can_be_undone(pair):
+    pair.sh(CLIENT, "echo first >/mnt/letter; sync")
+    at = take(pair)
+    pair.sh(CLIENT, "echo second >/mnt/letter; sync")
+    for wanted in ("first", "second"):
+        print(run_well(pair, "versions", "restore", "files/letter", "--at", format_time(at), "--yes"))
+        assert pair.sh(serving(pair), "cat /srv/files/files/letter") == f"{wanted}\n"
+        at = max(listed(pair))
+
+
+def test_ransomware_is_stopped_without_a_supervisor_also_after_a_power_cut(pair):
+    wanted, at = describe_files(pair), only_version(pair)
+    pair.both("systemctl stop orchestrate-node")
+    with ransomware(pair, "in-place"):
+        until_stopped(pair)
+        assert_disks_are_attached(pair)
+        assert "writes-stopped" in alarms(pair)
+        pair.both("systemctl start orchestrate-node")
+        until(lambda: "writes-stopped" in "".join(pair.both("journalctl -I -u orchestrate-node").values()), "the alarm")
+        until(pair.idle, "the supervisors are at rest")
+        lost = serving(pair)
+        left = N2 if lost == N1 else N1
+        boots = pair.lab.boots(left)
+        pair.lab.power_off(lost)
+        until(lambda: "large-0" in smbclient(pair, left, "ls data/large-0*"), "the other node serves")
+        assert not can_write(pair)
+        pair.lab.power_on(lost)
+        until_whole(pair)
+        assert pair.sh(lost, f"cat {STOPPED}").startswith("# ")
+        assert pair.lab.boots(left) == boots
+    assert listed(pair) == {at: [N1, N2]}
+    assert describe_files(pair) != wanted
+    restore_and_resume(pair, at, wanted)
+    assert_disks_are_attached(pair)
+
+
+def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
+    wanted, at = describe_files(pair), only_version(pair)
+    other = N1 if "10.99.0.50/" in pair.sh(N2, "ip -o address") else N2
+    with with_free_room(pair, {other: 170}):
+        with ransomware(pair, "renames"):
+            until_stopped(pair)
+        assert all(said.startswith(f"# {other}") for said in pair.both(f"cat {STOPPED}").values())
+        assert listed(pair) == {at: [N1, N2]}
+        restore_and_resume(pair, at, wanted)
+    assert_disks_are_attached(pair)
+
+
+def test_a_full_resync_takes_no_room(pair):
+    only_version(pair)
+    standby = N2 if serving(pair) == N1 else N1
+    before = pool_status(pair, standby)[2]
+    run_well(pair, "down", "--node", standby)
+    pair.sh(standby, "drbdadm attach r0 && drbdadm invalidate r0; drbdadm down r0")
+    until_whole(pair)
+    assert "will sync 8" in pair.sh(standby, "dmesg") or "will sync 6" in pair.sh(standby, "dmesg")
+    assert pool_status(pair, standby)[2] - before < 256
+
+
+def test_ransomware_is_stopped_by_the_metadata(pair):
+    wanted, at = describe_files(pair), only_version(pair)
+    used, blocks, *_ = pool_status(pair, N1)
+    numbers = f"$(seq 10000 {10000 + int(blocks * 0.785) - used})"  # each empty volume takes a block
+    pair.sh(N1, f'pool={POOL}; for id in {numbers}; do dmsetup message $pool 0 "create_thin $id"; done', 900)
+    assert can_write(pair)
+    with ransomware(pair, "in-place"):
+        until_stopped(pair)
+    used, blocks, used_chunks, chunks = pool_status(pair, N1)
+    assert (used > 0.79 * blocks, chunks - used_chunks > 96 * 16) == (True, True)
+    assert listed(pair) == {at: [N1, N2]}
+    pair.sh(N1, f'pool={POOL}; for id in {numbers}; do dmsetup message $pool 0 "delete $id"; done', 900)
+    restore_and_resume(pair, at, wanted)
+    assert_disks_are_attached(pair)
+
+
+def test_versions_give_way_to_a_program_on_the_node_even_while_they_are_read(pair):
+    only_version(pair)
+    node = serving(pair)
+    pair.both("systemd-run --collect --unit reader sh -c 'cd /run/orchestrate-versions/*/@GMT* && exec sleep 3000'")
+    rewrite = "for file in /srv/files/files/data/large-*; do dd if=/dev/zero of=$file bs=1M count=8 conv=notrunc status=none; done"
+    assert not pair.sh(node, f"{rewrite}; sync -f /srv/files", 900)
+    assert all("Diskless" not in said for said in pair.both("cat /proc/drbd").values())
+    until(lambda: {"versions-lost", "writes-stopped"} <= alarms(pair), "both alarms")
+    assert not listed(pair)
+    pair.both("systemctl stop reader")
+    run_well(pair, "versions", "resume")
+    until(lambda: "_version_" not in "".join(pair.both("lvs").values()), "LVM has forgotten them")
+    until(lambda: can_write(pair), "the client writes again")
+
+
+def test_nothing_stays_frozen_or_suspended_if_a_take_is_killed(pair):
+    before = listed(pair)
+    dies = "dmsetup suspend --nolockfs pair-r0; kill -s KILL $PPID $$"
+    pair.sh(N2, SLOW_LVCREATE.format(dies))
+    try:
+        said = pair.run("versions", "take", "--json", timeout=900)
+    finally:
+        pair.sh(N2, "rm /usr/local/sbin/lvcreate")
+    until(lambda: can_write(pair), "the client writes again")
+    taken = json.loads(said.out).get("version") if said.code == 0 else None
+    assert listed(pair) == before | ({taken["at"]: [N1]} if taken else {})
+
+
+def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
+    before, lost = listed(pair), serving(pair)
+    left = N2 if lost == N1 else N1
+    pair.sh(left, SLOW_LVCREATE.format('/usr/sbin/lvcreate "$@"; : >/run/taken; sleep 5'))
+    with pair.start("versions", "take") as taking:
+        until(lambda: "taken" in pair.sh(left, "ls /run"), "the snapshot is there", pause_seconds=0.2)
+        pair.lab.power_off(lost)
+        taking.communicate(timeout=900)
+    pair.sh(left, "rm /usr/local/sbin/lvcreate /run/taken")
+    assert taking.returncode == 4
+    until(lambda: can_write(pair), "the client writes again")
+    pair.lab.power_on(lost)
+    until_whole(pair)
+    until(lambda: listed(pair) == before, "the earlier versions are back")
+    until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
+
+
+def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
+    wanted = describe_files(pair)
+    only_version(pair)
+    node = serving(pair)
+    with with_free_room(pair, {N1: 120, N2: 120}):
+        pair.both("systemctl stop orchestrate-versions; echo 5 >/sys/module/dm_thin_pool/parameters/no_space_timeout")
+        pair.sh(node, "systemd-run --collect dd if=/dev/zero of=/srv/files/files/filler bs=1M count=130 oflag=direct")
+        until(lambda: "Diskless/" in pair.sh(node, "cat /proc/drbd"), "the disk is lost")
+        until(lambda: "thin-pool-full" in alarms(pair), "the pool is named")
+        print(pair.run("status").out)
+    pair.both("systemctl start orchestrate-versions")
+    run_well(pair, "versions", "resume", "--yes")
+    run_well(pair, "down")
+    until_whole(pair)
+    pair.sh(serving(pair), "rm -f /srv/files/files/filler")
+    assert describe_files(pair) == wanted
+    until(lambda: can_write(pair), "the client writes again")

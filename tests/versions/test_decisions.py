@@ -1,0 +1,190 @@
+"""What the guard does with a pool, which versions stay, and how a pool is laid out."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from fixtures.situations import NAMES, WANTED, pair
+from states.abilities.versions.layout import (
+    LEAST_DISK_KIB,
+    BackingVolume,
+    holds_versions,
+    pool_layout,
+    why_not_convertible,
+)
+from states.abilities.versions.problems import GuardReport, NamedPool, pool_problem, version_problems
+from states.abilities.versions.room import DAY_SECONDS as DAY
+from states.abilities.versions.room import GuardAction, PoolUse, Room, choose_guard_action, parse_pool_status
+from states.abilities.versions.schedule import expired_versions, is_due
+from states.abilities.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
+from states.model.problem import Severity
+
+GIB, HOUR, NOW = 1 << 30, 3600, 20_000 * DAY
+OLD, RECENT, NEWEST = NOW - 8 * DAY, NOW - 2 * DAY, NOW - HOUR
+ONE, OTHER = NAMES
+
+
+def use(free_percent, metadata_percent=10.0, mode="rw"):
+    return PoolUse(100 * GIB, int(free_percent * GIB), metadata_percent, mode)
+
+
+def report(node=ONE, pool=None, **more):
+    usual = GuardReport(node, NamedPool(node, "pair/pool", pool or use(50)), 80 * GIB, 40 * GIB, (NEWEST,), NEWEST)
+    return evolve(usual, **more)
+
+
+@pytest.mark.parametrize(
+    ("pool", "unwritten", "room"),
+    [
+        (use(11), 0, Room.ENOUGH),
+        (use(9), 0, Room.LOW),
+        (use(4), 0, Room.SHORT),
+        (use(0.9), 0, Room.LAST),
+        (use(11), 7 * GIB, Room.SHORT),
+        (use(11), 50 * GIB, Room.SHORT),
+        (use(50, 75), 0, Room.LOW),
+        (use(50, 85), 0, Room.SHORT),
+        (use(50, 95), 0, Room.LAST),
+        (PoolUse(GIB, 60 << 20, 10), 0, Room.SHORT),
+    ],
+)
+def test_data_metadata_and_unwritten_pages_count(pool, unwritten, room):
+    assert pool.room(unwritten) is room
+
+
+def test_a_pool_that_fills_fast_is_short_sooner_but_only_if_it_is_nearly_full():
+    found = [use(free).room_for_guard(0, speed * GIB) for free, speed in ((15, 1), (15, 2), (25, 9), (0.5, 2))]
+    assert found == [Room.ENOUGH, Room.SHORT, Room.ENOUGH, Room.LAST]
+
+
+def test_the_kernels_status_is_read():
+    said = "3 512/2048 1000/1600 - out_of_data_space discard_passdown queue_if_no_space - 512"
+    assert parse_pool_status(1600 * 128, said) == PoolUse(1600 << 16, 600 << 16, 25.0, "out_of_data_space")
+    assert parse_pool_status(128, "Fail").room() is Room.LAST
+    assert parse_pool_status(128, "Fail").room_for_guard(0) is Room.ENOUGH
+    with pytest.raises(ValueError, match="without a size"):
+        parse_pool_status(128, "0 0/0 0/0 - rw")
+
+
+@pytest.mark.parametrize(
+    ("room", "versions", "more", "action"),
+    [
+        (Room.ENOUGH, [OLD, NEWEST], {}, GuardAction()),
+        (Room.LOW, [NEWEST, OLD], {}, GuardAction(OLD)),
+        (Room.LOW, [RECENT, NEWEST], {}, GuardAction()),
+        (Room.LOW, [OLD], {}, GuardAction()),
+        (Room.LOW, [OLD, NEWEST], {"in_use": OLD}, GuardAction()),
+        (Room.SHORT, [OLD, NEWEST], {}, GuardAction(OLD, stop_writes=True)),
+        (Room.SHORT, [RECENT, NEWEST], {}, GuardAction(stop_writes=True)),
+        (Room.SHORT, [RECENT, NEWEST], {"may_stop": False}, GuardAction(RECENT, is_loss=True)),
+        (Room.LAST, [RECENT, NEWEST], {}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
+        (Room.LAST, [RECENT, NEWEST], {"in_use": RECENT}, GuardAction(NEWEST, is_loss=True, stop_writes=True)),
+        (Room.LAST, [RECENT], {"in_use": RECENT}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
+        (Room.LAST, [], {}, GuardAction()),
+    ],
+)
+def test_the_guard(room, versions, more, action):
+    assert choose_guard_action(room, versions, NOW, 7, **{"may_stop": True, **more}) == action
+
+
+def test_a_year_of_hourly_versions_stays_below_fifty_and_reaches_back_seven_weeks():
+    kept = []
+    for now in range(NOW, NOW + 365 * DAY, HOUR):
+        kept.append(now)
+        gone = expired_versions(kept, now, 24, 14, 8)
+        kept = [at for at in kept if at not in gone]
+        assert len(kept) < 50
+    assert kept[-24:] == list(range(now - 23 * HOUR, now + 1, HOUR))
+    assert len({at // DAY for at in kept if now - at < 14 * DAY}) == 14
+    assert 49 * DAY <= now - kept[0] < 56 * DAY
+    assert len(kept) - len(expired_versions(kept, now + 3650 * DAY, 24, 14, 8)) >= 20  # a wrong clock
+
+
+def test_one_version_is_due_in_each_period():
+    assert [is_due(last, NOW + 60, 1) for last in (None, NOW - 1, NOW, NOW + DAY)] == [True, True, False, True]
+    assert not is_due(None, NOW, 0)
+
+
+@pytest.mark.parametrize("kib", [LEAST_DISK_KIB, 100 << 20, 4 << 30, 15 << 30, 200 << 30])
+def test_four_fifths_of_a_disk_fit_into_its_pool(kib):
+    layout = pool_layout(kib)
+    assert holds_versions(layout.data_kib, kib * 4 // 5)
+    assert layout.data_kib + 2 * layout.metadata_kib <= kib - kib // 100
+    assert layout.data_kib // layout.chunk_kib * 200 < layout.metadata_kib * 1024 < 15.8 * GIB
+
+
+@pytest.mark.parametrize(
+    ("changes", "seen"),
+    [
+        ({"name": ""}, "no logical volume"),
+        ({"lvm": (2, 3, 16)}, "older"),
+        ({"has_thin_tools": False}, "thin_check"),
+        ({"free_kib": 1 << 20}, "needs 20"),
+    ],
+)
+def test_a_volume_that_cannot_be_converted_says_why(changes, seen):
+    volume = BackingVolume(ONE, "/dev/pair/r0", "pair/r0", 80 << 20, 20 << 20, lvm=(2, 3, 31), has_thin_tools=True)
+    assert why_not_convertible(volume) is None
+    assert seen in why_not_convertible(evolve(volume, **changes))[0]
+
+
+def test_a_pool_without_a_guard_is_named_by_what_fills():
+    def problem(pool):
+        return pool_problem(NamedPool(ONE, "vg/pool", pool))
+
+    assert problem(use(16)) is None
+    assert (problem(use(14)).severity, problem(use(14)).advice.command[-1]) == (Severity.WARNING, "vg/pool")
+    assert (problem(use(50, 98)).severity, problem(use(50, 98)).advice.command[-1]) == (
+        Severity.CRITICAL,
+        "vg/pool_tmeta",
+    )
+    assert [problem(one).kind.comes_first for one in (use(1), use(0, mode="out_of_data_space"))] == [False, True]
+    assert problem(use(50, mode="ro")).severity is Severity.CRITICAL
+
+
+@pytest.mark.parametrize(
+    ("found", "codes"),
+    [
+        (report(), []),
+        (report(pool=use(8)), ["thin-pool-full"]),
+        (report(pool=use(4), stopped_by=OTHER), ["writes-stopped"]),
+        (report(pool=use(0.5), versions=(), lost_at=NOW - HOUR), ["thin-pool-full", "versions-lost"]),
+        (report(lost_at=NOW - 2 * DAY), []),
+        (GuardReport(ONE, take_failure="refused"), ["no-new-versions"]),
+        (report(take_failure="refused"), []),
+        (report(take_failure="refused", last=RECENT), ["no-new-versions"]),
+        (report(last=RECENT), []),
+        (report(own_failure="mount: failed"), ["versions-unguarded"]),
+    ],
+)
+def test_problems(found, codes):
+    assert [one.code for one in version_problems("r0", [found], NOW, 1)] == codes
+
+
+def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():
+    def chosen(*reports):
+        return nodes_for_version(pair(), WANTED, {one.node: one for one in reports})
+
+    assert chosen(report(), report(OTHER)) == {ONE: "", OTHER: ""}
+    assert chosen(report()) == {ONE: "", OTHER: "its guard does not run"}
+    assert "its pool" in chosen(report(), report(OTHER, use(4)))[OTHER]
+    assert "writes are stopped" in chosen(report(), report(OTHER, stopped_by=OTHER)).evidence
+    assert "no thin pool" in chosen(report(), GuardReport(OTHER)).evidence
+    assert "guard does not run" in chosen().evidence
+
+
+def test_trimming_waits_for_a_new_day_both_nodes_and_much_to_gain():
+    both, one = {ONE: "", OTHER: ""}, {ONE: "", OTHER: "it cannot be reached"}
+    assert choose_trim([report()], both, 20 * GIB, NOW) is True
+    assert choose_trim([report()], both, 35 * GIB, NOW) is False
+    assert choose_trim([report()], both, 20 * GIB, NOW - 1) is False
+    assert choose_trim([report()], one, 20 * GIB, NOW) is False
+    assert "trimmed first" in choose_trim([report(last=None)], one, 20 * GIB, NOW).evidence
+
+
+def test_a_restore_needs_room_in_both_pools():
+    reports = [report(), report(OTHER, use(7))]
+    assert refuse_restore_without_room(reports, GIB, destroys=True) is None
+    assert OTHER in refuse_restore_without_room(reports, 3 * GIB, destroys=False).evidence
+    assert refuse_restore_without_room([report(stopped_by=OTHER)], 1, destroys=True)
