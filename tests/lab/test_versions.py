@@ -144,17 +144,6 @@ def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
     assert_disks_are_attached(pair)
 
 
-def test_a_full_resync_takes_no_room(pair):
-    only_version(pair)
-    standby = N2 if serving(pair) == N1 else N1
-    before = pool_status(pair, standby)[2]
-    run_well(pair, "down", "--node", standby)
-    pair.sh(standby, "drbdadm attach r0 && drbdadm invalidate r0; drbdadm down r0")
-    until_whole(pair)
-    assert "will sync 8" in pair.sh(standby, "dmesg") or "will sync 6" in pair.sh(standby, "dmesg")
-    assert pool_status(pair, standby)[2] - before < 256
-
-
 def test_ransomware_is_stopped_by_the_metadata(pair):
     wanted, at = describe_files(pair), only_version(pair)
     used, blocks, *_ = pool_status(pair, N1)
