@@ -111,12 +111,13 @@ new_lines_of() { # FILE NAMES-TO-SKIP: from differences on stdin. A user cannot 
 }
 
 # FILE. vipw takes the locks of useradd, and replaces the file as a whole. It drops an edit that has left the time of the file as it was.
+# It leaves flushing to the editor: without that, a power cut turns the new lines into zeros.
 append_with_lock() {
 	local tool=vipw options=-q
 	[ -s "$RUN/accounts.new" ] || return 0
 	case $1 in g*) tool=vigr ;; esac
 	case $1 in *shadow) options=-qs ;; esac
-	VISUAL="sh -c 'cat $RUN/accounts.new >>\"\$0\" && touch -d @1 \"\$0\"'" "$tool" "$options" </dev/null >&2 && touch "/etc/$1"
+	VISUAL="sh -c 'cat $RUN/accounts.new >>\"\$0\" && touch -d @1 \"\$0\" && sync \"\$0\"'" "$tool" "$options" </dev/null >&2 && touch "/etc/$1"
 }
 
 read_change_time() { # LIST, into $changed_at
