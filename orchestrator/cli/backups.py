@@ -147,8 +147,9 @@ def stop_backup(obj: Options, as_json: bool) -> int:
 
 
 @backups.command("sheet")
+@click.option("--json", "as_json", is_flag=True, help="Print the sheet's text in a JSON object.")
 @click.pass_obj
-def print_sheet(obj: Options) -> int:
+def print_sheet(obj: Options, as_json: bool) -> int:
     """Print all that you need after the loss of both servers. It has the password, so keep it safe, and elsewhere."""
 
     async def read_size(_: NodeScriptRunner, __: BackupNodes, known: KnownBackups) -> int | None:
@@ -159,7 +160,8 @@ def print_sheet(obj: Options) -> int:
         size = _run(config, read_size)
     except RefusedError:  # the servers may be lost already
         size = None
-    click.echo(render_sheet(config, size), nl=False)
+    sheet = render_sheet(config, size)
+    click.echo(json.dumps({"sheet": sheet}) if as_json else sheet, nl=as_json)
     return 0
 
 

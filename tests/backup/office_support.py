@@ -76,9 +76,15 @@ class Office(Pair):
     async def view(self, *_, **__):
         node = next((one for one in self.nodes if one not in (self.server, *self.silent)), self.server)
         node.run(f"mkdir -p {VIEW}; umount {VIEW}; mount -o bind,ro {self.shared} {VIEW}", check=True)
-        check = ("sh", "-c", "[ ! -e /run/overflows ] || { rm /run/overflows; : >/run/overflowed; exit; }; [ ! -e /run/overflowed ]")
+        check = (
+            "sh",
+            "-c",
+            "[ ! -e /run/overflows ] || { rm /run/overflows; : >/run/overflowed; exit; }; [ ! -e /run/overflowed ]",
+        )
         folders = {"/srv/files": VIEW}
-        yield SimpleNamespace(node=node.name, folder=VIEW, folders=folders, validity_check=check, leave_to=mock.AsyncMock())
+        yield SimpleNamespace(
+            node=node.name, folder=VIEW, folders=folders, validity_check=check, leave_to=mock.AsyncMock()
+        )
 
     def alarms(self, *, leads=False, later=0):
         """What the probe answers. `leads`: to the leading supervisor."""
@@ -103,7 +109,9 @@ class Office(Pair):
     def in_use(self):
         with (
             mock.patch("orchestrator.abilities.backup.start.consistent_view", self.view),
-            mock.patch("orchestrator.cli.backups.look_at_all_nodes", mock.AsyncMock(side_effect=lambda _: self.facts())),
+            mock.patch(
+                "orchestrator.cli.backups.look_at_all_nodes", mock.AsyncMock(side_effect=lambda _: self.facts())
+            ),
             mock.patch("orchestrator.abilities.backup.restore.POLL_SECONDS", 0.5),
         ):
             yield self

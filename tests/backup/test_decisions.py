@@ -99,7 +99,10 @@ def test_a_record_is_read_as_it_was_written_and_counts_only_for_its_repository()
     [
         (failure(said="write /var/cache/orchestrate/restic/ab/tmp-1: no space left on device"), Cause.NODE_FULL),
         (failure(said="write /mnt/backups/data/ab/tmp-1: no space left on device"), Cause.FULL),
-        (failure(Stage.OPEN, "subprocess ssh: Host key verification failed.\nunable to start the sftp session"), Cause.LOGIN_REFUSED),
+        (
+            failure(Stage.OPEN, "subprocess ssh: Host key verification failed.\nunable to start the sftp session"),
+            Cause.LOGIN_REFUSED,
+        ),
         (failure(said="/files/quota exceeded.txt: input/output error", code=3), Cause.UNREADABLE_FILES),
         (failure(Stage.CHECK, "dial tcp: connection refused\nFatal: repository contains errors"), Cause.UNREACHABLE),
         (failure(Stage.CHECK, "pack ab: <data/ab> file does not exist"), Cause.DAMAGED),
@@ -118,13 +121,26 @@ def test_each_cause_is_explained():
 def test_only_a_blank_file_system_or_an_unfinished_restore_is_overwritten():
     blank = RestoreTarget("files", 1000, False, "", "")
     unfinished, done = evolve(blank, is_used=True, restoring="T1"), evolve(blank, is_used=True, restored="T1")
-    assert [refuse_restore("T2", [one], is_served=False) is None for one in (blank, unfinished, done)] == [True, True, False]
+    assert [refuse_restore("T2", [one], is_served=False) is None for one in (blank, unfinished, done)] == [
+        True,
+        True,
+        False,
+    ]
     assert refuse_restore("T1", [blank], is_served=True)
-    assert [is_restored("T1", one) for one in ([done], [done, blank], [done, unfinished], [blank])] == [True, True, False, False]
+    assert [is_restored("T1", one) for one in ([done], [done, blank], [done, unfinished], [blank])] == [
+        True,
+        True,
+        False,
+        False,
+    ]
 
 
 def test_a_backup_needs_each_of_its_file_systems_and_their_room():
     backup = StoredBackup("T3", "nas", 10, {"files": 1000})
-    assert [refuse_unfit_targets(backup, one) is None for one in ({"files": 1000}, {"files": 999}, {})] == [True, False, False]
+    assert [refuse_unfit_targets(backup, one) is None for one in ({"files": 1000}, {"files": 999}, {})] == [
+        True,
+        False,
+        False,
+    ]
     assert "T1 has 21" in shrinking_warning([evolve(backup, time="T1", files=21), backup], backup)
     assert not shrinking_warning([evolve(backup, time="T1", files=20), backup], backup)

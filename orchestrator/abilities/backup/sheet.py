@@ -53,7 +53,9 @@ def read_sheet(path: Path) -> BackupSection:
     except UnicodeDecodeError:
         raise ConfigError(f"{path} is no text in UTF-8") from None  # the error holds the secrets
     except tomllib.TOMLDecodeError as error:
-        raise ConfigError(f"{path} has a mistake ({str(error).rpartition('(')[2]}\n  Compare it with the sheet") from None
+        raise ConfigError(
+            f"{path} has a mistake ({str(error).rpartition('(')[2]}\n  Compare it with the sheet"
+        ) from None
     table = table if isinstance(table, dict) else {}
     repository, password, environment = table.get("repository"), table.get("password"), table.get("environment", {})
     variables = environment.values() if isinstance(environment, dict) else [None]

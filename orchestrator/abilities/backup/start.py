@@ -34,7 +34,9 @@ def serving_node(config: Config, facts: ClusterFacts) -> str | None:
     """One that has the pair's users. None unless each file system is mounted somewhere."""
     if not all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
         return None
-    return next(iter(nodes_with(config, facts, f"mount {first_mount(config)}", *["ctdb"] * has_ctdb_identity(config))), None)
+    return next(
+        iter(nodes_with(config, facts, f"mount {first_mount(config)}", *["ctdb"] * has_ctdb_identity(config))), None
+    )
 
 
 async def start_backup(
