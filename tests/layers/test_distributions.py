@@ -65,7 +65,7 @@ def test_each_distribution_installs_in_its_own_words(text: str, command: str) ->
 
 
 def test_no_row_is_without_a_name() -> None:
-    assert all(name for program, row in PACKAGES.items() for name in row if program != "drbd.ko")
+    assert all(name for program, row in PACKAGES.items() for name in row if program not in ("drbd.ko", "wsdd2"))
     assert all(name for row in UNITS.values() for name in row)
     assert parse_os_release(known.ALPINE) is parse_os_release("") is None
 

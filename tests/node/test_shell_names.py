@@ -42,7 +42,8 @@ WITHOUT_LOCALS = r"node/lease|/rehearsal/|rhcs/fence"
 CHANGE_A_NODE = [name for name in FILES if not re.search(rf"{ONLY_READ}|{WITHOUT_LOCALS}|/handler[/.]|/round", name)]
 """A new script is among these. The handlers have a stricter test."""
 SET_BY_PYTHON = {"token", "patience", "views", "pool_limit", "text", "timer", "names", "lease_seconds", "grace_seconds"}
-SET_BY_PYTHON |= {"tied", "voter", "shares_file_system"}
+SET_BY_PYTHON |= {"tied", "voter", "shares_file_system", "unit_path", "run_folder", "replaced"}
+SET_BY_PYTHON |= {"lvm_lock_file", "lvm_settings_file", "taking_file", "changed_file", "last_file"}
 FUNCTION = re.compile(r"^(\w+)\(\) \{(.*; \}$|(?s:.*?)^\})", re.MULTILINE)
 
 

@@ -1,5 +1,6 @@
 # What Samba and NFS would offer on this node, by their own programs. Changes nothing. After look.sh.
 look_offered_shares() { # SMB_CONF. One on the replicated disk cannot be read on a standby
+	local usershare
 	have testparm && [ -r "$1" ] || return 0
 	say testparm; { timeout -k 1 10 testparm -s "$1" >/dev/null; } 2>&1
 	say shares; timeout -k 1 10 testparm -s "$1" 2>/dev/null
@@ -12,6 +13,7 @@ look_offered_shares() { # SMB_CONF. One on the replicated disk cannot be read on
 # exportfs has no dry run. So it gets an empty folder for its tables, and no /proc through which it could reach the kernel's server.
 # shellcheck disable=SC2016 # the script is for another shell
 look_offered_exports() {
+	local tables
 	have exportfs || return 0
 	tables=$(nfsconf --get mountd state-directory-path 2>/dev/null)
 	say exported; [ ! -r "${tables:-/var/lib/nfs}/etab" ] || cat "${tables:-/var/lib/nfs}/etab"
@@ -25,6 +27,7 @@ look_offered_exports() {
 }
 
 look_folders() { # PATH...: a line for each, with replicated|bound|own and yes|no
+	local path real
 	say folders
 	for path; do
 		real=$(readlink -m -- "$path")
@@ -34,4 +37,4 @@ look_folders() { # PATH...: a line for each, with replicated|bound|own and yes|n
 		if [ -d "$real" ]; then printf ' yes\n'; else printf ' no\n'; fi
 	done
 }
-is_on_drbd() { source=$(findmnt -nvo SOURCE -T "$1" 2>/dev/null) && lsblk -snlo NAME "$source" 2>/dev/null | grep -q '^drbd'; } # PATH
+is_on_drbd() { local source; source=$(findmnt -nvo SOURCE -T "$1" 2>/dev/null) && lsblk -snlo NAME "$source" 2>/dev/null | grep -q '^drbd'; } # PATH

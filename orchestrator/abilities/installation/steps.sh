@@ -165,7 +165,7 @@ remove_guard_of_versions() {
 		return 1
 	done
 	remove_unit orchestrate-versions && $PROGRAMS/orchestrate --module orchestrator.abilities.versions.on_node let_writes_go_on &&
-		rm -rf $ON_NODE/versions.json "$STATE/last/version" "$STATE/versions-lost" "$RUN/versions"
+		rm -rf $ON_NODE/versions.json "$LAST_DIR/version" "$STATE/versions-lost" "$RUN/versions"
 }
 
 remove_supervisor() { # its journal stays

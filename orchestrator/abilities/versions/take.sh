@@ -18,7 +18,7 @@ end() { thaw >/dev/null; rm -rf "$notes"; }
 trim() { local where; for where; do fstrim --minimum 4M "$where" || return; done; } # MOUNT...
 
 snapshot() { : >"$taking_file" && with_lvm lvcreate -qq --autobackup n --snapshot --permission r --name "${2#*/}" "$1"; } # VOLUME UNFINISHED
-discard() { rm -f "$taking_file" && : >"$changed_file"; } # the guard removes it
+give_up_snapshot() { rm -f "$taking_file" && : >"$changed_file"; } # the guard removes it
 
 finish() { # UNFINISHED SNAPSHOT TIME FOLDER: returns when the guard has mounted it
 	local tries=0 where

@@ -4,7 +4,7 @@ PATH=/usr/sbin:/usr/bin:/sbin:/bin
 case $2 in '' | .* | */*) exit 1 ;; esac
 cd -P "$1" && uid=$(id -u -- "$2") || exit
 own=./$2
-read_owner() { if [ -L "$own" ] || [ -f "$own" ]; then owner=other; else owner=$(stat -c %u "$own" 2>/dev/null); fi; }
+read_owner() { if [ -L "$own" ] || [ -f "$own" ]; then owner=other; else owner=$(stat -c %u "$own" 2>/dev/null); fi; } # into $owner
 
 read_owner
 [ "$owner" != "$uid" ] || exit 0

@@ -20,7 +20,7 @@ $1|$2/$3$below
 	reload_shares && return $shares_code
 }
 
-# LINES FUNCTION ARGUMENT...: a line NAME|admin ENTRY for each administrator. One who is connected stays root, so a share is closed if it loses such a line.
+# LINES FUNCTION ARGUMENT...: into $admin_lines, a line NAME|admin ENTRY for each administrator. One who is connected stays root, so a share is closed if it loses such a line.
 with_admins() { local admin_lines="$1"; shift; "$@"; }
 
 make_share_folder() { # MOUNT PATH writable|make|private
