@@ -25,6 +25,8 @@ COMMANDS_WITH_CONFIG = (
     "recover-splitbrain",
     "verify",
     "backup",
+    "backups",
+    "versions",
     "supervise",
     "maintenance",
     "history",

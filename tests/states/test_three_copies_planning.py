@@ -280,7 +280,7 @@ def test_each_connection_is_checked_on_the_node(config):
     facts = seen(config, "02-link-nas01-nas02-cut")
     sender = StepContext(config, facts, "")
     assert step_shell_command(Step(Action.ATTACH, ONE, "r0"), sender, "op").startswith(
-        "with_peers ':linux-nas02 :linux-nas03' attach r0 1 "
+        "with_peers ':linux-nas02 :linux-nas03' attach_disk r0 1 "
     )
     assert step_shell_command(Step(Action.PROMOTE, ONE, "r0"), sender, "op").startswith(
         "with_peers :linux-nas03 promote r0 1 no"
