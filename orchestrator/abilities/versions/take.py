@@ -158,7 +158,9 @@ class _Take:
             failed |= await _failures_on([node for node in nodes if node not in failed], finish)
         finally:
             with anyio.CancelScope(shield=True):  # a guard also finds such a snapshot by itself
-                await _failures_on(unfinished, lambda node: self.shells[node].call("tidy", "give_up_snapshot", limit=30))
+                await _failures_on(
+                    unfinished, lambda node: self.shells[node].call("tidy", "give_up_snapshot", limit=30)
+                )
         if len(failed) == len(nodes):
             raise failed[nodes[0]]
         why_not |= {node: " ".join(str(error).partition("\n  next:")[0].split()) for node, error in failed.items()}
