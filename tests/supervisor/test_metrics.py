@@ -96,9 +96,10 @@ def test_a_healthy_cluster(tmp_path: Path) -> None:
 def test_everything_there_is_to_say(tmp_path: Path) -> None:
     config, drill = cluster(tmp_path), DrillRecord(int(START), DrillResult.PASSED, ONE, OTHER, 12.0)
     facts = facts_of(config)
-    facts = facts.with_node(evolve(facts.node(ONE), records=RecordsOnNode(drill=drill)))
+    facts = facts.with_node(evolve(facts.node(ONE), records=RecordsOnNode(drill=drill, successes=(("backup", 900),))))
     found = samples(snapshot(config, facts, **FULL), folder=tmp_path)
     assert of(found, "orchestrate_drill_timestamp_seconds", result="passed") == drill.at
+    assert of(found, "orchestrate_last_success_timestamp_seconds", work="backup") == 900
     assert {name for name, _ in found} >= set(GAUGES) | {f"orchestrate_{name}_total" for name in COUNTERS}
     assert of(found, "orchestrate_node_load1", node=ONE) == 0.5
     assert of(found, "orchestrate_node_smb_sessions", node=ONE) == 7
