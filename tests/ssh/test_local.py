@@ -68,16 +68,16 @@ async def test_a_daemon_does_not_hold_us(here: Transport, monkeypatch: pytest.Mo
 async def test_cancelled(here: Transport, tmp_path: Path) -> None:
     pid = tmp_path / "pid"
     async with anyio.create_task_group() as group:
-        group.start_soon(here.run, sh(f"echo $$ > {pid}.new; mv {pid}.new {pid}; exec sleep 50"))
+        group.start_soon(here.run, sh(f"echo $$ > {pid}.new; mv {pid}.new {pid}; exec sleep 500"))
         await until(pid.exists, "command started")
         group.cancel_scope.cancel()
-    assert not (Path("/proc") / pid.read_text().strip()).exists()
+    await until(lambda: not (Path("/proc") / pid.read_text().strip()).exists(), "the command is gone")
 
 
 async def test_follow(here: Transport) -> None:
-    async with here.stream_lines(sh("echo $$; echo two; exec sleep 50")) as lines:
+    async with here.stream_lines(sh("echo $$; echo two; exec sleep 500")) as lines:
         pid = await anext(lines)
         assert await anext(lines) == "two"
-    assert not (Path("/proc") / pid).exists()
+    await until(lambda: not (Path("/proc") / pid).exists(), "the command is gone")
     async with here.stream_lines(sh("printf 'a\\nb'")) as lines:
         assert [line async for line in lines] == ["a", "b"]
