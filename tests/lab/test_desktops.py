@@ -49,6 +49,7 @@ def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp
         seen = until_listed(pair)
         assert [name for _, name in seen["computers"]] == ["LINUX-NAS/Workgroup:WORKGROUP"]
         assert seen["addresses"] == addresses
+        # smbcacls has to fail, and its words are judged
         lock_out = f"smbcacls {AS_ANNA} / --set ACL:anna:ALLOWED/0/FULL 2>&1 || true"
         assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
         put = f"smbclient {AS_ANNA} -c 'put /root/stream hello:large'"
@@ -59,7 +60,7 @@ def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp
         print(type_well(pair, "orchestrate move " + ("files" if page == ONE_SERVES else f"--from {old}")).out)
         assert holder(pair) != old
         assert until_listed(pair) == seen
-        assert not pair.sh(old, "pgrep -x 'avahi-daemon|wsdd2' || true")
+        assert not pair.sh(old, "pgrep -x 'avahi-daemon|wsdd2' || true")  # pgrep fails if it finds none
         assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
         pair.sh(N1, f"smbclient {AS_ANNA} -c 'get hello:large /root/back' && cmp /root/stream /root/back")
         assert findings(pair) == []
@@ -73,6 +74,7 @@ def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp
         assert "could reach its files" in said.err
         assert until_listed(pair) == seen
         assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+        # is-enabled fails for a masked unit, and its words are judged
         assert pair.sh(N2, f"systemctl is-enabled {UNIT} wsdd2 avahi-daemon || true").split() == [
             "enabled",
             *["masked"] * 2,
@@ -81,4 +83,5 @@ def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp
         pair.at.write_text(pair.at.read_text().replace("announce = true", "announce = false"))
         type_well(pair, "orchestrate up --apply-config")
         assert ask(pair) == {"computers": [], "addresses": []}
+        # is-enabled also fails for a disabled unit
         assert pair.sh(N2, "systemctl is-enabled wsdd2 avahi-daemon || true").split() == ["disabled"] * 2

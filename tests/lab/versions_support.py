@@ -62,7 +62,7 @@ def work(part):
                 encrypt(path)
         except OSError as error:
             print(error, flush=True)
-            time.sleep(0.2)
+            time.sleep(0.2)  # it keeps trying while writes are refused, and must not take the processor
 for part in range(3):
     threading.Thread(target=work, args=(part,)).start()
 """

@@ -24,6 +24,7 @@ import tempfile
 import threading
 import time
 import zlib
+from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -333,7 +334,7 @@ def server_folder(mount: str) -> Path:
 # -- the jobs ----------------------------------------------------------------------------------------------------------
 
 
-class Job:
+class Job(ABC):
     """Shows its progress in the file `state`."""
 
     def __init__(self, request: dict[str, Any]) -> None:
@@ -356,9 +357,9 @@ class Job:
         self.state.update(stage=stage, done=done, total=total, seconds_left=left)
         replace_file(self.folder / "state", f"{os.getpid()} {json.dumps(self.state)}\n".encode())
 
+    @abstractmethod
     def run(self) -> None:
         """Records its failure, and raises none."""
-        raise NotImplementedError
 
 
 class Backup(Job):

@@ -17,6 +17,7 @@ from typing import Protocol
 
 from attrs import Factory, define
 
+from orchestrator.abilities.placing.on_node import opened
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
@@ -53,16 +54,6 @@ class Changes:
         self.counts[kind] += 1
         if self.counts[kind] <= MOST_LISTED:
             self.listed.append((kind, "/".join(names), why))
-
-
-@contextmanager
-def opened(name: str, flags: int, folder: int | None = None) -> Iterator[int]:
-    """A new file is root's alone."""
-    descriptor = os.open(name, flags, 0o600, dir_fd=folder)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 @contextmanager

@@ -137,7 +137,7 @@ class Guard:
             self._guard(volume)
             if time.monotonic() >= self._report_at or places.CHANGED_FILE.exists():
                 self._do_routine(volume)
-            time.sleep(self._pause_seconds(volume))
+            time.sleep(self._pause_seconds(volume))  # between two readings of the pool
 
     def _pause_seconds(self, volume: ThinVolume | None) -> float:
         """No longer than clients need to reach the limit. While they are stopped, a restore needs the processor."""

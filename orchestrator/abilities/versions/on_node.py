@@ -18,8 +18,9 @@ from typing import Any
 
 from attrs import asdict, define
 
+from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.versions import places, writers
-from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, opened, status_of
+from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, status_of
 from orchestrator.abilities.versions.guard import Guard
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.abilities.versions.store import (
@@ -180,7 +181,7 @@ def _lock_for_restore(note: int) -> None:
         try:
             fcntl.flock(note, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            time.sleep(0.05)
+            time.sleep(0.05)  # between two tries, because flock has no time limit
         else:
             return
     raise NodeError("another restore is running there")
