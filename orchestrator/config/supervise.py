@@ -147,8 +147,8 @@ class SuperviseSection:
     """How often the full state of each node is read, even if nothing has changed. With `on_nodes`, at least every 90 s.
     Values: seconds, from 5."""
     flaps: int = 3
-    """If the same repair was needed this many times within `flap_window`, the supervisor gives up and raises
-    `flapping`. Values: number, from 1."""
+    """If the same repair was needed this many times within `flap_window`, the supervisor moves the service if it can.
+    Otherwise it gives up and raises `flapping`. Values: number, from 1."""
     flap_window: float = 600.0
     """The time within which `flaps` are counted. Values: seconds, from 1."""
     verify_days: float = 0.0

@@ -72,7 +72,7 @@ class Forecast:
             return f"If {self.fault} now, nothing is served until you act: {self.note}."
         wait = f"after about {self.seconds:.0f} s" if self.seconds else "without a pause"
         serves = f"{join_with_and(self.serving)} serve{'s' * (len(self.serving) == 1)} {wait}"
-        alone = f", and may stay alone, because {self.no_return}" if self.no_return else ""
+        alone = f". But the failed node may not come back, because {self.no_return}" if self.no_return else ""
         return f"If {self.fault} now, {serves}{alone}."
 
 

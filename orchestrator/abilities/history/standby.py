@@ -26,8 +26,8 @@ from states.watch.cluster_snapshot import ClusterSnapshot
 READ_SECONDS = 20.0
 """Between two readings of a node's copy."""
 AFTER_NEWS_SECONDS, AT_REST_SECONDS = 60.0, 300.0
-"""The records are read for the first time after something has happened, and otherwise only after the second. In
-between, only the leader's sign of life is read, which needs no process on the node."""
+"""After an event, the records are read regularly for AFTER_NEWS_SECONDS. Otherwise they are read every AT_REST_SECONDS.
+In between, only the leader's sign of life is read, which needs no process on the node."""
 KEPT_CONDITIONS = 50
 
 

@@ -104,7 +104,7 @@ def test_a_node_that_does_not_serve_is_no_ready_partner(config):
 
 def test_what_only_the_next_boot_needs_is_an_alarm_and_no_reason_to_doubt_the_take_over(config):
     facts = rehearsed(config, parse_record(format_record(0, [NO_MODULE], complete=True), 5))
-    assert f"and may stay alone, because {OTHER} lacks a kernel module" in status(config, facts)
+    assert f"may not come back, because {OTHER} lacks a kernel module" in status(config, facts)
     found = health(config, facts)
     assert found.take_over is TakeOver.AUTOMATIC
     assert f"{OTHER} may not serve after its next boot, because it lacks a kernel module" in found.summary
