@@ -18,6 +18,8 @@ from states.model.profiles import PROFILES
 HEADING = re.compile(r"^(#+) +(.+)$")
 GLOSSARY_PAGE = "words"
 """The page that says in one row each what a word or a message means."""
+COMMANDS_PAGE = "commands"
+DEFINING_PAGES, DEFINING_COLUMNS = (GLOSSARY_PAGE, "configuration"), ("**alarm**", "**layer**")
 LINK = re.compile(r"\[([^\]]+)\]\(([^)]*)\)")
 
 WORDS_OF_NEWCOMERS = {
@@ -30,7 +32,8 @@ WORDS_OF_NEWCOMERS = {
     "users": ("users", "samba users", "passwords"),
     "active-directory": ("active directory", "ad", "kerberos"),
     "services": ("vip", "virtual ip", "floating ip"),
-    "backup": ("backup", "restore"),
+    "backup": ("backup", "backups", "restore"),
+    "versions": ("previous versions", "snapshots", "undelete"),
     "shares": ("smb", "cifs", "permissions"),
     "a-node-has-failed": ("emergency", "server down", "node failed"),
 }
@@ -68,15 +71,15 @@ def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
     for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words and name in known):
         places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
         return ManualExcerpt(page, "", known[page]), *(
-            one.found for one in _entries_with_name(word, places) if one.is_row
+            one.found for one in _entries_with_name(word, places) if one.is_definition
         )
     return _search_pages(topic, known)
 
 
 def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
-    """What the pages say about a topic, the best first: rows of tables that begin with it, sections and pages of that
-    name; else the rows whose quoted message it is; else the places that say it. The path of a page in `docs` is that
-    page and nothing else.
+    """What the pages say about a topic, the best first: rows of tables that begin with it, and sections of that name;
+    else the rows whose quoted message it is; else the places that say it. The name of a page gives the word's
+    definitions, the page, and the command of that name. The path of a page in `docs` is that page and nothing else.
 
     Of a line that DRBD prints about a resource, it is the row of each state."""
     topic = " ".join(topic.split()).strip("`")
@@ -101,9 +104,13 @@ def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
     named = _entries_with_name(topic, places) or _entries_with_name(any_name, places)
     if not page and not any(place.is_row for place in named):
         named = [*_entries_for_plain_name(topic, places), *named]
-    if named or page:  # `Down` is a state, `down` a kind of trouble and a command
-        named.sort(key=lambda place: (not place.is_row, topic not in place.names, place.found.page != GLOSSARY_PAGE))
-        return (*(place.found for place in named), *page)
+    # `Down` is a state, `down` a kind of trouble and a command
+    named.sort(key=lambda place: (not place.is_row, topic not in place.names, place.found.page != GLOSSARY_PAGE))
+    if page:
+        command = (one.found for one in named if not one.is_row and one.found.page == COMMANDS_PAGE != name)
+        return (*(one.found for one in named if one.is_definition), *page, *command)
+    if named:
+        return tuple(place.found for place in named)
     words = _normalize_message(topic)
     said = [place for place in places if any(_matches_message(message, words) for message in place.messages)]
     if not said and len(words) > 1:
@@ -154,6 +161,11 @@ class ManualEntry:
     names: tuple[str, ...]
     messages: tuple[str, ...] = ()
     is_row: bool = False
+
+    @property
+    def is_definition(self) -> bool:
+        """A row that says what a word of `status`, an alarm or a key of cluster.toml means."""
+        return self.is_row and (self.found.page in DEFINING_PAGES or self.found.text.startswith(DEFINING_COLUMNS))
 
 
 @cache

@@ -345,3 +345,12 @@ def test_without_a_topic_the_pages_are_listed() -> None:
 @pytest.mark.parametrize(("page", "words"), WORDS_OF_NEWCOMERS.items())
 def test_the_word_of_a_newcomer_opens_its_page(page, words):
     assert {search_manual(word.upper(), read_manual_pages())[0].page for word in words} == {page}
+
+
+def test_the_name_of_a_page_gives_it_once_and_nothing_of_the_internals():
+    pages = read_manual_pages()
+    for name, text in pages.items():
+        found = search_manual(name, pages)
+        assert [one.text.strip() for one in found].count(text.strip()) == 1, name
+        assert not {one.page for one in found} & ({"architecture", "how-it-is-proven", "machines"} - {name}), name
+    assert [one.page for one in search_manual("versions", pages)] == ["versions", "commands"]
