@@ -286,8 +286,9 @@ def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
     }
 
 
-def _print_restored(pair: _Pair, changes: dict[str, Any]) -> None:
-    click.echo("\n".join(("Restored.", *_lines_of(changes, [FAILED]))))
+def _print_restored(pair: _Pair, path: str, at: int, changes: dict[str, Any]) -> None:
+    done = f"Restored {_shown(path)} from the version of {format_time(at)}."
+    click.echo("\n".join((done, *_lines_of(changes, [FAILED]))))
     if any(one.stopped_by for one in pair.reports.values()):
         click.echo(
             add_current_config_flag("Clients can still only read. To let them write: orchestrate versions resume")
@@ -347,16 +348,15 @@ def restore(
             raise RefusedError(refused)
     if count and not only_plan:
         if not yes:
-            confirm_or_abort(
-                f"Change {_count(count, 'name')}, and write {format_size(changes['written_bytes'] / 1024)}?"
-            )
+            things = "1 file or folder" if count == 1 else f"{count} files and folders"
+            confirm_or_abort(f"Change {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
         changes = anyio.run(work.carry_out, at, changes)
     if as_json:
         click.echo(json.dumps({"done": not only_plan, "at": at, **_changes_to_json(changes)}))
     elif not count:
         click.echo("Nothing is left that can be restored.")
     elif not only_plan:
-        _print_restored(pair, changes)
+        _print_restored(pair, to or path, at, changes)
     if only_plan and count:
         return SOMETHING_TO_DO
     return StepFailedError.code if FAILED in changes["counts"] else 0

@@ -157,7 +157,9 @@ def print_cluster_state(
     rooms = list(file_system_rooms(goal, facts))
     _print_room((one for one in rooms if one.room.is_low), out)
     if brief and (places := places_of_clients(config)):
-        print_wrapped(out, f"Clients use {list_names(places)}.")
+        further = list(config.samba_addresses)[1:] if config.share else []
+        also = f" The same shares are at {list_names(further)}." if further else ""
+        print_wrapped(out, f"Clients use {list_names(places)}.{also}")
     for line in address_lines(config, facts):
         print_wrapped(out, line)
     is_whole = health.data.copies is CopiesState.EQUAL and all(node.reachable for node in facts.nodes)
@@ -182,7 +184,7 @@ def print_cluster_state(
     )
     if brief and is_whole and untried:
         hint = " To try a take-over some time: orchestrate drill" if "drill" in untried and goal.on_nodes else ""
-        print_wrapped(out, f"The nodes know of no {' and no '.join(untried)}.{hint}")
+        print_wrapped(out, f"The nodes have no record of a {' or a '.join(untried)}.{hint}")
     _print_problems(config, goal, facts, out, {one.kind for one in listed}, why=why)
     looks_after_itself = (
         (config.service or config.filesystem) and goal.on_nodes and all(node.reachable for node in facts.nodes)

@@ -157,6 +157,7 @@ def test_poweroff_of_the_target_of_a_resync(server):
     server.begin_long_resync(N2)
     server.pair.lab.run(N2, "poweroff")
     until(lambda: not server.pair.lab.is_on(N2), "the end of the shutdown", 1)
+    server.pair.lab.run(N1, "drbdadm disk-options r0", check=True)  # it has got the slow rate, and would hand it back
     server.pair.lab.power_on(N2)
     server.await_both_serving()
     server.assert_clients_only_paused("poweroff and return")
