@@ -67,8 +67,9 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
             server = _require_server(remote.config, await look_at_all_nodes(remote))
             holder = new_holder_and_run_id()[0]
             screen = ProgressScreen(quiet=as_json, log=open_log(obj["log"]))
+            start = partial(start_backup, remote, known, server, holder, screen, wall_clock, trial=trial)
             try:
-                await start_backup(remote, known, server, holder, screen, wall_clock, trial=trial)
+                await run_with_busy_notice("opening the repository, and taking a snapshot", start, quiet=as_json)
             except LeaseHeldError:  # the supervisor may be starting one, as it does right after the first `up`
                 if not await run_with_busy_notice("waiting for another backup", partial(_has_job_begun, nodes, known)):
                     raise

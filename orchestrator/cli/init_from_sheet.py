@@ -12,7 +12,7 @@ import anyio
 import click
 from attrs import evolve
 
-from orchestrator.abilities.backup.new_config import further_mounts, merge_configs, serves_on_both
+from orchestrator.abilities.backup.new_config import addresses_of_clients, further_mounts, merge_configs, serves_on_both
 from orchestrator.abilities.backup.nodes import BackupNodes, NodeFailedError
 from orchestrator.abilities.backup.on_node.files import unpack
 from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
@@ -48,7 +48,10 @@ def write_rebuilt_pair(
     saved = tomllib.loads(files["cluster.toml"].decode())
     both_serve = serves_on_both(saved) and not given.witness if given.both_serve is None else given.both_serve
     given = evolve(given, both_serve=both_serve, name=given.name or saved["cluster"]["name"])
-    pair = ask_about_pair(look_at_blank_servers(typed), typed, given)
+    servers = look_at_blank_servers(typed)
+    if addresses := addresses_of_clients(saved):
+        click.echo(f"The clients of the lost pair used {' and '.join(addresses)}.", err=True)
+    pair = ask_about_pair(servers, typed, given)
     if (needed_kib := chosen.bytes.get(first, 0) / 1024) > pair.share_kib:
         sizes = f"the files need {format_size(needed_kib)}, and these disks leave {format_size(pair.share_kib)}"
         raise ConfigError(f"nothing was written, because {sizes}.\n  Put larger disks in. Then type the same again")

@@ -15,6 +15,7 @@ import click
 from attrs import asdict
 
 from orchestrator.abilities.backup.nodes import nodes_with
+from orchestrator.abilities.backup.sheet import lines_for_first_backup
 from orchestrator.abilities.installation.in_force import (
     REPLACE_FLAG,
     FileInForce,
@@ -537,6 +538,5 @@ def print_run_outcome(
     goal = config.build_goal(Direction.UP)
     served = with_shares and sent and summarize_serving(goal, facts).answer is ServingState.YES
     brief = bool(config.service or config.samba.addresses)
-    print_status_and_next_step(
-        config, facts, sys.stdout, brief=brief, between=lines_for_clients(config) if served else ()
-    )
+    between = [*lines_for_clients(config), *lines_for_first_backup(config, facts)] if served else []
+    print_status_and_next_step(config, facts, sys.stdout, brief=brief, between=between)

@@ -124,7 +124,7 @@ def print_status_and_next_step(
 ) -> None:
     """What was seen, the lines of `between`, and the next step."""
     print_cluster_state(config, facts, stream, why=why, brief=brief)
-    stream.writelines(f"{line}\n" for line in between)
+    stream.writelines(f"{add_current_config_flag(line)}\n" for line in between)
     print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
 
 

@@ -7,16 +7,17 @@ from itertools import product
 
 import pytest
 
-from orchestrator.abilities.backup.new_config import merge_configs
+from orchestrator.abilities.backup.new_config import addresses_of_clients, merge_configs
 from orchestrator.abilities.backup.on_node.backup_job import choose_sample, compare_restored
 from orchestrator.abilities.backup.on_node.failure import JobError
-from orchestrator.abilities.backup.sheet import read_sheet, render_sheet
+from orchestrator.abilities.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
 from states.abilities.backup.restore import goal_without_servers
 from states.abilities.installation.plan import installs
+from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
 
 TIME = "2026-01-31T21:00:00Z"
@@ -140,3 +141,16 @@ def test_a_trial_notices_other_content_and_other_rights(tmp_path):
     (restored / "folder").chmod(0o701)
     with pytest.raises(JobError, match="folder differs in its mode"):
         compare_restored(original, restored, [sample])
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_the_addresses_of_the_lost_pair_are_known(tmp_path, layout):
+    assert addresses_of_clients(tomllib.loads(old_pair(tmp_path, layout).path.read_text())) == ["10.1.0.50"]
+
+
+def test_up_names_the_sheet_until_there_is_a_backup(tmp_path, monkeypatch):
+    facts = ClusterFacts(())
+    assert lines_for_first_backup(old_pair(tmp_path, backup=""), facts) == []
+    assert lines_for_first_backup(old_pair(tmp_path), facts)[-1].endswith("orchestrate backups sheet")
+    monkeypatch.setattr("orchestrator.abilities.backup.sheet.last_successes", lambda _: {"backup": 1})
+    assert lines_for_first_backup(old_pair(tmp_path), facts) == []

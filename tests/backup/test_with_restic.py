@@ -78,7 +78,12 @@ def describe_from_sheet(office, sheet, time):
     ):
         line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
         assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))
+        before = set(office.folder.iterdir())
         office.type(line)
+    assert {one.name for one in set(office.folder.iterdir()) - before} == {
+        office.path.name,
+        f"{office.path.name}.before",
+    }
     config = load(office.path)
     assert (config.backup.restore, config.samba_addresses, list(config.share)) == (time, ("192.0.2.50",), ["described"])
 

@@ -72,7 +72,8 @@ class Writer:
     def assert_nothing_is_lost(self, serving: str) -> None:
         """Read on the server, because the client has a cache."""
         wanted = self.confirmed()
-        found = json.loads(self.pair.lab.run(serving, "python3", stdin=READER, check=True).stdout)
+        read = self.pair.lab.run(serving, "python3", stdin=READER, check=True, timeout=PATIENCE_SECONDS)
+        found = json.loads(read.stdout)
         wrong = {name: found.get(name) for name in wanted if found.get(name) != name}
         assert not wrong, f"{len(wrong)} of {len(wanted)} confirmed files are wrong on {serving}: {wrong}"
 

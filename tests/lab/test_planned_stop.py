@@ -235,6 +235,6 @@ def test_the_kernel_of_the_release_hangs_on_a_gfs2_of_its_own(served):
 
     delete(file_mib=1, journal_mib=8)
     delete(file_mib=20, journal_mib=128)
-    with pytest.raises(LabError, match="no answer"):
+    with pytest.raises(LabError, match=r"no answer|ended with 255"):  # ssh may give the silent machine up first
         delete(file_mib=20, journal_mib=8)
     assert not served.pair.lab.status().client.ssh

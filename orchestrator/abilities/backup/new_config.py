@@ -29,6 +29,12 @@ def serves_on_both(saved: Table) -> bool:
     return "filesystem" in saved
 
 
+def addresses_of_clients(saved: Table) -> list[str]:
+    """Those of the lost pair, without their prefixes."""
+    of_services = (one.get("address", "") for one in saved.get("service", {}).values())
+    return [one.partition("/")[0] for one in (*saved.get("samba", {}).get("addresses", ()), *of_services) if one]
+
+
 def further_mounts(saved: Table, first: str) -> list[str]:
     """The file systems and services for which `init` makes no place."""
     return [name for kind in ("service", "filesystem") for name in saved.get(kind, {}) if name != first]

@@ -9,6 +9,8 @@ from orchestrator.abilities.installation.settings import toml_key, toml_value
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError
+from states.health.last_tests import last_successes
+from states.model.facts import ClusterFacts
 from states.model.size_format import format_size
 
 HEADING = """\
@@ -31,7 +33,10 @@ HEADING = """\
 def render_sheet(config: Config, used_bytes: int | None) -> str:
     """With the secrets. `used_bytes`: of the last backup."""
     section = config.backup
-    needs = {"/": "mount the repository's folder", "s": "let root log in to the repository's server with a key"}
+    needs = {
+        "/": "mount the repository's folder",
+        "s": "let root log in to the repository's server, as `orchestrate explain sftp` says",
+    }
     by_hand = section.repository.startswith(("/", "sftp:"))
     heading = HEADING.format(
         name=config.cluster.name,
@@ -42,6 +47,16 @@ def render_sheet(config: Config, used_bytes: int | None) -> str:
     keys = {"repository": section.repository, "password": section.password}
     keys |= {f"environment.{toml_key(name)}": value for name, value in section.environment.items()}
     return heading + "[backup]\n" + "".join(f"{key} = {toml_value(value)}\n" for key, value in keys.items())
+
+
+def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
+    """What `up` ends with, until the pair has a backup."""
+    if not config.backup.repository or config.backup.restore or "backup" in last_successes(facts):
+        return []
+    return [
+        "To make or follow the first backup: orchestrate backups now",
+        "To print the sheet that you need after a fire: orchestrate backups sheet",
+    ]
 
 
 def read_sheet(path: Path) -> BackupSection:

@@ -19,7 +19,9 @@ from orchestrator.abilities.backup.nodes import (
 from orchestrator.abilities.backup.on_node.files import pack
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.abilities.recovery.backup import ConsistentView, consistent_view
+from orchestrator.abilities.versions.files import guard_files
 from orchestrator.config import Config
+from orchestrator.config.on_node_paths import NODE_UNIT, STEPS_UNIT
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -125,4 +127,5 @@ def _config_files(config: Config) -> dict[str, str]:
         files = settings_files(config)
     except ConfigError:  # this machine lacks a secret of the alerts, and the files matter more
         files = settings_files(evolve(config, supervise=SuperviseSection(on_nodes=config.supervise.on_nodes)))
-    return {f"config/{one.name}": pack(one.content) for one in files if not one.name.endswith(".service")}
+    derived = {f"{NODE_UNIT}.service", f"{STEPS_UNIT}.service", *guard_files(config)}
+    return {f"config/{one.name}": pack(one.content) for one in files if one.name not in derived}

@@ -45,7 +45,7 @@ EXPLANATIONS = {
     Cause.UNREACHABLE: ("{node} cannot reach the repository", "check its server, and the network between them"),
     Cause.NO_SFTP_SESSION: (
         "{node} gets no SFTP session",
-        "as root on {node}, connect to the repository's server with `sftp`, and correct what it names",
+        "let root of each node log in there with a key, and accept the server's host key, as `orchestrate explain sftp` says",
     ),
     Cause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
     Cause.DAMAGED: (

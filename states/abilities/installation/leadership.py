@@ -68,7 +68,9 @@ def supervisor_status_of_nodes(facts: ClusterFacts, digest: str) -> SupervisorSt
     found = describe_supervisor_status([node.watcher for node in facts.nodes if node.reachable], digest)
     own = [node.name for node in facts.nodes if node.installation is not None and node.installation.supervisor_runs]
     if own and not found.watched:
-        return SupervisorStatus(True, None, f"A supervisor runs on {join_with_and(own)}, and is about to lead.")
+        return SupervisorStatus(
+            True, None, f"A supervisor runs on {join_with_and(own)}, and is about to start watching."
+        )
     leads_on_node = any(one.host in own for one in leaders_seen(facts))
     if leads_on_node and found.same_file is False:
         return evolve(found, advice=Advice("to give the nodes this cluster.toml", UP))
