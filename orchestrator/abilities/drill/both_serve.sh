@@ -17,7 +17,7 @@ has_recovered() { # KIND NAME
 	fenced) [ -e "$OFF_FILE.$2" ] ;;
 	writes) takes_new_file "$2/.orchestrate-drill" ;;
 	locks) has_recovered_alone ;;
-	answers) case $(ip -o addr show to "$2") in '') return 1 ;; esac; find_smbd && ! smbd_is_silent ;;
+	answers) case $(ip -o addr show to "$2") in '') return 1 ;; esac; find_smbd && { smbd_answers_within 10 || smbd_is_only_crowded; } ;;
 	esac
 }
 

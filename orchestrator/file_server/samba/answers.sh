@@ -1,4 +1,5 @@
 # Whether smbd answers. The kernel accepts connections for an smbd that hangs. Looks, supervisors and ctdb's event script all ask this way.
+# After node/load.sh.
 find_smbd() { # into $smbd_pid: the process that accepts connections
 	for pid_file in /run/samba/smbd.pid /run/smbd.pid; do
 		[ -r "$pid_file" ] && read -r smbd_pid <"$pid_file" && [ -r "/proc/$smbd_pid/stat" ] || continue
@@ -40,7 +41,7 @@ smbd_was_silent() { [ -r $SMBD_SILENT_FILE ] && read -r silent_pid <$SMBD_SILENT
 
 smbd_is_silent() { # after find_smbd
 	smbd_was_silent && patience=3 || patience=10
-	if smbd_answers_within "$patience" || smbd_is_only_crowded; then
+	if smbd_answers_within "$patience" || smbd_is_only_crowded || smbd_waits_for_processor; then
 		[ ! -e $SMBD_SILENT_FILE ] || rm -f $SMBD_SILENT_FILE
 		return 1
 	fi
@@ -61,4 +62,17 @@ smbd_is_only_crowded() { # it gives some new client its first answer
 	smbd_answers_within 5 || answered_clients | grep -qvxF "$answered_before"
 }
 answered_clients() { ss -HOnti state established sport = 445 2>/dev/null | sed -n 's/^[0-9]* *[0-9]* *[^ ]* *\([^[:space:]]*\).* bytes_acked:.*/\1/p' | grep .; }
+
+# The answer needs smbd, its new child, and ctdbd. On a busy node, one of them that is ready to run explains the silence.
+smbd_waits_for_processor() {
+	local stat name state
+	case $smbd_does in [Tt]) return 1 ;; esac
+	is_busy || return
+	for stat in /proc/[0-9]*/stat; do
+		read -r _ name state _ <"$stat" || continue
+		case $state$name in 'R(smbd)' | 'R(smbd[127.0.0.1])' | 'R(ctdbd)') return 0 ;; esac
+	done 2>/dev/null # a process may end meanwhile
+	return 1
+}
+
 smbd_hangs() { smbd_is_suspect && smbd_is_silent; }
