@@ -7,6 +7,7 @@ import json
 import pytest
 from attrs import evolve
 
+from orchestrator.abilities.recovery.backup import _freeze_limit_and_advice
 from states.abilities.backup.causes import Cause, diagnose
 from states.abilities.backup.problems import EXPLANATIONS, backup_problems
 from states.abilities.backup.record import (
@@ -160,3 +161,9 @@ def test_a_backup_needs_each_of_its_file_systems_and_their_room():
     ]
     assert "T1 has 21" in shrinking_warning([evolve(backup, time="T1", files=21), backup], backup)
     assert not shrinking_warning([evolve(backup, time="T1", files=20), backup], backup)
+
+
+def test_only_a_command_that_has_the_option_is_advised_to_freeze_longer():
+    assert _freeze_limit_and_advice(10) == (10, "type the same again, or with --freeze 20")
+    limit, advice = _freeze_limit_and_advice(None)
+    assert (limit, "--" in advice) == (20, False)

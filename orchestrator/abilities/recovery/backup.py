@@ -14,8 +14,8 @@ from functools import partial
 import anyio
 from attrs import define, evolve, frozen
 
+from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, NodeShell, failure, while_frozen
 from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
-from orchestrator.abilities.recovery.freeze import NodeShell, failure, while_frozen
 from orchestrator.abilities.recovery.node_disk import SCRIPT as FILES_SCRIPT
 from orchestrator.abilities.recovery.node_disk import (
     CannotInspectError,
@@ -245,9 +245,10 @@ async def consistent_view(
     *,
     node: str = "",
     size: int | None = None,
-    freeze_seconds: int = 10,
+    freeze_seconds: int | None = None,
 ) -> AsyncIterator[ConsistentView]:
-    """The arguments are those of BackupRequest. Raises RefusedError, LeaseHeldError and StepFailedError."""
+    """The arguments are those of BackupRequest. `freeze_seconds` is None for a command without --freeze. Raises
+    RefusedError, LeaseHeldError and StepFailedError."""
     wanted = remote.config.wanted_resource_state(resource)
     async with _guarded_nodes(remote, resource, holder, watch) as nodes:
         async with hold_lease(remote, holder, watch) as (_, facts):
@@ -260,8 +261,8 @@ async def consistent_view(
             if primary is None:
                 await take()
             else:
-                then = f"type the same again, or with --freeze {2 * freeze_seconds}"
-                seconds = await while_frozen(primary.shell, list(mounts.values()), freeze_seconds, take, then)
+                limit, then = _freeze_limit_and_advice(freeze_seconds)
+                seconds = await while_frozen(primary.shell, list(mounts.values()), limit, take, then)
             if not stayed_in_sync(facts, await look_again(remote, facts), wanted, chosen.node):
                 seen = "the connection or a role has changed meanwhile"
                 raise failure("The snapshot may lack writes", seen, "type the same again")
@@ -271,6 +272,12 @@ async def consistent_view(
         async with _explaining_a_full_pool(chosen, disks):
             folders = await _mount_snapshots(chosen, disks, set(mounts), watch)
             yield ConsistentView(chosen, {where: folders[name] for name, where in mounts.items()}, seconds)
+
+
+def _freeze_limit_and_advice(typed: int | None) -> tuple[int, str]:
+    if typed is None:
+        return FREEZE_SECONDS, WHEN_LESS_BUSY
+    return typed, f"type the same again, or with --freeze {2 * typed}"
 
 
 async def look_again(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:

@@ -16,6 +16,9 @@ from orchestrator.transport import CommandExited, Transport
 from states.model.usual_errors import way_on
 
 SCRIPT = read_scripts("abilities/recovery/freeze.sh")
+FREEZE_SECONDS = 20
+"""The limit for a command that has no option for it. Well below the minute after which Windows gives a server up."""
+WHEN_LESS_BUSY = "type the same again when the nodes are less busy"
 
 
 def failure(what: str, seen: str, then: str) -> StepFailedError:

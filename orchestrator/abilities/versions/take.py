@@ -13,8 +13,8 @@ import anyio
 from attrs import frozen
 
 from orchestrator.abilities.recovery.backup import look_again
+from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, NodeShell, failure, while_frozen
 from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
-from orchestrator.abilities.recovery.freeze import NodeShell, failure, while_frozen
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.reports import read_reports
 from orchestrator.abilities.versions.settings import GuardSettings
@@ -31,8 +31,6 @@ from states.model.goal import Refused
 from states.rules.backup import primary_nodes, stayed_in_sync
 
 SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('abilities/versions/take.sh')}"
-FREEZE_SECONDS = 20
-"""Well below the minute after which Windows gives a server up."""
 TRIM_SECONDS = 6 * 3600.0
 FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "LAST_FILE")
 
@@ -153,7 +151,7 @@ class _Take:
 
         nodes = tuple(unfinished)
         try:
-            seconds = await while_frozen(primary, mounts, FREEZE_SECONDS, snapshot_all, "type the same again")
+            seconds = await while_frozen(primary, mounts, FREEZE_SECONDS, snapshot_all, WHEN_LESS_BUSY)
             after = await look_again(self.remote, facts)
             failed |= await _failures_on([node for node in nodes if node not in failed], finish)
         finally:

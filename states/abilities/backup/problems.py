@@ -23,7 +23,7 @@ BACK_UP_NOW = orchestrate_command("backups", "now")
 
 EXPLANATIONS = {
     Cause.NOT_INSTALLED: ("{node} lacks a program", "install restic and python3 on both nodes"),
-    Cause.NO_SNAPSHOT: ("the files had no usable snapshot", "correct what the quoted message names"),
+    Cause.NO_SNAPSHOT: ("the files had no usable snapshot", "follow the quoted message"),
     Cause.OTHER_PAIR: (
         "the repository has the backups of another pair",
         "write a new `repository` into [backup]. If you want those files back, read `orchestrate explain fire` instead",
