@@ -143,7 +143,9 @@ class ProgressScreen:
 
 
 def _is_line_due(told: ResyncProgress, now: ResyncProgress) -> bool:
-    """At each tenth, as soon as the rate is known, and after a long silence."""
+    """At each new tenth, as soon as the rate is known, and after a long silence. The two nodes count at different moments,
+    so a small step back is no news."""
     silence = now.samples[-1][0] - told.samples[-1][0] if now.samples and told.samples else 0.0
     first_rate = told.rate is None and now.rate is not None
-    return first_rate or silence >= LINE_SECONDS or int(now.percent) // 10 != int(told.percent) // 10
+    has_moved = int(now.percent) // 10 > int(told.percent) // 10 or now.total != told.total
+    return first_rate or silence >= LINE_SECONDS or has_moved
