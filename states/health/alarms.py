@@ -253,10 +253,11 @@ def _resources_survive_node_loss(goal: Goal, facts: ClusterFacts, lost: str) -> 
 def _kind_and_words(
     facts: ClusterFacts, wanted: WantedResource, pair: Pair, state: Resource
 ) -> tuple[ProblemKind, str]:
+    has_good_disk = any(DiskState.UP_TO_DATE in (one.disk, one.peer_disk) for one in pair.primary_sides)
+    if pair.primary_sides and not has_good_disk and (state is S.DEGRADED or state not in ALARM_BY_RESOURCE_STATE):
+        return DEGRADED if state is S.DEGRADED else NOT_WHOLE, "is Primary, but has no good disk"
     if state in ALARM_BY_RESOURCE_STATE:
         return ALARM_BY_RESOURCE_STATE[state]
-    if pair.primary_sides and all(DiskState.UP_TO_DATE not in (one.disk, one.peer_disk) for one in pair.primary_sides):
-        return NOT_WHOLE, "is Primary, but has no good disk"
     if pair.primary_sides:
         return NOT_WHOLE, "is served, but one node is missing or has a fault"
     if tie_breaker_is_primary(facts, wanted):

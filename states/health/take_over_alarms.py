@@ -6,6 +6,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.abilities.drift.problems import missing_safeguard_problems
+from states.diagnosis.causes import has_lost_disk
 from states.model.copy_age import has_served_alone
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
@@ -33,7 +34,7 @@ def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] 
     node = facts.node(left[0])
     served_last = all(has_served_alone(node.side(one.name)) for one in goal.resources if one.needs_ticket)
     needs_person = (
-        any(side.disk is DiskState.INCONSISTENT for _, side in node.sides)
+        any(side.disk is DiskState.INCONSISTENT or has_lost_disk(side) for _, side in node.sides)
         or any(one.said for one in node.fencing)  # the fence agent has failed
         or any(any(missing_safeguard_problems(facts, wanted)) for wanted in goal.resources)
         or not (served_last or goal.arbiter.would_grant(node))

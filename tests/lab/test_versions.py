@@ -232,6 +232,7 @@ def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
         status = pair.run("status", "--json").json()
         assert status["advice"]["argv"][0] == "lvextend", status["advice"]
         assert "is served" not in json.dumps(status["alarms"])
+        pair.lab.up()  # GFS2 can crash a kernel that has lost both disks, and that node is then fenced
     pair.both("systemctl start orchestrate-versions")
     run_well(pair, "versions", "resume", "--yes")
     run_well(pair, "down")

@@ -1,10 +1,12 @@
-"""The page's first line in an outage."""
+"""The page's first line in an outage, and what the alarms say of it."""
 
 import pytest
 
+from fixtures.situations import changed_side
 from states.abilities.repair.plan import RepairPolicies
+from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
-from states.health.take_over_alarms import soften_alarms_during_take_over
+from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
 from states.health.what_if import Forecaster
 from states.model.problem import ClientsOf, Problem
 from states.watch.cluster_snapshot import ClusterSnapshot
@@ -29,3 +31,20 @@ def test_only_a_repair_that_leads_to_service_lets_the_owner_rest(facts, alarms, 
     snapshot = ClusterSnapshot("nas", 0, GOAL, facts, alarms=alarms, repairing=repairing)
     outlook = outage_outlook(snapshot, Forecaster(GOAL, facts, RepairPolicies(), None, 3))
     assert (outlook.must_act, f"{OTHER} will serve in about" in outlook.words) == (must_act, must_act is False)
+
+
+def without_disk(facts, node, **changes):
+    side = changed_side(facts.node(node).side("r0"), {"disk": "Diskless", **changes})
+    return facts.with_node(facts.node(node).with_side("r0", side))
+
+
+def test_nobody_is_told_to_wait_for_a_node_that_has_no_disk():
+    assert lost_node_and_successor(GOAL, LOST) == (ONE, OTHER)
+    assert lost_node_and_successor(GOAL, without_disk(LOST, OTHER)) is None
+
+
+def test_a_primary_without_a_disk_and_a_peer_is_not_called_served():
+    facts = without_disk(LOST, OTHER, role="Primary")
+    said = [one.what for one in Assessment(GOAL, facts).problems]
+    assert "r0 is Primary, but has no good disk" in said
+    assert not [one for one in said if "is served" in one]
