@@ -13,6 +13,7 @@ USUAL_ERRORS = {
     ),
     r"neither local nor remote": "DRBD has no good disk here. Bring back the disk or the node that `orchestrate status` misses",
     IO_ERROR: "find the disk that fails with `dmesg` and `smartctl`, and repair or replace it",
+    r"apply_al failed: No space left": "make room in the thin pool below DRBD, if `lvs` still shows it as full",
     r"No space left on device|Disk quota exceeded": "make room on the file system that `df -h` or `df -i` shows as full",
     r"Read-only file system": "find out with `dmesg` why that file system is read-only, and check it",
     r"Out of memory|Cannot allocate memory|oom-kill": "free some memory. `free -m` and `top` show what uses it",
