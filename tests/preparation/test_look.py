@@ -52,7 +52,7 @@ def test_a_disk_without_a_signature_is_blank_only_if_it_reads_as_zeros(tmp_path,
 
 
 def test_a_program_that_has_a_disk_open_is_named(tmp_path):
-    call = f"{SCRIPT}\nprograms_with_open {tmp_path}/image"
+    call = f"{SCRIPT}\nsleep() {{ :; }}\nprograms_that_keep_open {tmp_path}/image"
 
     def named():
         return subprocess.run(["sh"], input=call, capture_output=True, text=True, check=True).stdout.strip()
@@ -60,6 +60,12 @@ def test_a_program_that_has_a_disk_open_is_named(tmp_path):
     with (tmp_path / "image").open("w"):
         assert named() == Path("/proc/self/comm").read_text().strip()
     assert named() == ""
+
+
+def test_a_program_that_only_scans_the_disk_is_not_named(tmp_path):
+    scan = f"exec 7>{tmp_path}/image; sleep() {{ echo scanned; exec 7>&-; }}"
+    call = f"{SCRIPT}\n{scan}\nprograms_that_keep_open {tmp_path}/image"
+    assert subprocess.run(["sh"], input=call, capture_output=True, text=True, check=True).stdout.split() == ["scanned"]
 
 
 class ThisMachineAsUser:

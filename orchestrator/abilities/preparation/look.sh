@@ -7,8 +7,14 @@ why_disk_is_used() { # DISK: prints nothing for an unused one
 	signatures=$(wipefs --noheadings -O TYPE "$1" 2>&1) || { printf 'cannot be read: %s\n' "${signatures##*: }"; return; }
 	[ -z "$signatures" ] || { echo 'has data:' "$(printf '%s\n' "$signatures" | sort -u | xargs)"; return; }
 	[ "$(lsblk -nro NAME,MOUNTPOINT "$1" | wc -w)" = 1 ] || { echo 'is in use'; return; }
-	programs=$(programs_with_open "$(readlink -f "$1")")
+	programs=$(programs_that_keep_open "$(readlink -f "$1")")
 	[ -z "$programs" ] || printf 'is in use by %s\n' "$programs"
+}
+
+programs_that_keep_open() { # DEVICE: blkid, pvs and smartd open each disk for a moment, which is no use of it
+	[ -n "$(programs_with_open "$1")" ] || return 0
+	sleep 2 # a scan has gone on to the next disk by then
+	programs_with_open "$1"
 }
 
 programs_with_open() { # DEVICE: as a virtual machine or a loop device has it. udev and multipathd open every disk
