@@ -16,7 +16,6 @@ import statistics
 import subprocess
 import sys
 import tarfile
-import tempfile
 import time
 import venv
 from collections.abc import Callable, Iterator
@@ -32,6 +31,7 @@ from orchestrator.drbd.files import render_resource_file
 from orchestrator.layers.profiles import MODERN_PROFILE
 from states.model.facts import DrbdGeneration
 from tests.bench.critical_path import NODES, Run, measured, orchestrate, words
+from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress
 
 HERE = Path(__file__).parent
@@ -257,7 +257,7 @@ def main(runs: int, ansible_folder: Path) -> None:
     with Progress("Bring a whole file server up from blank disks, in four ways", 4 * WAY_SECONDS * runs) as progress:
         for number in range(runs):
             progress.now(f"run {number + 1} of {runs}: {ours.name}", number / runs)
-            with tempfile.TemporaryDirectory(prefix="bench-") as name:
+            with bench_folder() as name:
                 folder = Path(name)
                 with fresh(folder) as lab:
                     found.append(up(lab, folder / "journal.jsonl", ours))

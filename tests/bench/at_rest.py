@@ -7,7 +7,6 @@ python -m tests.bench.at_rest [--minutes 3]
 from __future__ import annotations
 
 import os
-import tempfile
 import time
 from pathlib import Path
 
@@ -15,6 +14,7 @@ import click
 from attrs import frozen
 
 from fixtures.lab import Lab
+from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.lab.stack_cluster import SPEC, StackCluster
 from tests.lab.supervised import Supervised, supervising
@@ -58,7 +58,7 @@ def main(minutes: float) -> None:
     work = Progress(
         f"Supervise a whole file server at rest for {minutes:g} min, on real kernels", START_SECONDS + 60 * minutes
     )
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, work as progress:
+    with bench_folder() as name, work as progress:
         folder = Path(name)
         lab = Lab(folder / "lab")
         try:

@@ -8,7 +8,6 @@ node counted for it. And how far off the ETA of a resync is.
 from __future__ import annotations
 
 import statistics
-import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ import click
 from fixtures.lab import Lab, LabSpec
 from tests.bench.critical_path import longest
 from tests.bench.eta import eta_errors
+from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.bench.saving import share_of_dd
 from tests.lab.cluster import N2, Cluster
@@ -62,7 +62,7 @@ def recovered(nodes: Cluster, archives: Path) -> tuple[float, float]:
 def main(runs: int) -> None:
     """Recover a few times, and compare."""
     work = Progress("Recover a pair from split brain on real kernels", 130 + 50 * runs)
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, work as progress:
+    with bench_folder() as name, work as progress:
         folder = Path(name)
         lab = Lab(folder / "lab")
         try:

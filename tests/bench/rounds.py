@@ -6,7 +6,6 @@ import math
 import os
 import random
 import statistics
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -15,6 +14,7 @@ import click
 from attrs import define, field, frozen
 
 from fixtures.lab import Lab
+from tests.bench.folder import bench_folder
 from tests.lab.resumed import keep, load
 
 ORCHESTRATE, PACEMAKER = PRODUCTS = ("orchestrate", "Pacemaker")
@@ -118,7 +118,7 @@ def command(events: tuple[str, ...], measure: Callable[[Lab, Path, Rounds], None
         """Play all events with each product, and compare. Fails unless clients wait for less time with orchestrate at
         each event."""
         only = ORCHESTRATE if without_pacemaker else only
-        with tempfile.TemporaryDirectory(prefix="bench-") as name:
+        with bench_folder() as name:
             folder, lab = Path(name), Lab(Path(name) / "lab")
             rounds = Rounds(
                 events,

@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import tempfile
 import time
 from collections.abc import Iterator
 from itertools import pairwise
@@ -26,6 +25,7 @@ from fixtures.lab import Lab, LabSpec
 from fixtures.lab.containers import Container, containers
 from fixtures.lab.notes import ADDRESS
 from fixtures.lab.system import wait_until
+from tests.bench.folder import bench_folder
 from tests.bench.progress import table
 from tests.bench.rounds import ORCHESTRATE, PACEMAKER, PRODUCTS, median_and_range
 from tests.bench.shares_pairs import (
@@ -217,7 +217,7 @@ def main(layouts: tuple[str, ...], runs: int, only: str | None, parts: tuple[str
         raise click.UsageError("the clients need root to enter the lab's network")
     missed = []
     for layout in layouts:
-        with tempfile.TemporaryDirectory(prefix="bench-") as name:
+        with bench_folder() as name:
             kept = state or Path(name) / "figures.jsonl"
             for product in (only,) if only else PRODUCTS:
                 for what, value in measure(layout, product, Path(name) / product, runs, parts):

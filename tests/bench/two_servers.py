@@ -10,7 +10,6 @@ over the floor gives both programs the median of that time, and adds what each t
 from __future__ import annotations
 
 import os
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -23,6 +22,7 @@ from attrs import evolve
 from fixtures.lab import Lab, LabSpec, notes
 from fixtures.lab.config import cluster_toml
 from orchestrator.supervisor.observe.observer import CALM_SECONDS
+from tests.bench.folder import bench_folder
 from tests.bench.rounds import ORCHESTRATE, PACEMAKER, median_and_range
 from tests.lab.bare_service import BareService
 from tests.lab.cluster import DRBD_9, N1, N2, drbd_9_spec
@@ -119,7 +119,7 @@ def take_turns(products: list[Product], events: list[Event], runs: int) -> Pause
 @contextmanager
 def products_on_new_pairs(spec: LabSpec, *, pacemaker: bool = False) -> Iterator[list[Product]]:
     """`orchestrate` comes first."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, ExitStack() as labs:
+    with bench_folder() as name, ExitStack() as labs:
 
         def pair(kind):
             return labs.enter_context(serving_pair(kind, Path(name) / kind.__name__, spec))

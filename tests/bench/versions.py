@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import os
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -26,6 +25,7 @@ from fixtures.lab.containers import containers
 from fixtures.lab.notes import ADDRESS
 from fixtures.lab.system import wait_until
 from fixtures.torture.versioned_server import PASSWORD, START_REPOSITORY
+from tests.bench.folder import bench_folder
 from tests.bench.progress import table
 from tests.bench.rounds import median_and_range
 from tests.bench.shares import LARGE_MIB, PATIENCE_SECONDS, PREPARE_DESK, SMALL_FILES, Bench
@@ -85,14 +85,17 @@ class Office:
         """Takes so many versions, and then cuts the power."""
         crowd = Crowd(self.bench.pair.folder, ADDRESS, habits=("save",), pace_seconds=0.2)
 
-        def pause_since(moment: float) -> float:
+        def until_it_saves() -> None:
             now = time.time()
             assert wait_until(lambda: not crowd.stalled(now), PATIENCE_SECONDS, 0.5), crowd.stalled(now)
+
+        def pause_since(moment: float) -> float:
+            until_it_saves()
             start, end = judge.longest_pause(crowd.attempts, CLIENT, "save", moment)
             return end - start
 
         with crowd.on_kernel(self.bench.pair.lab, EXPORT, [CLIENT]):
-            pause_since(time.time())
+            until_it_saves()
             for _ in range(versions):
                 began = time.time()
                 assert json.loads(self.type("versions", "take", "--json"))["version"]["nodes"] == [N1, N2]
@@ -181,7 +184,7 @@ def main(layout: str, versions: int, files: int, parts: tuple[str, ...]) -> None
     """Fails if a goal is missed. Needs root."""
     if os.geteuid() != 0:
         raise click.UsageError("the clients need root to enter the lab's network")
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, office_on_thick_volumes(layout, Path(name)) as office:
+    with bench_folder() as name, office_on_thick_volumes(layout, Path(name)) as office:
         text, missed = report(measure(office, parts, versions, files))
     click.echo(text)
     if missed:

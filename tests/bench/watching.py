@@ -11,7 +11,6 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +23,7 @@ from attrs import evolve, frozen
 from fixtures.lab import Lab, LabSpec
 from fixtures.lab.system import wait_until
 from fixtures.torture.versioned_server import VERSIONS
+from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.bench.shares_pairs import DescribedGfs2, DescribedPair
 from tests.lab.cluster import N1, N2, booted
@@ -100,7 +100,7 @@ def measure(
     layout: str, versions: list[str], seconds: int, progress: Progress, *, as_init: bool
 ) -> dict[tuple[str, str], Cost]:
     """The cost of each version at each place."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, ExitStack() as labs, ThreadPoolExecutor(4) as pool:
+    with bench_folder() as name, ExitStack() as labs, ThreadPoolExecutor(4) as pool:
         made = (
             healthy_pair(layout, one, Path(name) / str(number), as_init=as_init) for number, one in enumerate(versions)
         )

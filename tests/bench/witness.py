@@ -9,7 +9,6 @@ is left.
 from __future__ import annotations
 
 import statistics
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -23,6 +22,7 @@ from fixtures.lab import Lab, LabSpec
 from fixtures.lab.config import NO_FENCING, cluster_toml
 from fixtures.lab.layout import WitnessPlan
 from fixtures.lab.notes import writing
+from tests.bench.folder import bench_folder
 from tests.bench.pacemaker_sbd import START, PacemakerSbd
 from tests.bench.rounds import ORCHESTRATE, PACEMAKER, median_and_range
 from tests.lab.service_events import LONG, Product, mend, no_network, other
@@ -162,7 +162,7 @@ def measure(product: Product, runs: int) -> dict[str, list[float]]:
 )
 def main(runs: int, fencing: str) -> None:
     """Fails if a pause is more than half of Pacemaker's."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as name:
+    with bench_folder() as name:
         with with_witness(Path(name) / "witness") as product:
             ours = measure(product, runs)
         with with_sbd(Path(name) / "sbd", fencing) as product:
