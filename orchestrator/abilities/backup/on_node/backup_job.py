@@ -28,10 +28,11 @@ from orchestrator.abilities.backup.on_node.files import (
 )
 from orchestrator.abilities.backup.on_node.job import Job
 from orchestrator.abilities.backup.on_node.record import keep_record, stored_record
-from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, literal_pattern
+from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, complete_backups, literal_pattern
 
 SAMPLE_FILES, SAMPLE_WALKS, LARGEST_SAMPLE_BYTES, SAMPLE_BYTES = 30, 300, 64 << 20, 256 << 20
 VIEW_SECONDS = 120
+FIRST_RESTIC_WITH_NO_SCAN = (0, 15)
 
 
 class Backup(Job):
@@ -80,13 +81,15 @@ class Backup(Job):
         self._gather_settings()
         self.restic.run("open", "unlock")  # only those whose restic has died
         snapshots = self.restic.snapshots()
+        last_sizes = self._last_sizes(snapshots)
         totals, sizes = {"files": 0, "bytes": 0, "read_files": 0, "added_bytes": 0}, {}
         for name, view in self.views.items():
             if not own_entries(view):
                 continue
             earlier = [one["id"] for one in snapshots if one.get("mount") == name]
             options = [f"--exclude={literal_pattern(str(view / one))}" for one in LEFT_OUT]
-            summary = self._snapshot(view, [f"mount={name}"], *options, *(f"--parent={one}" for one in earlier[-1:]))
+            options += [f"--parent={one}" for one in earlier[-1:]]
+            summary = self._snapshot(view, [f"mount={name}"], *options, expected_bytes=last_sizes.get(name, 0))
             self.ids[name], sizes[name] = (
                 summary["snapshot_id"],
                 min(summary["total_bytes_processed"], used_bytes(view)),
@@ -102,6 +105,11 @@ class Backup(Job):
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]
         return {"at": self.request["at"], **totals}
 
+    def _last_sizes(self, snapshots: list[dict[str, str]]) -> dict[str, int]:
+        """Of each file system in the last backup. Empty if this restic would count the files all the same."""
+        earlier = complete_backups(snapshots)
+        return earlier[-1]["bytes"] if earlier and self.restic.version() >= FIRST_RESTIC_WITH_NO_SCAN else {}
+
     def _gather_settings(self) -> None:
         source = self.views[self.request["first"]] / STATE_FOLDER
         files = {name: unpack(text) for name, text in self.request["files"].items()}
@@ -115,8 +123,10 @@ class Backup(Job):
         for name, data in files.items():
             replace_file(self.settings / name, data)
 
-    def _snapshot(self, folder: Path, tags: list[str], *options: str) -> dict[str, Any]:
-        """The tree begins inside the folder, so that it can be restored to any place."""
+    def _snapshot(self, folder: Path, tags: list[str], *options: str, expected_bytes: int = 0) -> dict[str, Any]:
+        """The tree begins inside the folder, so that it can be restored to any place.
+
+        With `expected_bytes`, restic does not walk through all files a second time only to know their size."""
         summary: dict[str, Any] = {}
         at = self.request["at"]
 
@@ -124,12 +134,14 @@ class Backup(Job):
             if message.get("message_type") == "summary":
                 summary.update(message)
             elif folder != self.settings:
-                self.show("backup", message.get("bytes_done", 0), message.get("total_bytes", 0))
+                done = message.get("bytes_done", 0)
+                self.show("backup", done, max(done, expected_bytes or message.get("total_bytes", 0)))
 
         self.show("backup")
         words = [f"--tag={one}" for one in (TAG, time.strftime("time=%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)), *tags)]
         words += [f"--host={self.request['cluster']}", time.strftime("--time=%Y-%m-%d %H:%M:%S", time.localtime(at))]
         words += [f"--limit-upload={self.request['upload_kib']}", "--one-file-system", *options]
+        words += ["--no-scan"] if expected_bytes else []
         self.restic.run("backup", "backup", "--json", *words, ".", folder=str(folder), hear=hear)
         return summary
 
