@@ -436,7 +436,7 @@ async def _record_author(
 async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, screen: ProgressScreen) -> ClusterFacts:
     if not (nodes := nodes_to_rehearse(facts)):
         return facts
-    screen.show_message("Testing that a take-over would work. That can take a few minutes, and clients notice nothing.")
+    screen.show_stage("Testing that a take-over would work. That can take a few minutes, and clients notice nothing.")
     await rehearse_now(remote, nodes)
     return await look_at_all_nodes(remote)
 

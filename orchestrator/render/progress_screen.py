@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from types import TracebackType
 from typing import Any, Self
 
@@ -22,6 +23,18 @@ from states.watch.resync_progress import ResyncProgress
 
 LINE_SECONDS = 600.0
 """A file gets a line of progress at least this often."""
+STAGE_BAR = ""
+"""The key of the bar that moves while a stage lasts. No resource has that name."""
+
+
+class Stopwatch:
+    """As text, the time since it was made."""
+
+    def __init__(self) -> None:
+        self._began = time.monotonic()
+
+    def __str__(self) -> str:
+        return "{}:{:02}".format(*divmod(int(time.monotonic() - self._began), 60))
 
 
 class BrokenPipeSafeConsole(Console):
@@ -35,11 +48,13 @@ class BrokenPipeSafeConsole(Console):
 
 class ProgressScreen:
     """A `ProgressListener` that writes to stderr: a line per event, and a bar while blocks are copied (on a
-    terminal). `in_stages`: usual steps get one line for each stage, and changes of state get none."""
+    terminal). `in_stages`: usual steps get one line for each stage, and changes of state get none. A terminal also
+    shows how long the stage has lasted, because nobody knows how long it will."""
 
     def __init__(self, *, quiet: bool, log: Any, in_stages: bool = False) -> None:
         self._in_stages = in_stages
         self._stages_told: set[str] = set()
+        self._is_open = False
         self._steps: dict[str, Step] = {}
         self._out = make_console(sys.stderr, BrokenPipeSafeConsole)
         self._quiet = quiet
@@ -50,6 +65,7 @@ class ProgressScreen:
 
     def __enter__(self) -> Self:
         self._stages_told.clear()
+        self._is_open = True
         if self._out.is_terminal and not self._quiet:
             self._bars = Bars(
                 TextColumn("{task.description}", markup=False),
@@ -57,12 +73,14 @@ class ProgressScreen:
                 TextColumn("{task.fields[words]}", markup=False),
                 console=self._out,
                 transient=True,
+                refresh_per_second=2,
             )
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._is_open = False
         for name in list(self._tasks):
             self._remove_bar(name)
 
@@ -90,7 +108,15 @@ class ProgressScreen:
             self._print_unless_quiet(f"  {step.node}: {about}: {describe_step(step)}: {step.because}")
         elif stage and stage not in self._stages_told:
             self._stages_told.add(stage)
-            self._print_unless_quiet(f"{stage} ...")
+            self.show_stage(f"{stage} ...")
+
+    def show_stage(self, text: str) -> None:
+        """Print the line. On a terminal, a bar moves below it until the next stage or a copy begins."""
+        self._remove_bar(STAGE_BAR)
+        self._print_unless_quiet(text)
+        if self._bars is not None and self._is_open:
+            self._tasks[STAGE_BAR] = self._bars.add_task("", total=None, words=Stopwatch())
+            self._bars.start()
 
     def on_step_finished(self, key: str, code: int, seconds: float) -> None:
         """See ProgressListener."""
@@ -127,6 +153,7 @@ class ProgressScreen:
         what = resource if ": " in resource else f"{resource}: copying"  # "r0: saving" says itself what is going on
         if self._bars is not None:
             if resource not in self._tasks:
+                self._remove_bar(STAGE_BAR)
                 self._tasks[resource] = self._bars.add_task(what, total=100, words="")
                 self._bars.start()
             self._bars.update(self._tasks[resource], completed=progress.percent, words=words)

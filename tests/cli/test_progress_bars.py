@@ -1,10 +1,14 @@
-"""Progress without a terminal."""
+"""Progress as lines, and the bar of a stage on a terminal."""
 
+import io
 import re
+from types import SimpleNamespace
 
 import structlog
 
+from fixtures.lab.system import wait_until
 from orchestrator.cli import progress_bars
+from orchestrator.render import progress_screen
 from orchestrator.render.progress_screen import ProgressScreen
 from states.watch.resync_progress import ResyncProgress
 
@@ -25,3 +29,23 @@ def test_a_copy_runs_backwards_only_if_it_has_begun_again(capsys):
         progress = progress.with_sample(10.0 * second, left)
         screen.on_progress("r0", progress)
     assert re.findall(r"(\d+) %", capsys.readouterr().err) == ["0", "51", "61", "0"]
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+def test_a_terminal_shows_how_long_a_stage_has_lasted(monkeypatch):
+    terminal, now = Terminal(), [1000.0]
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setattr("sys.stderr", terminal)
+    monkeypatch.setattr(progress_screen, "time", SimpleNamespace(monotonic=lambda: now[0]))
+    with ProgressScreen(quiet=False, log=structlog.get_logger(), in_stages=True) as screen:
+        screen.show_stage("First ...")
+        now[0] += 75
+        assert wait_until(lambda: " 1:15" in terminal.getvalue(), 60, 0.05)
+        screen.show_stage("Second ...")
+    assert re.search(r"First \.\.\..* 1:15.*Second \.\.\..* 0:00", terminal.getvalue(), re.DOTALL)
+    screen.show_stage("After the run ...")
+    assert terminal.getvalue().endswith("After the run ...\n")
