@@ -22,6 +22,7 @@ from fixtures.clients import judge
 from fixtures.clients.crowd import SHARE, Crowd
 from fixtures.lab import LabSpec
 from fixtures.lab.containers import containers
+from fixtures.lab.layout import CLIENT as CLIENT_MACHINE
 from fixtures.lab.notes import ADDRESS
 from fixtures.lab.system import wait_until
 from fixtures.torture.versioned_server import PASSWORD, START_REPOSITORY
@@ -51,6 +52,8 @@ for number in range(int(sys.argv[2])):
 os.sync()
 """
 FORGET_CACHES = "sync; echo 3 >/proc/sys/vm/drop_caches"
+LEAVE_SHARE = f"rm -r /mnt/{CLIENT}/own/of-{CLIENT} && umount --lazy /mnt/{CLIENT}/own"
+"""The next client begins in an empty folder."""
 Figures = Iterator[tuple[str, float]]
 
 
@@ -103,6 +106,7 @@ class Office:
             for _ in range(RUNS):
                 yield POWER_CUT, pause_since(self.bench.happen("power cut"))
                 self.bench.get_whole()
+        self.bench.pair.lab.run(CLIENT_MACHINE, LEAVE_SHARE, timeout=PATIENCE_SECONDS, check=True)
 
     def second_backups(self, files: int) -> tuple[float, float]:
         """The seconds of `backups now`, and those of restic alone on the node that serves. Both begin without caches."""
