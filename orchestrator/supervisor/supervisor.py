@@ -56,7 +56,7 @@ from states.model.goal import RunLedger
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
 from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
-from states.watch.alarm_timing import AlarmTimer, Moment
+from states.watch.alarm_timing import AlarmTimer, Moment, soften_for_onlooker
 from states.watch.cluster_health import alarms_of_leader, alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
@@ -542,8 +542,10 @@ def snapshot_with_alarms(config: Config, snapshot: ClusterSnapshot, ledger: RunL
     """The snapshot with the alarms that a leading supervisor would raise. None has to be running."""
     facts = facts_with_maintenance(snapshot)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
-    alarms = (*alarms_of_look(repair_policies(config), snapshot.goal, facts, ledger), *snapshot.alarms)
-    return evolve(snapshot, facts=facts, maintenance=kept, alarms=(*alarms, *alarms_of_leader(facts, alarms)))
+    snapshot, policies = evolve(snapshot, facts=facts, maintenance=kept), repair_policies(config)
+    seen = soften_for_onlooker(policies, snapshot, alarms_of_look(policies, snapshot.goal, facts, ledger))
+    alarms = (*seen, *snapshot.alarms)
+    return evolve(snapshot, alarms=(*alarms, *alarms_of_leader(facts, alarms)))
 
 
 def maintenance_from_journal(past: Iterable[Record]) -> dict[str, str]:

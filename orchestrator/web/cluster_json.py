@@ -182,7 +182,9 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
     outlook = None
     if trouble_kind(snapshot) is IncidentKind.OUTAGE:
-        outlook = asdict(outage_outlook(snapshot, evolve(build_forecaster(shown.config, snapshot.facts), digest=None)))
+        forecaster = evolve(build_forecaster(shown.config, snapshot.facts), digest=None)
+        command_runs = who_is_changing_cluster(snapshot) == "command"
+        outlook = asdict(outage_outlook(snapshot, forecaster, command_runs=command_runs))
     moved = remedy_text_and_commands(
         describe_move(shown.config, snapshot.facts), lambda command: command_with_config_path(command, shown.config)
     )

@@ -25,7 +25,8 @@ from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
 from states.model.goal import RunLedger
 from states.model.problem import Problem
-from states.model.state_enums import Role
+from states.model.state_enums import Node, Role
+from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import REPAIR_FAILED
 
 MAX_ALARM_HOLD_SECONDS = 300.0
@@ -159,6 +160,24 @@ class AlarmTimer:
         elif self._take_over_deadline is None:
             self._take_over_deadline = moment.now + TAKE_OVER_SECONDS
         return soften_alarms_during_take_over(alarms, *nodes) if moment.now < self._take_over_deadline else alarms
+
+
+def soften_for_onlooker(
+    policies: RepairPolicies, snapshot: ClusterSnapshot, alarms: tuple[Problem, ...]
+) -> tuple[Problem, ...]:
+    """For one who only watches, and has just seen a node go. The pair gets the time that a supervisor gives it."""
+    goal = snapshot.goal
+    repairs = goal.on_nodes and all(policies.of_resource(one.name) == REPAIR for one in goal.resources)
+    nodes = lost_node_and_successor(goal, snapshot.facts)
+    if nodes is None or not (cluster_fences_by_itself(goal) or (repairs and not snapshot.maintenance)):
+        return alarms
+    has_just_gone = any(
+        (one.machine, one.after) == (nodes[0], Node.UNREACHABLE)
+        and one.before is not None
+        and snapshot.at - one.at < TAKE_OVER_SECONDS
+        for one in snapshot.moves
+    )
+    return soften_alarms_during_take_over(alarms, *nodes) if has_just_gone else alarms
 
 
 def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:

@@ -23,8 +23,11 @@ class Outlook:
     words: str
 
 
-def outage_outlook(snapshot: ClusterSnapshot, forecaster: Forecaster) -> Outlook:
-    """An alarm counts more than a forecast, because only the supervisor knows what has failed already."""
+def outage_outlook(snapshot: ClusterSnapshot, forecaster: Forecaster, *, command_runs: bool = False) -> Outlook:
+    """An alarm counts more than a forecast, because only the supervisor knows what has failed already. While a typed
+    command runs, no other one would be accepted."""
+    if command_runs:
+        return Outlook(None, "A command is changing the pair. Wait until it has ended.")
     tasks = [one.advice.first for one in snapshot.alarms if one.severity is Severity.CRITICAL]
     if any(task is None or task.kind is not ManualTaskKind.WAIT for task in tasks):
         return Outlook(True, "You have to act. The next step is below.")

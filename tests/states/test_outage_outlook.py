@@ -1,6 +1,7 @@
 """The page's first line in an outage, and what the alarms say of it."""
 
 import pytest
+from attrs import evolve
 
 from fixtures.situations import changed_side
 from states.abilities.repair.plan import RepairPolicies
@@ -9,7 +10,9 @@ from states.health.problem_kinds import NOT_SERVED
 from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
 from states.health.what_if import Forecaster
 from states.model.problem import ClientsOf, Problem
-from states.watch.cluster_snapshot import ClusterSnapshot
+from states.model.state_enums import Node
+from states.watch.alarm_timing import TAKE_OVER_SECONDS, soften_for_onlooker
+from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
 from states.watch.outage_outlook import outage_outlook
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, installed, lost, with_tickets
 
@@ -31,6 +34,23 @@ def test_only_a_repair_that_leads_to_service_lets_the_owner_rest(facts, alarms, 
     snapshot = ClusterSnapshot("nas", 0, GOAL, facts, alarms=alarms, repairing=repairing)
     outlook = outage_outlook(snapshot, Forecaster(GOAL, facts, RepairPolicies(), None, 3))
     assert (outlook.must_act, f"{OTHER} will serve in about" in outlook.words) == (must_act, must_act is False)
+
+
+def test_nobody_is_sent_to_a_next_step_while_a_command_runs():
+    snapshot = ClusterSnapshot("nas", 0, GOAL, LOST, alarms=ALARMS)
+    outlook = outage_outlook(snapshot, Forecaster(GOAL, LOST, RepairPolicies(), None, 3), command_runs=True)
+    assert (outlook.must_act, "Wait" in outlook.words) == (None, True)
+
+
+@pytest.mark.parametrize(
+    ("before", "seconds", "must_act"),
+    [(Node.REACHABLE, 4, None), (Node.REACHABLE, TAKE_OVER_SECONDS, True), (None, 4, True)],
+)
+def test_an_onlooker_waits_only_for_a_take_over_that_has_just_begun(before, seconds, must_act):
+    gone = StateTransition(0, ONE, before, Node.UNREACHABLE, None)
+    snapshot = ClusterSnapshot("nas", seconds, GOAL, LOST, moves=(gone,))
+    snapshot = evolve(snapshot, alarms=soften_for_onlooker(RepairPolicies(), snapshot, ALARMS))
+    assert outage_outlook(snapshot, Forecaster(GOAL, LOST, RepairPolicies(), None, 3)).must_act is must_act
 
 
 def without_disk(facts, node, **changes):
