@@ -235,7 +235,8 @@ def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
         pair.lab.up()  # GFS2 can crash a kernel that has lost both disks, and that node is then fenced
     pair.both("systemctl start orchestrate-versions")
     run_well(pair, "versions", "resume", "--yes")
-    if withdrawn := [node for node, said in pair.both("cat /sys/fs/gfs2/*/withdraw").items() if said.strip() == "1"]:
+    flags = pair.both("cat /sys/fs/gfs2/*/withdraw")  # each mounted version has one, too
+    if withdrawn := [node for node, said in flags.items() if "1" in said.split()]:
         for node in withdrawn:
             run_well(pair, "fence", node, "--yes")
             pair.lab.power_on(node)
