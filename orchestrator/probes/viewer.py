@@ -11,10 +11,11 @@ from attrs import define, evolve, field
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.all_probes import alarms_among, ask_probes
 from orchestrator.probes.probe import Question
-from states.model.problem import Problem
+from states.model.problem import Problem, Severity
 from states.watch.cluster_snapshot import ClusterSnapshot
 
-ASK_SECONDS = 120.0
+ASK_SECONDS, CRITICAL_ASK_SECONDS = 120.0, 20.0
+"""The second one: while a critical alarm stands, because the owner then waits for it to end."""
 VIEWER_SECONDS = 2.0
 """Between two looks at whether somebody watches."""
 LIMIT_SECONDS = 15.0
@@ -47,7 +48,9 @@ class ViewerProbes:
         """See SnapshotListener. An answer that is not renewed is forgotten."""
         await self._has_snapshot.wait()
         while self._snapshot is not None:
-            if anyio.current_time() >= self._asked_at + ASK_SECONDS and self.is_viewed():
+            is_critical = any(one.severity is Severity.CRITICAL for one in self._probed)
+            pause = CRITICAL_ASK_SECONDS if is_critical else ASK_SECONDS
+            if anyio.current_time() >= self._asked_at + pause and self.is_viewed():
                 self._probed = await ask_probes(
                     Question(self.remote, self._snapshot.facts, self.clock()), LIMIT_SECONDS
                 )

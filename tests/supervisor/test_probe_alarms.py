@@ -166,6 +166,28 @@ def test_only_a_lasting_limit_of_a_long_resync_is_told(monkeypatch, measured, to
     assert seen == [*told, []]
 
 
+@pytest.mark.parametrize(("severity", "asked_again"), [(Severity.CRITICAL, True), (Severity.WARNING, False)])
+def test_a_page_soon_drops_a_critical_alarm_that_has_ended(monkeypatch, severity, asked_again):
+    answers, shown = [(), (evolve(KERNEL, severity=severity),)], []
+
+    async def ask_probes(_question, _limit):
+        return answers.pop() if answers else ()
+
+    async def live():
+        probes = viewer.ViewerProbes(REMOTE, lambda: 0.0, shown.append)
+        async with anyio.create_task_group() as group:
+            group.start_soon(probes.run)
+            probes.on_snapshot(snapshot_of("there"))
+            await sleep(5)
+            assert shown[-1].alarms
+            await sleep(25)
+            assert (not shown[-1].alarms) is asked_again
+            group.cancel_scope.cancel()
+
+    monkeypatch.setattr(viewer, "ask_probes", ask_probes)
+    on_virtual_clock(0, live)
+
+
 def test_a_supervisor_that_stands_by_asks_only_while_its_page_is_open(monkeypatch):
     asked, shown, pages = [], [], []
 
