@@ -28,7 +28,7 @@ from orchestrator.abilities.backup.on_node.files import (
 )
 from orchestrator.abilities.backup.on_node.job import Job
 from orchestrator.abilities.backup.on_node.record import keep_record, stored_record
-from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, complete_backups, literal_pattern
+from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, literal_pattern
 
 SAMPLE_FILES, SAMPLE_WALKS, LARGEST_SAMPLE_BYTES, SAMPLE_BYTES = 30, 300, 64 << 20, 256 << 20
 VIEW_SECONDS = 120
@@ -81,7 +81,6 @@ class Backup(Job):
         self._gather_settings()
         self.restic.run("open", "unlock")  # only those whose restic has died
         snapshots = self.restic.snapshots()
-        last_sizes = self._last_sizes(snapshots)
         totals, sizes = {"files": 0, "bytes": 0, "read_files": 0, "added_bytes": 0}, {}
         for name, view in self.views.items():
             if not own_entries(view):
@@ -89,7 +88,9 @@ class Backup(Job):
             earlier = [one["id"] for one in snapshots if one.get("mount") == name]
             options = [f"--exclude={literal_pattern(str(view / one))}" for one in LEFT_OUT]
             options += [f"--parent={one}" for one in earlier[-1:]]
-            summary = self._snapshot(view, [f"mount={name}"], *options, expected_bytes=last_sizes.get(name, 0))
+            skips_scan = bool(earlier) and self.restic.version() >= FIRST_RESTIC_WITH_NO_SCAN
+            expected = used_bytes(view) if skips_scan else 0
+            summary = self._snapshot(view, [f"mount={name}"], *options, expected_bytes=expected)
             self.ids[name], sizes[name] = (
                 summary["snapshot_id"],
                 min(summary["total_bytes_processed"], used_bytes(view)),
@@ -104,11 +105,6 @@ class Backup(Job):
         tags += [f"bytes.{name}={size}" for name, size in sizes.items()]
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]
         return {"at": self.request["at"], **totals}
-
-    def _last_sizes(self, snapshots: list[dict[str, str]]) -> dict[str, int]:
-        """Of each file system in the last backup. Empty if this restic would count the files all the same."""
-        earlier = complete_backups(snapshots)
-        return earlier[-1]["bytes"] if earlier and self.restic.version() >= FIRST_RESTIC_WITH_NO_SCAN else {}
 
     def _gather_settings(self) -> None:
         source = self.views[self.request["first"]] / STATE_FOLDER
