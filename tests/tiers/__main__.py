@@ -68,10 +68,13 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
         if _part(jobs, KERNELS) and not os.environ.get(kernel.VARIABLE):
             os.environ[kernel.VARIABLE], reason = fast_kernel.choose()
             click.echo(reason)
-        running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job != LINT]
+        idle = [job for job in jobs if job.in_idle_time]
+        running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job not in (LINT, *idle)]
         for one in running:
             one.result()
-    runner.run_all(_part(jobs, KERNELS), 1)
+        beside_labs = pool.submit(runner.run_all, idle, min(at_once, CORES))
+        runner.run_all(_part(jobs, KERNELS), 1)
+        beside_labs.result()
     click.echo(f"\nmake test took {(time.monotonic() - began) / 60:.1f} min.")
     sys.exit(report(runner, jobs))
 

@@ -15,19 +15,23 @@ from fixtures.lab import kernel
 from tests.tiers.choice import TEST, listed
 
 NO_KERNELS, SIM, KERNELS = PARTS = ("no-kernels", "sim", "kernels")
-"""They run one after the other, because a node that gets no processor is taken for dead."""
+"""They run one after the other, because a node that gets no processor is taken for dead. See `in_idle_time`."""
 PYTEST = (sys.executable, "-m", "pytest")
 KEEP_LOGS_OF_FAILURES = ("-o", "tmp_path_retention_policy=failed")
+IDLE_TIMEOUT = ("-o", "timeout=1800")
+"""A test in idle time stands still for as long as a lab uses all cores."""
 
 
 @frozen
 class Job:
-    """`kernel`: that of its labs, if it cannot take the one of the run."""
+    """`kernel`: that of its labs, if it cannot take the one of the run. `in_idle_time`: it gets a processor only
+    when nothing else wants one, so it can run beside a lab."""
 
     name: str
     part: str
     argv: tuple[str, ...]
     kernel: str = ""
+    in_idle_time: bool = False
 
 
 LINT = Job("lint", NO_KERNELS, ("make", "-s", "lint"))
@@ -64,7 +68,14 @@ def jobs_of(tier: str, files: Mapping[str, Sequence[str]], arguments: Sequence[s
             groups.setdefault("/".join(file.split("/")[:2]) if tier == TEST else file, []).append(file)
     order = [f"tests/{folder}" for folder in listed()["start-first"]]
     names = [*(name for name in order if name in groups), *(name for name in groups if name not in order)]
-    return [*(Job(name, NO_KERNELS, (*pytest, *groups[name])) for name in names), *on_kernels]
+    idle = {f"tests/{folder}" for folder in listed()["in-idle-time"]}
+    without_kernels = [
+        Job(name, NO_KERNELS, (*pytest, *IDLE_TIMEOUT, *groups[name]), in_idle_time=True)
+        if name in idle
+        else Job(name, NO_KERNELS, (*pytest, *groups[name]))
+        for name in names
+    ]
+    return [*without_kernels, *on_kernels]
 
 
 def is_chosen(job: Job, only: Sequence[str]) -> bool:

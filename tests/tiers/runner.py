@@ -19,6 +19,10 @@ from fixtures.lab import kernel
 from tests.tiers.jobs import PYTEST, Job
 from tests.tiers.record import Record, Result
 
+IN_IDLE_TIME = ("sh", "-c", 'echo 19 2>/dev/null >/proc/self/autogroup; exec chrt --idle 0 "$@"', "sh")
+"""With autogroups, Linux shares the processors between sessions first, and a lab's node is one. So the job has a
+session of its own with the lowest weight. A kernel without autogroups has no such file, and needs none."""
+
 
 @define
 class Runner:
@@ -28,7 +32,7 @@ class Runner:
     record: Record | None = None
     results: dict[str, Result] = field(factory=dict)
     stopped: threading.Event = field(factory=threading.Event)
-    _running: set[subprocess.Popen[bytes]] = field(factory=set, init=False)
+    _running: dict[subprocess.Popen[bytes], Job] = field(factory=dict, init=False)
     _printing: threading.Lock = field(factory=threading.Lock, init=False)
 
     def run_all(self, jobs: Iterable[Job], at_once: int) -> None:
@@ -47,21 +51,31 @@ class Runner:
         argv = (*job.argv, f"--basetemp={folder}") if job.argv[: len(PYTEST)] == PYTEST else job.argv
         with (
             self.log_of(job).open("w") as log,
-            subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment) as process,
+            subprocess.Popen(
+                (*IN_IDLE_TIME, *argv) if job.in_idle_time else argv,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=environment,
+                start_new_session=job.in_idle_time,
+            ) as process,
         ):
-            self._running.add(process)
+            self._running[process] = job
+            if self.stopped.is_set():  # since the look above, so `stop` has not seen this process
+                process.terminate()
             passed = process.wait() == 0
-            self._running.remove(process)
+            del self._running[process]
         if passed or not any(Path(folder).iterdir()):  # the files of a failure are kept, and its output names them
             shutil.rmtree(folder, ignore_errors=True)  # a daemon of a test may still be writing its last line
         if passed or not self.stopped.is_set():
             self._note(job, passed, time.monotonic() - began)
 
     def stop(self, number: int, _frame: object = None) -> None:
-        """A signal handler. Ctrl-C reaches the jobs by itself, and a second one would keep their labs from ending."""
+        """A signal handler. Ctrl-C reaches the jobs of this session by itself, and a second one would keep their labs
+        from ending."""
         self.stopped.set()
-        if number != signal.SIGINT:
-            for process in tuple(self._running):
+        for process, job in tuple(self._running.items()):
+            if number != signal.SIGINT or job.in_idle_time:
                 process.terminate()
 
     def has_passed(self, job: Job) -> bool:

@@ -115,6 +115,19 @@ def shell_job(name: str, script: str) -> Job:
     return Job(name, NO_KERNELS, ("sh", "-c", script))
 
 
+def test_a_job_in_idle_time_gives_way_and_is_ended_by_ctrl_c(tmp_path):
+    said = tmp_path / "said"
+    script = f"chrt -p $$ >{said}; kill -USR1 $PPID; exec sleep 600"
+    job, runner = Job("idle", NO_KERNELS, ("sh", "-c", script), in_idle_time=True), Runner(tmp_path)
+    before = signal.signal(signal.SIGUSR1, lambda *_: runner.stop(signal.SIGINT))
+    try:
+        runner.run_all([job], 1)
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert "SCHED_IDLE" in said.read_text()
+    assert report(runner, [job]) == 130
+
+
 def test_a_second_run_repeats_only_what_has_not_passed(tmp_path, capsys):
     record, ran = Record(tmp_path / "state", "tree"), tmp_path / "ran"
     stopping = f"echo stops >>{ran}; [ -e {ran}.again ] || {{ kill -USR1 $PPID; exec sleep 600; }}"
