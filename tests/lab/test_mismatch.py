@@ -48,7 +48,7 @@ def test_what_one_kernel_runs_differs(cluster: Cluster) -> None:
         assert "WFConnection" in cluster.proc(N2), setting
         assert cluster.state()["diagnosis"]["kind"] == "peer down", setting
         said = cluster.up(code=3)
-        for words in (setting, repr(ours), repr(theirs), N2):
+        for words in (f"DRBD on {N2} runs with {setting} {theirs}", f"cluster.toml says {ours or 'none'}"):
             assert words in said.err, said.err
         cluster.both("drbdadm down r0")
     cluster.up()
