@@ -285,6 +285,8 @@ def _resource_alarms(
     evidence, remedy = (
         evidence_and_advice_for_state(goal, facts, pair, state) if state in RESOURCE_WAY_OUT else (sides, STATUS_ADVICE)
     )
+    if state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
+        remedy = STATUS_ADVICE  # both nodes answer, so there is none to switch on
     failing = [
         side.node
         for side in pair.sides

@@ -452,7 +452,8 @@ def _warn_of_failed_layers(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]
 
 def _advice_for_failed_layer(goal: Goal, facts: ClusterFacts, node: NodeFacts, fact: LayerFact) -> Advice:
     """A layer that hangs for another reason than a lost node may never answer, so waiting is not enough."""
-    if fact.state is Layer.HUNG and not node.fencing and all(one.reachable for one in facts.nodes):
+    unexplained = fact.state is Layer.HUNG and not fact.needs_reboot and not node.fencing
+    if unexplained and all(one.reachable for one in facts.nodes):
         return advise_decision("if it stays so, switch the node that causes it off and on again", "fencing")
     return _with_task(next_step(goal, facts) or advise_repair_on_node(node.name))
 

@@ -66,6 +66,7 @@ class LayerFact:
     program: ProgramVersion | None = None  # of a daemon that cannot work with another version on the other node
     boot_links: tuple[str, ...] = ()  # of the layer `boot`: what starts DRBD at boot
     awaits_fencing: bool = False  # of the layer `dlm`: its locks are stopped until a node is off
+    needs_reboot: bool = False  # it is Hung in the kernel, and nothing but a reboot of this node ends that
     plain_users: int | None = None  # of the layer `ctdb` before its first start: users of the node's plain Samba
     held: tuple[str, ...] = ()  # of the layer `addresses`: those that the node has, without their prefixes
     moved: AddressMove = NO_MOVE  # of the layer `addresses`: the node's record of an `orchestrate move`

@@ -19,6 +19,7 @@ from states.planning.frozen_io_advice import advice_while_io_frozen, advice_whil
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import build_plan
 from states.planning.plan_summary import describe_plan_purpose
+from states.planning.reboot_advice import advice_if_only_a_reboot_helps
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
@@ -54,6 +55,9 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     hindrance = next((one for one in troubles if one.kind in CAUSES_THAT_FAIL_UP), None)
     if hindrance is not None:
         return hindrance.advice
+    is_split = any(one.kind in SPLIT_BRAIN_CAUSES for one in troubles)
+    if not is_split and (reboot := advice_if_only_a_reboot_helps(goal, facts)) is not None:
+        return reboot
     stuck = _advice_if_wait_cannot_end(goal, facts, troubles) if found.items and found.items[0].step is None else None
     if stuck is not None:
         return reword_advice_for_status(stuck)
@@ -63,11 +67,7 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
         return Advice(describe_plan_purpose(found), UP)
     if found.items:
         return Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, found.items[0].what))
-    if (
-        found.refused is not None
-        and found.refused.rule == OTHER_MANAGER
-        and any(one.kind in SPLIT_BRAIN_CAUSES for one in troubles)
-    ):
+    if found.refused is not None and found.refused.rule == OTHER_MANAGER and is_split:
         return next(one.advice for one in troubles if one.kind in SPLIT_BRAIN_CAUSES)
     if found.refused is not None and not _is_healthy_under_other_manager(found.refused, troubles, goal, facts):
         return reword_advice_for_status(found.refused.advice)

@@ -220,6 +220,10 @@ def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
     until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
 
 
+def advised(pair):
+    return (pair.run("status", "--json").json()["advice"] or {}).get("argv") or []
+
+
 def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
     wanted = describe_files(pair)
     only_version(pair)
@@ -238,6 +242,7 @@ def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
     flags = pair.both("cat /sys/fs/gfs2/*/withdraw")  # each mounted version has one, too
     if withdrawn := [node for node, said in flags.items() if "1" in said.split()]:
         for node in withdrawn:
+            until(lambda node=node: advised(pair)[-2:] == ["fence", node], "status advises the reboot")
             run_well(pair, "fence", node, "--yes")
             pair.lab.power_on(node)
     else:

@@ -59,6 +59,19 @@ def test_with_tickets_the_survivor_serves_before_a_node_with_a_dead_bmc_is_back(
     assert (walk.end, walk.served_alone) == (End.HEALTHY, True), "\n".join((walk.why, *walk.steps))
 
 
+@pytest.mark.parametrize("fault", ["GFS2 withdraws", "both disks run full, and GFS2 withdraws"])
+@pytest.mark.parametrize("pair", ["GFS2 with agents", "GFS2 fenced by hand"])
+def test_a_withdrawn_gfs2_is_rebooted_at_once(pair, fault):
+    walk = by_name()[f"{pair}/{fault} on the first node"].walk(0, sources.status)
+    assert walk.end is End.HEALTHY, "\n".join((walk.why, *walk.steps))
+    assert "orchestrate fence" in walk.steps[0]
+
+
+def test_check_does_not_advise_to_switch_on_a_node_that_answers():
+    walk = by_name()["GFS2 with agents/power cut on the first node, is over"].walk(0, sources.check)
+    assert walk.steps[0].startswith("to make r0 Primary on linux-nas01"), walk.steps
+
+
 @pytest.mark.parametrize("source", [sources.check, sources.alerts])
 @pytest.mark.parametrize(
     "name",

@@ -32,7 +32,8 @@ _APPLIED = once_per_mount_driver(apply_exports_argv, "file_server/shares/folders
 
 def _read(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
     if sections.get("nfs-hangs") is not None:
-        return LayerFact(name, HUNG, "the kernel's NFS server does not stop: only a reboot of this node helps")
+        what = "the kernel's NFS server does not stop: only a reboot of this node helps"
+        return LayerFact(name, HUNG, what, needs_reboot=True)
     fact = _APPLIED.read(name, sections, expected)
     if fact.state is UP and sections.get("nfs-missing") is not None:
         return LayerFact(name, DOWN, f"this node has {expected.config.nfs_address}, and its NFS server does not run")

@@ -116,6 +116,7 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
     fact = LayerFact(name, *VOLUME_READERS[kind](seen, one))
     if kind == "mount":
         fact = _mount_with_harmful_option(name, seen, one, expected) or fact
+        fact = evolve(fact, needs_reboot=fact.state is HUNG and one.table in seen.withdrawn)
         room = seen.room if fact.state is UP else None
         notes = unprotected_mount_point_notes(seen.text, one.mount, expected.node)
         return evolve(fact, room=room, notes=notes, would_hide=parse_mount_point_files(sections, one.mount))

@@ -1,0 +1,25 @@
+"""What to do about a node on which a layer hangs in the kernel for good, such as a GFS2 that has withdrawn itself."""
+
+from __future__ import annotations
+
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
+
+
+def advice_if_only_a_reboot_helps(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    """The power is cut, because an orderly shutdown would wait for the layer that hangs."""
+    node = next((one.name for one in facts.nodes if any(fact.needs_reboot for fact in one.layers)), None)
+    if node is None:
+        return None
+    if goal.arbiter.switches_off:
+        return Advice(
+            f"to switch {node} off, so that you can start it again",
+            orchestrate_command("fence", node),
+            cost=f"Only a reboot of {node} helps. Read the cause there first, with `dmesg`",
+        )
+    task = f"read the cause with `dmesg` on {node}. Then cut its power, because only a new start helps"
+    return Advice(
+        command=orchestrate_command("fence-ack", node) if goal.arbiter.has_handler else STATUS,
+        first=ManualTask(ManualTaskKind.SWITCH_OFF, task, node),
+    )
