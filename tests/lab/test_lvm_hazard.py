@@ -24,8 +24,9 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
 FILTER = "/etc/lvm/lvmlocal.conf"
 NO_FILTER = f"mv {FILTER} {FILTER}.taken"
-BREAK_OPEN = f"vgchange -y --config global/use_lvmlockd=0 --lock-type none --lock-opt force {VG}"
-"""Whoever repairs a group that is shared, and has no lock manager, types this."""
+BREAK_OPEN = f"vgchange -y --config global/use_lvmlockd=1 --lock-type none --lock-opt force {VG}"
+"""Whoever repairs a group that is shared, and has no lock manager, types this. LVM of Debian 13 reads `--lock-opt` only
+if it is set to use lvmlockd, which need not run."""
 
 HANDS_OFF = f"""
 {{ umount /mnt; vgchange -an --config global/use_lvmlockd=0 {VG} || dmsetup remove {VG}-{NAME}; }} >/dev/null 2>&1
@@ -157,7 +158,7 @@ def test_what_somebody_mounted_is_refused_until_a_human_has_decided(down: StackC
 
     found = checked(down)
     assert [(one["weight"], one["evidence"]) for one in found] == [("danger", "dm-0, mount:/mnt")]
-    assert "unmount it first" in found[0]["remedy"]
+    assert found[0]["advice"]["argv"][3] == "up", "which records the use before anybody unmounts it"
     before = len(intents(down))
     refused = down.up(code=3)
     assert N2 in refused.err
