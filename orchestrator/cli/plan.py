@@ -12,6 +12,7 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, look_at_all_nodes, read_config
 from orchestrator.cli.error_report import ErrorReport
@@ -62,7 +63,8 @@ def plan(
     facts, first = anyio.run(_read_facts_and_preparation, config, down)
     is_prepared = not first.items and first.refused is None
     found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts)) if is_prepared else first
-    found = evolve(found, warnings=tuple(dict.fromkeys((*first.warnings, *found.warnings))))
+    restores = _pending_restore(config, facts) if found.items and not down else ()
+    found = evolve(found, warnings=tuple(dict.fromkeys((*first.warnings, *found.warnings, *restores))))
     if as_json:
         click.echo(json.dumps(plan_to_json(found, facts), indent=2))
     else:
@@ -76,6 +78,13 @@ def plan(
         error.in_result = as_json
         raise error
     return 10 if found.items else 0
+
+
+def _pending_restore(config: Config, facts: ClusterFacts) -> tuple[str, ...]:
+    """The restore is no step of the plan. Whether it was done shows only in the mounted file systems."""
+    if not config.backup.restore or all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
+        return ()
+    return (f"before anything is served, `up` restores the backup of {config.backup.restore}, unless that was done",)
 
 
 def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> Plan:

@@ -31,8 +31,12 @@ def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
 
     async def act(_, typed):
         await typed("up", "--no-wait")
+        await typed("down")
+        said = await typed("plan", code=10)
+        assert "restores the backup of 2026-01-31T21:00:00Z" in " ".join(said.out.split()), said
+        await typed("up", "--no-wait")
 
     monkeypatch.setattr("orchestrator.cli.backups.restore_before_serving", restore)
     backup = BackupSection("/mnt/backups", "a-password", restore="2026-01-31T21:00:00Z")
     during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=backup))
-    assert found == [(True, False), (True, True)]
+    assert found == [(True, False), (True, True), (True, False)]
