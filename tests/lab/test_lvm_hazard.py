@@ -168,7 +168,10 @@ def test_what_somebody_mounted_is_refused_until_a_human_has_decided(down: StackC
     assert down.sh(N2, "cat /mnt/only-here") == "precious\n"
 
     assert down.sh(N2, HANDS_OFF) == "held by: "
-    assert [one["evidence"] for one in checked(down)] == ["/var/lib/orchestrate/touched says so, and it was mounted"]
+    (recorded,) = checked(down)
+    assert recorded["evidence"].startswith(
+        "/var/lib/orchestrate/touched says so, and it was mounted; `up` would refuse"
+    )
     refused = down.up(code=3)
     assert "rule backing-touched" in refused.err
     assert not down.proc(N2).startswith("cs:Connected")
