@@ -43,9 +43,10 @@ def test_killed_anywhere_and_run_again(cluster: Cluster, seed: int) -> None:
     assert cluster.claims() == [(N1, "create-metadata", "0"), (N1, "force-primary", "0"), (N2, "create-metadata", "0")]
     if not seed % 2:
         records = cluster.records()
-        destructive = [
-            record["key"] for record in records if record["kind"] == "intent" and record["effect"] == "destructive"
-        ]
+        # The kill can come between the intent and its sending. The claims above show that such a step ran once.
+        answered = {record["op"] for record in records if record["kind"] == "outcome" and record["said"] != "unknown"}
+        intents = [record for record in records if record["kind"] == "intent" and record["op"] in answered]
+        destructive = [record["key"] for record in intents if record["effect"] == "destructive"]
         assert len(destructive) == len(set(destructive)), "a DESTRUCTIVE step was sent twice"
 
 
@@ -99,7 +100,7 @@ def test_link_cut_and_healed_without_a_write_is_a_split_brain_with_nothing_chang
     said = pair.up(code=3)
     assert "SplitBrain" in said.err
     assert "no-discard-without-consent" in said.err
-    assert "neither has changed anything" in said.err
+    assert f"{N1} and {N2} can still write" in said.err
     assert identifiers(pair) == before
     assert pair.state()["state"] == "SplitBrain"
 
