@@ -19,6 +19,7 @@ pytestmark = pytest.mark.timeout(2400)
 
 FIRST = "10.99.0.50"
 AS_ANNA = f"//{FIRST}/files -U anna%her-word"
+ANNAS_SID = "S-1-22-1-70000"
 OUR_CODES = ("share-top", "not-announced", "small-attributes", "newer-samba", "offer", "own-share", "server-settings")
 
 
@@ -49,8 +50,8 @@ def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp
         seen = until_listed(pair)
         assert [name for _, name in seen["computers"]] == ["LINUX-NAS/Workgroup:WORKGROUP"]
         assert seen["addresses"] == addresses
-        # smbcacls has to fail, and its words are judged
-        lock_out = f"smbcacls {AS_ANNA} / --set ACL:anna:ALLOWED/0/FULL 2>&1 || true"
+        # smbcacls has to fail, and its words are judged. To look up a name, a busy node takes longer than it waits.
+        lock_out = f"smbcacls {AS_ANNA} / --numeric --set ACL:{ANNAS_SID}:ALLOWED/0/FULL 2>&1 || true"
         assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
         put = f"smbclient {AS_ANNA} -c 'put /root/stream hello:large'"
         pair.sh(N1, f"head -c 30000 /dev/urandom >/root/stream && {put}")
