@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import random
 import re
+import shlex
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -36,7 +37,6 @@ WRITE_BEHIND = (
     f"yes written behind | dd of={DEVICE} bs=64k count=4 seek=1024 conv=notrunc iflag=fullblock oflag=direct 2>&1"
 )
 MOUNT_BEHIND = f"mount -t gfs2 -o lockproto=lock_nolock {DEVICE} /mnt && echo precious >/mnt/only-here && sync -f /mnt"
-KEPT_IT = "echo kept >/var/lib/orchestrate/touched/r0"
 KEPT = 7
 """Seed of a file that was put while all was well."""
 
@@ -175,7 +175,9 @@ def test_what_somebody_mounted_is_refused_until_a_human_has_decided(down: StackC
     refused = down.up(code=3)
     assert "rule backing-touched" in refused.err
     assert not down.proc(N2).startswith("cs:Connected")
-    assert f"on {N2}: {KEPT_IT}" in " ".join(refused.err.split())
-    down.sh(N2, KEPT_IT)
+    assert recorded["advice"]["machine"] == N2
+    advised = shlex.join(recorded["advice"]["argv"])
+    assert f"on {N2}: {advised}" in " ".join(refused.err.split())
+    down.sh(N2, advised)
     down.up()
     assert_whole(down)
