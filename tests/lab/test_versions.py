@@ -220,6 +220,11 @@ def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
     until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
 
 
+def has_lost_a_disk(pair):
+    """Both nodes are asked, because GFS2 can crash the kernel of one at once."""
+    return any("ds:Diskless/" in pair.lab.run(node, "cat /proc/drbd").stdout for node in (N1, N2))
+
+
 def advised(pair):
     return (pair.run("status", "--json").json()["advice"] or {}).get("argv") or []
 
@@ -231,7 +236,7 @@ def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
     with with_free_room(pair, {N1: 120, N2: 120}):
         pair.both("systemctl stop orchestrate-versions; echo 5 >/sys/module/dm_thin_pool/parameters/no_space_timeout")
         pair.sh(node, "systemd-run --collect dd if=/dev/zero of=/srv/files/files/filler bs=1M count=130 oflag=direct")
-        until(lambda: "Diskless/" in pair.sh(node, "cat /proc/drbd"), "the disk is lost")
+        until(lambda: has_lost_a_disk(pair), "the disk is lost")
         until(lambda: "thin-pool-full" in alarms(pair), "the pool is named")
         status = pair.run("status", "--json").json()
         assert status["advice"]["argv"][0] == "lvextend", status["advice"]
