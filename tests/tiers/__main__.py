@@ -30,7 +30,7 @@ from tests.tiers.jobs import (
     jobs_of,
 )
 from tests.tiers.record import Record, fingerprint
-from tests.tiers.runner import Runner
+from tests.tiers.runner import Runner, wait_for
 
 Command = TypeVar("Command", bound=Callable[..., None])
 RUNS = Path(".test-runs")
@@ -70,11 +70,10 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
             click.echo(reason)
         idle = [job for job in jobs if job.in_idle_time]
         running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job not in (LINT, *idle)]
-        for one in running:
-            one.result()
+        wait_for(running)
         beside_labs = pool.submit(runner.run_all, idle, min(at_once, CORES))
         runner.run_all(_part(jobs, KERNELS), 1)
-        beside_labs.result()
+        wait_for([beside_labs])
     click.echo(f"\nmake test took {(time.monotonic() - began) / 60:.1f} min.")
     sys.exit(report(runner, jobs))
 

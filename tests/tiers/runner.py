@@ -9,8 +9,8 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
 
 from attrs import define, field
@@ -22,6 +22,15 @@ from tests.tiers.record import Record, Result
 IN_IDLE_TIME = ("sh", "-c", 'echo 19 2>/dev/null >/proc/self/autogroup; exec chrt --idle 0 "$@"', "sh")
 """With autogroups, Linux shares the processors between sessions first, and a lab's node is one. So the job has a
 session of its own with the lowest weight. A kernel without autogroups has no such file, and needs none."""
+
+
+def wait_for(running: Sequence[Future[None]]) -> None:
+    """Raises what one of them has raised. Python does not handle a signal that comes just before a wait begins until
+    that wait ends, so each wait is short."""
+    while wait(running, timeout=0.5).not_done:
+        pass
+    for one in running:
+        one.result()
 
 
 @define
@@ -38,7 +47,7 @@ class Runner:
     def run_all(self, jobs: Iterable[Job], at_once: int) -> None:
         """Returns when all have ended."""
         with ThreadPoolExecutor(at_once) as pool:
-            list(pool.map(self.run, jobs))
+            wait_for([pool.submit(self.run, job) for job in jobs])
 
     def run(self, job: Job) -> None:
         """A job that was interrupted has no result."""
