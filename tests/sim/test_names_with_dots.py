@@ -18,5 +18,5 @@ print(play(0, act).unknown())
 
 
 def test_the_whole_stack_under_names_with_dots() -> None:
-    done = subprocess.run([sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=False)
+    done = subprocess.run([sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=False, timeout=300)
     assert done.stdout.splitlines() == ["0 0 fs1.example.com fs2.example.com", "[]"], done.stderr
