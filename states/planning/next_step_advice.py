@@ -35,7 +35,8 @@ SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
 def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Advice | None:
     """What to do next; None if everything runs. `goal`: that of a plain `up`."""
     ledger = ledger or RunLedger()
-    if (unserved := failed_check_advice(facts)) is not None:
+    unserved = failed_check_advice(facts)
+    if unserved is not None and advice_if_only_a_reboot_helps(goal, facts) is None:  # else the hang is the cause
         return unserved
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return advice_for_cut_off_node(facts) or reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))

@@ -14,7 +14,10 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from states.model.remedy import Advice
+from states.model.service_checks import facts_with_unserved
 from states.model.state_enums import Direction
+from states.planning.next_step_advice import next_step
 
 SEEDS = 12
 
@@ -100,3 +103,17 @@ def test_a_node_whose_disk_has_failed_is_stopped_without_a_fence(index: int) -> 
         assert not scene.lost(index)
 
     assert not play(0, act).unknown()
+
+
+def test_a_share_on_a_withdrawn_gfs2_is_not_blamed_for_refusing_its_clients() -> None:
+    config = stack_config()
+
+    async def act(scene: Scene) -> None:
+        await scene.brought_up()
+        scene.stack.volumes.mounts[0][WHERE].withdrawn = True
+        remote = NodeScriptRunner(config, SimTransport(scene.world, "somebody"), scene.world.now)
+        facts = await look_at_all_nodes(remote)
+        facts = facts_with_unserved(facts, NAMES[0], "samba", ("files", "it refuses"), Advice("correct its options"))
+        assert next_step(config.build_goal(Direction.UP), facts).command == ("orchestrate", "fence", NAMES[0])
+
+    assert not play(0, act, config).unknown()
