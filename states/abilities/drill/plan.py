@@ -52,7 +52,7 @@ def refuse_unless_whole(goal: Goal, facts: ClusterFacts) -> Refused | None:
     obstacles = {} if service_statuses(goal, facts) else summarize_serving(goal, facts).obstacles
     if idle := next((f"{name} does not serve: {why}" for name, why in obstacles.items() if why), ""):
         return refuse_drill(idle, advice or Advice(command=STATUS))
-    return None if advice is None else refuse_drill("Some parts of the pair do not run yet", advice)
+    return None if advice is None else refuse_drill("The pair is not yet as cluster.toml describes it", advice)
 
 
 def plan_drill(forecaster: Forecaster, service: str, own_boot_id: str, node: str = "") -> DrillPlan | Refused:
