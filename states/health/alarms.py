@@ -404,7 +404,9 @@ def is_lowest_faulty_layer(
     goal: Goal, stack: LayerStack, facts: ClusterFacts, placed: PlacedLayer, node: NodeFacts
 ) -> bool:
     """True if the trouble of a layer does not come from below: all that the layer needs is Up, or it hangs and nothing
-    below it does."""
+    below it does. A hang that only a reboot ends stays after everything below it is repaired."""
+    if node.layer(placed.name).needs_reboot:
+        return True
     if placed.spec.data and not can_side_serve_layer(goal, facts, placed, node.name):
         return False
     below = {effective_layer_fact(stack, facts, need, node.name).state for need in stack.layers_below(placed.name)}

@@ -455,3 +455,10 @@ def test_what_decisions_need_is_read_as_values(tmp_path: Path, config: Config, c
     found = read_stack_layer_facts(world.sections(expected(config)), expected(config))
     assert [fact.name for fact in found if fact.awaits_fencing] == waiting
     assert [fact.name for fact in found if fact.version] == ["authkey"]
+
+
+@pytest.mark.parametrize(("case", "stuck"), [("victim", ["dlm"]), ("fencing", []), ("nothing", [])])
+def test_only_a_reboot_ends_lockspaces_without_their_daemon(tmp_path, config, case, stuck):
+    world, _ = seen(tmp_path, config, case, OTHER if case == "nothing" else ONE)
+    found = read_stack_layer_facts(world.sections(expected(config)), expected(config))
+    assert [fact.name for fact in found if fact.needs_reboot] == stuck

@@ -75,6 +75,8 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
     """Samba has the settings of cluster.toml, and the node either stands by, or has its folders and can read them."""
     if node.layer("settings" if config.samba_service else "files").state is not Layer.UP:
         return False
+    if any(fact.state is Layer.HUNG for fact in node.layers):  # the trial would hang too, or blame the share
+        return False
     if _serves_shares(config, node):
         frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
         return not frozen and _layer(config, node, "shares") is not Layer.DOWN

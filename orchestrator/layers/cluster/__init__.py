@@ -22,6 +22,7 @@ CLUSTER = Subject(
             parse.dlm_state,
             parse.orphaned_lockspaces_state,
             awaits_fencing=parse.locks_await_fencing,
+            needs_reboot=parse.has_dlm_left_lockspaces,
         ),
     },
     look_script=read_scripts("layers/cluster/look.sh"),

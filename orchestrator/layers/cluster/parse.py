@@ -19,6 +19,8 @@ from orchestrator.layers.state_reader_helpers import (
     UNKNOWN,
     UP,
     StateAndDetail,
+    debian_unit_of,
+    is_daemon_running,
 )
 from orchestrator.text.output_sections import OutputSections
 
@@ -110,6 +112,11 @@ def dlm_state(sections: OutputSections) -> StateAndDetail:
         return HUNG, f"lockspaces stopped: {', '.join(stopped)}" + (f" ({waits})" if waits else "")
     gone = f", gone: node {', '.join(number for number, _ in fencing)}" if fencing else ""
     return (UP, f"it answers{gone}") if "quorate 1" in status else (STARTING, "not quorate")
+
+
+def has_dlm_left_lockspaces(sections: OutputSections) -> bool:
+    """No new dlm_controld takes them over."""
+    return is_daemon_running(sections, debian_unit_of("dlm")) is False and bool(lockspace_names(sections))
 
 
 def orphaned_lockspaces_state(sections: OutputSections) -> StateAndDetail | None:
