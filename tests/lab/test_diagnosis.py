@@ -36,7 +36,7 @@ def is_seen(cluster: Cluster, kind: str, *words: str) -> dict[str, Any]:
         assert word in seen["summary"] + (seen["type_next"] or ""), seen
     shown = timeless(cluster.run("status").out)
     assert timeless(f"r0: {kind}: {seen['summary']}") in shown
-    assert "next: " in shown, shown
+    assert re.search(r"^(type next|next step): ", shown, re.MULTILINE), shown
     return seen
 
 

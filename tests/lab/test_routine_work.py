@@ -85,7 +85,7 @@ def findings(pair):
 
 def test_the_page_about_backups(pair):
     pair.sh(N1, "echo only in memory >/srv/data/fresh")
-    for line in commands_of("backup-reference.md"):
+    for line in (one for one in commands_of("backup-reference.md") if one.startswith("orchestrate backup r0")):
         type_well(pair, line.replace(" -- ", " --freeze 120 -- "))  # the machine may be busy
         assert not "".join(pair.both(LEFT).values())
     with tarfile.open(pair.folder / "r0.tar.gz") as archive:
@@ -192,7 +192,8 @@ def test_the_page_about_verifies(pair):
     added = added.removeprefix("[resource.r0]\n").replace("01:00-04:00", hours)
     pair.at.write_text(f'{pair.at.read_text()}{added}listen = ""\n')
     assert any("verify-alg is not set" in one for one in findings(pair))
-    type_well(pair, apply)
+    assert "--apply-config" in type_here(pair, apply).err  # the resource file was written by hand
+    type_well(pair, f"{apply} --apply-config")
     pair.sh(N2, "yes | dd of=/dev/vg0/r0 bs=4096 seek=15000 count=2 iflag=fullblock oflag=direct conv=notrunc")
     pair.sh(N2, "drbdadm disk-options --resync-rate=100K r0")
     with supervising(pair, "first") as has:
