@@ -38,7 +38,7 @@ from orchestrator.abilities.versions.store import (
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.config.versions import STOP_WRITES
 from orchestrator.supervisor.systemd_notify import notify
-from states.abilities.versions.room import GuardAction, Room, choose_guard_action
+from states.abilities.versions.room import DAY_SECONDS, GuardAction, Room, choose_guard_action
 from states.abilities.versions.schedule import expired_versions, is_due
 
 FASTEST_BYTES_PER_SECOND = 1 << 30
@@ -99,6 +99,13 @@ def version_in_use() -> int | None:
         except BlockingIOError:
             return at
     return None
+
+
+def version_wanted() -> int | None:
+    """By a restore of the last day. That holds no lock while it asks, takes its own version, or is typed again."""
+    if (at := read_time(places.RESTORING_FILE)) is None:
+        return None
+    return at if abs(time.time() - places.RESTORING_FILE.stat().st_mtime) < DAY_SECONDS else None
 
 
 @define
@@ -319,7 +326,8 @@ class Guard:
         versions = [at for at in listed if at not in released]
         keeps_all = writers.stopped_by() or version_in_use() is not None
         expired = expired_versions(versions, time.time(), rules.keep_hours, rules.keep_days, rules.keep_weeks)
-        gone = released + ([] if keeps_all else expired)
+        wanted = version_wanted()
+        gone = released + ([] if keeps_all else [at for at in expired if at != wanted])
         kept = [at for at in listed if at not in gone]
         try:
             store.activate(kept)

@@ -23,7 +23,7 @@ LVM_SETTINGS_FILE = NOTES_DIR / "lvm-settings"  # the value of --config
 LVM_LOCK_FILE = NOTES_DIR / "lvm-lock"  # locked and not empty while LVM is at work for us
 CHANGING_LOCK_FILE = NOTES_DIR / "changing"  # locked while versions are mounted or removed
 STOP_WANTED_FILE = NOTES_DIR / "stop-wanted"  # the other node's name; until writes are stopped here, too
-RESTORING_FILE = NOTES_DIR / "restoring"  # a version's time; while it is locked
+RESTORING_FILE = NOTES_DIR / "restoring"  # the version that a restore has read last; locked while it reads
 
 STOPPED_FILE = Path(STATE, "writes-stopped.conf")  # "# NODE", then lines for each share; until `versions resume`
 LOST_FILE = Path(STATE, "versions-lost")  # when a protected version was last deleted
