@@ -18,7 +18,14 @@ from orchestrator.abilities.recovery.freeze import failure
 from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
 from orchestrator.abilities.versions.files import guard_settings
 from orchestrator.abilities.versions.node_commands import run_on_each, run_on_node
-from orchestrator.abilities.versions.paths import PathInMount, format_time, parse_path, parse_time, version_at
+from orchestrator.abilities.versions.paths import (
+    PathInMount,
+    format_time,
+    parse_path,
+    parse_time,
+    version_at,
+    versions_of,
+)
 from orchestrator.abilities.versions.reports import read_reports
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.take import TakenVersion, take_version
@@ -222,7 +229,9 @@ class _Restore:
     deletes: bool
     discards: bool
 
-    async def _call(self, pair: _Pair, at: int, progress: Callable[[dict[str, int]], None], *, writes: bool) -> Any:
+    async def _call(
+        self, pair: _Pair, at: int, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: bool
+    ) -> Any:
         return await run_on_node(
             pair.remote.transport,
             pair.serving_node(at),
@@ -236,6 +245,7 @@ class _Restore:
             target=self.target.names,
             deletes=self.deletes,
             writes=writes,
+            **more,
         )
 
     async def plan(self, time: str) -> tuple[_Pair, int, dict[str, Any]]:
@@ -258,11 +268,24 @@ class _Restore:
                     f"The files as they are now stay in the version of {format_time(taken.at if taken else 0)}.",
                     err=True,
                 )
+            # clients have gone on working since the plan, and no version keeps that work
+            more = {"only_adds": True} if plan.get("knows_only_adds") and not _destroys(plan) else {}
             with progress_bars(in_bytes=False) as progress:
                 done: dict[str, Any] = await self._call(
-                    pair, at, lambda so_far: progress("restoring", weight(so_far), weight(plan)), writes=True
+                    pair, at, lambda so_far: progress("restoring", weight(so_far), weight(plan)), writes=True, **more
                 )
         return done
+
+
+def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
+    """Of --to. Raises ConfigError."""
+    if source.mount != target.mount or not target.names:
+        raise ConfigError(f"--to has to name a file or folder in the mount of {source.mount}")
+    if delete and source != target and source.names[: len(target.names)] == target.names:
+        raise ConfigError(
+            "--to names a folder above the path, so --delete would delete the path itself.\n"
+            "  Type the same with the name that the copy is to get after --to."
+        )
 
 
 def _destroys(plan: dict[str, Any]) -> bool:
@@ -287,7 +310,8 @@ def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
 
 
 def _print_restored(pair: _Pair, path: str, at: int, changes: dict[str, Any]) -> None:
-    done = f"Restored {_shown(path)} from the version of {format_time(at)}."
+    part = "only a part of " if FAILED in changes["counts"] else ""
+    done = f"Restored {part}{_shown(path)} from the version of {format_time(at)}."
     click.echo("\n".join((done, *_lines_of(changes, [FAILED]))))
     if any(one.stopped_by for one in pair.reports.values()):
         click.echo(
@@ -329,10 +353,10 @@ def restore(
     It shows what it will do, and asks. Before it overwrites anything, it takes a version. Users and passwords stay as they
     are. If the command is interrupted, type it again: it continues."""
     config, settings = _read_versions_config(obj)
-    source, target = parse_path(config, path), parse_path(config, to or path)
+    source, target = parse_path(config, path), parse_path(config, path if to is None else to)
     parse_time(time)
-    if source.mount != target.mount or (to and not target.names):
-        raise ConfigError(f"--to has to name a file or folder in the mount of {source.mount}")
+    if to is not None:
+        _check_target(source, target, delete=delete)
     work = _Restore(config, settings, source, target, delete, discard_newer)
     pair, at, changes = anyio.run(work.plan, time)
     count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
@@ -377,8 +401,8 @@ def delete(obj: dict[str, Path | None], time: str | None, everything: bool, yes:
         raise click.UsageError("type either a TIME, or --all")
     config, chosen = read_config(obj), None
     if time is not None:
-        first, last = parse_time(time)
-        chosen = [at for at in anyio.run(_read_pair, config).versions if first <= at <= last]
+        parse_time(time)
+        chosen = versions_of(anyio.run(_read_pair, config).versions, time)
         if not chosen:
             raise ConfigError(f"there is no version of {time}.\n  To list them: `orchestrate versions list`")
     if not yes:

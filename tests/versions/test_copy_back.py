@@ -137,7 +137,7 @@ def test_no_link_of_a_client_leads_elsewhere(old, now, tmp_path):
     (now / "share/deep").symlink_to(outside)
     (now / "share" / ODD_NAME).unlink()
     (now / "share" / ODD_NAME).hardlink_to(outside / "file")
-    with pytest.raises(FileNotFoundError):
+    with pytest.raises(NotADirectoryError):
         restore(old, now, "share/deep/er/private")
     restore(old, now, "share", deletes=True)
     assert described(now) == described(old)

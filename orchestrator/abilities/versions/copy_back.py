@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -76,6 +77,29 @@ def status_of(folder: int | None, name: str) -> os.stat_result | None:
         return None
 
 
+def other_spelling(top: int, names: Sequence[str]) -> str:
+    """How a missing path is spelled below `top`, from its first wrong name on; "" if it exists, or has no spelling.
+
+    Windows ignores letter case and writes backslashes, and a Mac may write an umlaut as two characters."""
+
+    def folded(name: str) -> str:
+        return unicodedata.normalize("NFC", name).casefold()
+
+    with folder_at(top, names[:-1]) as folder:
+        if not names or status_of(folder, names[-1]) is not None:
+            return ""
+    spelled: list[str] = []
+    for name in (part for typed in names for part in typed.split("\\") if part):
+        with folder_at(top, spelled) as folder:
+            there = [] if folder is None else os.listdir(folder)  # noqa: PTH208 - a descriptor
+        alike = [one for one in there if folded(one) == folded(name)]
+        if not alike:
+            return ""
+        spelled.append(name if name in alike else min(alike))
+    right = next((index for index, (one, typed) in enumerate(zip(spelled, names, strict=False)) if one != typed), 0)
+    return "/".join(spelled[right:])
+
+
 def _rights(file: int) -> tuple[int, int, int, dict[str, bytes]]:
     found = os.fstat(file)
     attributes = {name: os.getxattr(file, name) for name in os.listxattr(file)}
@@ -118,13 +142,14 @@ def _is_untouched(old: os.stat_result, now: os.stat_result) -> bool:
 @define
 class CopyBack:
     """`old_top`, `top`: open folders, the version and the mount. `deletes`: also what the version lacks. `room`: None
-    if nothing is changed, and the changes are only counted."""
+    if nothing is changed, and the changes are only counted. `only_adds`: no version keeps what would be overwritten."""
 
     old_top: int
     top: int
     deletes: bool
     room: RoomWatch | None
     on_progress: Callable[[Changes], None]
+    only_adds: bool = False
     changes: Changes = Factory(Changes)
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
 
@@ -137,6 +162,11 @@ class CopyBack:
             old = status_of(old_folder, old_name)
             if old_folder is None or old is None:
                 raise FileNotFoundError(errno.ENOENT, "the version has no such file or folder", "/".join(source))
+            now = status_of(folder, name)
+            if source != target and now is not None and stat.S_ISDIR(now.st_mode) and not stat.S_ISDIR(old.st_mode):
+                raise IsADirectoryError(
+                    errno.EISDIR, "this is a folder, and --to needs the file's new name", "/".join(target)
+                )
             if folder is None and (self.room is not None or source != target):
                 raise FileNotFoundError(errno.ENOENT, "there is no such folder", "/".join(target[:-1]))
             self._drop_newer(old_folder, old_name, folder, name, target)  # first, because the room may be needed
@@ -146,8 +176,13 @@ class CopyBack:
     def _make_missing_folders(self, names: Names) -> None:
         for depth, name in enumerate(names, 1):
             with folder_at(self.old_top, names[:depth]) as old, folder_at(self.top, names[: depth - 1]) as above:
-                if old is None or status_of(above, name) is not None:
+                now = status_of(above, name)
+                if old is None or (now is not None and stat.S_ISDIR(now.st_mode)):
                     continue
+                if now is not None:
+                    raise NotADirectoryError(
+                        errno.ENOTDIR, "this is no folder now. Rename it, or use --to", "/".join(names[:depth])
+                    )
                 self.changes.add(NEW, names[:depth])
                 if self.room is not None and above is not None:
                     os.mkdir(name, 0o700, dir_fd=above)
@@ -164,6 +199,10 @@ class CopyBack:
             if error.errno in FATAL_ERRORS:
                 raise
             self.changes.add(FAILED, names, error.strerror or str(error))
+
+    def _before_overwriting(self) -> None:
+        if self.only_adds:
+            raise FileExistsError(errno.EEXIST, "it has changed since the files were compared")
 
     def _names_in(self, folder: int) -> list[str]:
         """The server's own folders have the users and passwords, which never go back in time."""
@@ -183,7 +222,7 @@ class CopyBack:
             for inner in self._names_in(folder):
                 if is_folder.get(inner):
                     self._drop_newer(old, inner, folder, inner, (*names, inner))
-                elif inner not in is_folder and self.deletes:
+                elif inner not in is_folder and self.deletes and not self.only_adds:
                     self._delete(folder, inner, (*names, inner))
                 elif inner not in is_folder:
                     self.changes.add(KEPT, (*names, inner))
@@ -211,6 +250,7 @@ class CopyBack:
                     raise FileExistsError(
                         errno.EEXIST, "another kind of file has this name now, which --delete removes"
                     )
+                self._before_overwriting()
                 self._delete(above, name, names)
                 now = None
             if stat.S_ISDIR(old.st_mode):
@@ -236,6 +276,8 @@ class CopyBack:
             is_there = self.room is not None or not is_new
             folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, above)) if is_there else None
             if folder is None or is_new or _rights(old) != _rights(folder):
+                if not is_new:
+                    self._before_overwriting()
                 if folder is not None and self.room is not None:
                     _copy_rights(old, folder)
                 self.changes.add(NEW if is_new else CHANGED, names)
@@ -254,6 +296,8 @@ class CopyBack:
         with folder_at(self.top, first[:-1]) as folder:
             file = status_of(folder, first[-1])
             if now is None or file is None or now.st_ino != file.st_ino:
+                if now is not None:
+                    self._before_overwriting()
                 if self.room is not None and above is not None:
                     if folder is None:
                         return False
@@ -280,6 +324,7 @@ class CopyBack:
                 )
                 if is_alike and not any(_differing_runs(old, file)):
                     return
+                self._before_overwriting()
                 # whoever has put another file here may still have it open, and must not get the old content through it
                 if (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink:
                     stack.close()
@@ -320,6 +365,8 @@ class CopyBack:
         name = names[-1]
         if now is not None and os.readlink(name, dir_fd=above) == target:
             return
+        if now is not None:
+            self._before_overwriting()
         if self.room is not None and above is not None:
             self._remove_name(above, name)
             os.symlink(target, name, dir_fd=above)

@@ -12,7 +12,7 @@ import resource
 import stat
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import Any
 
@@ -20,7 +20,7 @@ from attrs import asdict, define
 
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.versions import places, writers
-from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, status_of
+from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, other_spelling, status_of
 from orchestrator.abilities.versions.guard import Guard
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.abilities.versions.store import (
@@ -88,6 +88,14 @@ class PoolWatch:
         return volume.use.bytes_above(Room.LAST) - RESERVE_BYTES
 
 
+def _check_spelling(tops: Iterable[str], names: list[str]) -> None:
+    """Raises NodeError if the path is only misspelled. It is not corrected, because both spellings can be files."""
+    for path in tops:
+        with opened(path, FOLDER) as top:
+            if spelled := other_spelling(top, names):
+                raise NodeError(f"that name is spelled {spelled!r} on the server")
+
+
 @define
 class Commands:
     """Each method raises NodeError and OSError."""
@@ -115,10 +123,23 @@ class Commands:
                 rows.append(
                     {"at": at, "kind": kind, "bytes": found and found.st_size, "written": found and found.st_mtime}
                 )
+        if not any(row["kind"] for row in rows):
+            _check_spelling(
+                (path for path in (self._mount(mount).real_path, *tops.values()) if path in mount_points()), names
+            )
         return rows
 
-    def restore(self, mount: str, at: int, source: list[str], target: list[str], deletes: bool, writes: bool) -> object:
-        """Without `writes` it only counts."""
+    def restore(
+        self,
+        mount: str,
+        at: int,
+        source: list[str],
+        target: list[str],
+        deletes: bool,
+        writes: bool,
+        only_adds: bool = False,
+    ) -> object:
+        """Without `writes` it only counts. The program of an earlier release knows no `only_adds`."""
         path, old_path = self._mount(mount).path, str(places.version_folder(mount, at))
         said_at = [time.monotonic()]
 
@@ -136,12 +157,13 @@ class Commands:
             print(at, file=note, flush=True)
             if old_path not in mount_points():
                 raise NodeError("it no longer has that version")
+            _check_spelling([old_path], source)
             old_top, top = (stack.enter_context(opened(one, FOLDER)) for one in (old_path, path))
             room = PoolWatch(self.store, path) if writes else None
-            changes = CopyBack(old_top, top, deletes, room, on_progress).run(tuple(source), tuple(target))
+            changes = CopyBack(old_top, top, deletes, room, on_progress, only_adds).run(tuple(source), tuple(target))
         if writes:
             run("sync", "-f", path)
-        return {**asdict(changes), "counts": dict(changes.counts)}
+        return {**asdict(changes), "counts": dict(changes.counts), "knows_only_adds": True}
 
     @changing_versions()
     def delete(self, versions: list[int] | None) -> list[int]:
@@ -200,12 +222,10 @@ def main(word: str, request: str = "{}") -> int:
         if not places.LVM_SETTINGS_FILE.exists():
             write_lvm_settings()
         say(result=command(**json.loads(request)))
-    except (NodeError, OSError) as error:
-        say(
-            error=str(error)
-            if isinstance(error, NodeError)
-            else ": ".join(filter(None, (error.filename, error.strerror)))
-        )
+    except NodeError as error:
+        say(error=str(error))
+    except OSError as error:  # a call on a descriptor has its number as the file's name
+        say(error=": ".join(one for one in (error.filename, error.strerror) if isinstance(one, str)))
     return 0
 
 

@@ -30,6 +30,11 @@ def parse_path(config: Config, text: str) -> PathInMount:
     known = served_folders(config)
     first, *rest = [name for name in text.split("/") if name not in ("", ".")] or [""]
     served = known.get(first) or next((one for name, one in known.items() if name.lower() == first.lower()), None)
+    if served is None and "\\" in first:
+        raise ConfigError(
+            "a path is written with slashes, and without a server or a drive.\n"
+            f"  Begin with the name of a share or an export: {next(iter(known))}/letters/offer.odt"
+        )
     if served is None:
         raise ConfigError(
             f"a path begins with the name of a share or an export, not with {first!r}. There are: {', '.join(known)}."
@@ -46,23 +51,34 @@ def format_time(at: float) -> str:
     return datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
 
 
-def parse_time(text: str) -> tuple[int, int]:
-    """The first and the last second of that day, minute or second. Raises ConfigError."""
+def parse_time(text: str) -> tuple[datetime, datetime]:
+    """The first and the last second of that day, minute or second. Raises ConfigError.
+
+    Both are readings of this machine's clock, because daylight saving time skips some of those, and repeats others."""
     found = TIME.fullmatch(text.strip())
     try:
         start = datetime.fromisoformat(found[1] if found else "")
         if found and found[2]:
             start = start.replace(hour=int(found[2]), minute=int(found[3]), second=int(found[4] or 0))
-        length = timedelta(seconds=1 if found and found[4] else 60 if found and found[2] else 86400)
-        return int(start.timestamp()), int((start + length).replace(fold=1).timestamp()) - 1
+        return start, start + timedelta(seconds=0 if found and found[4] else 59 if found and found[2] else 86399)
     except (ValueError, OverflowError) as error:
         raise ConfigError(f'a time such as "2030-05-17" or "2030-05-17 14:00" was expected, found {text!r}') from error
 
 
+def _clock_reading(at: int) -> datetime:
+    return datetime.fromtimestamp(at).astimezone().replace(tzinfo=None)
+
+
+def versions_of(versions: Sequence[int], text: str) -> list[int]:
+    """Those that are listed with this day, minute or second. Raises ConfigError."""
+    first, last = parse_time(text)
+    return [at for at in versions if first <= _clock_reading(at) <= last]
+
+
 def version_at(versions: Sequence[int], text: str) -> int:
-    """The newest one that is not later than this time. Raises ConfigError."""
-    end = parse_time(text)[1]
-    if earlier := [at for at in versions if at <= end]:
-        return max(earlier)
+    """The newest one of this time, or else the newest one before it. Raises ConfigError."""
+    first = parse_time(text)[0]
+    if found := versions_of(versions, text) or [at for at in versions if _clock_reading(at) < first]:
+        return max(found)
     oldest = f"The oldest is of {format_time(min(versions))}" if versions else "There is none at all"
     raise ConfigError(f"there is no version of {text} or before. {oldest}.")

@@ -1,0 +1,258 @@
+"""`versions restore`, `list` and `delete` as they are typed, with two real folders in the place of a node's mounts."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import time
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+from click.testing import CliRunner
+
+from orchestrator.abilities.versions import guard, on_node, places
+from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.paths import format_time, version_at
+from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.abilities.versions.store import NodeError
+from orchestrator.cli import versions as cli
+from orchestrator.errors import ConfigError, StepFailedError
+from states.abilities.versions.problems import GuardReport, NamedPool
+from states.abilities.versions.room import DAY_SECONDS as DAY
+from states.abilities.versions.room import PoolUse
+from tests.support.stack_cluster import loaded
+
+AT = 19_000 * DAY + 17 * 3600
+PAIR = """
+cluster.name = "nas"
+node.nas01.address = "10.0.0.1"
+node.nas02.address = "10.0.0.2"
+resource.r0.disk = "/dev/pair/r0"
+service.files = { resource = "r0", mount = "/srv/files", address = "10.0.0.50/24" }
+share.Office.path = "a/office"
+supervise.on_nodes = true
+[versions]
+"""
+REPORT = GuardReport("nas01", NamedPool("nas01", "pair/pool", PoolUse(100 << 30, 50 << 30, 10.0)))
+
+
+@pytest.fixture
+def office(tmp_path, monkeypatch):
+    """`old`, `now`: the share in the version AT, and in the mount. `taken`: a mock of `take_version`."""
+    config, mount = loaded(tmp_path, PAIR), tmp_path.resolve() / "mount"
+    monkeypatch.setattr(places, "MOUNTS_DIR", tmp_path / "versions")
+    monkeypatch.setattr(places, "RESTORING_FILE", tmp_path / "restoring")
+    version = places.version_folder("files", AT)
+    settings = GuardSettings(guard_settings(config).rules, {}, (VersionedMount("files", str(mount)),))
+    commands = on_node.Commands(settings, Mock(mounted_versions=lambda: [AT]))
+    pair = Mock(versions=[AT], reports={"nas01": REPORT})
+    found = SimpleNamespace(old=version / "a/office", now=mount / "a/office", pair=pair, settings=settings)
+    found.taken = Mock(return_value=None)
+    for top in (found.old, found.now):
+        (top / "Briefe").mkdir(parents=True)
+        (top / "Briefe/Angebot Müller.odt").write_text("first")
+        os.utime(top / "Briefe/Angebot Müller.odt", (AT, AT))
+
+    @asynccontextmanager
+    async def open_pair(_config):
+        yield pair
+
+    async def run_on_node(_transport, _node, _what, word, *_, **request):
+        try:
+            return json.loads(json.dumps(getattr(commands, word)(**json.loads(json.dumps(request)))))
+        except (NodeError, OSError) as error:
+            raise StepFailedError(str(error)) from error
+
+    async def take_version(*_):
+        return found.taken()
+
+    monkeypatch.setattr(on_node, "mount_points", lambda: {str(mount), str(version)})
+    monkeypatch.setattr(on_node, "PoolWatch", Mock())
+    for name in ("run", "resource", "sys"):  # `sync`, and the limits of this process
+        monkeypatch.setattr(on_node, name, Mock() if name == "run" else Mock(getrlimit=lambda _: (0, 0)))
+    monkeypatch.setattr(cli, "read_config", lambda _: config)
+    monkeypatch.setattr(cli, "_open_pair", open_pair)
+    monkeypatch.setattr(cli, "run_on_node", run_on_node)
+    monkeypatch.setattr(cli, "take_version", take_version)
+    return found
+
+
+def typed(*words):
+    return CliRunner().invoke(cli.versions, words, obj={}, standalone_mode=False, catch_exceptions=False)
+
+
+def restore(*words):
+    return typed("restore", "--at", format_time(AT), *words)
+
+
+def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_restore(office, tmp_path, monkeypatch):
+    """AT is old, and not the first of its day. It has stayed only because it was the newest."""
+    for name in ("CHANGING_LOCK_FILE", "LVM_SETTINGS_FILE", "STOPPED_FILE"):
+        monkeypatch.setattr(places, name, tmp_path / name)
+        (tmp_path / name).touch()
+
+    def removed_by_guard():
+        listed = [AT - 7200, AT - 3600, AT, int(time.time())]
+        store = Mock(list_snapshots=lambda: (listed, []), is_released=lambda _: False, active_versions=list)
+        guard.Guard(office.settings, "nas01", store)._tidy()
+        return [call.args[0] for call in store.remove.call_args_list]
+
+    assert removed_by_guard() == [AT - 3600, AT]
+    restore("office", "--plan")
+    assert removed_by_guard() == [AT - 3600]
+    os.utime(places.RESTORING_FILE, (time.time() - DAY - 60,) * 2)
+    assert removed_by_guard() == [AT - 3600, AT]
+
+
+def test_work_that_is_saved_during_the_question_is_not_lost(office, monkeypatch):
+    (office.old / "deleted").write_text("back")
+    for top in (office.old, office.now):
+        (top / "link").symlink_to("first")
+        (top / "empty").mkdir()
+    (office.old / "one").write_text("linked")
+    (office.old / "other").hardlink_to(office.old / "one")
+
+    def work(_question):
+        (office.now / "Briefe/Angebot Müller.odt").write_text("second")
+        (office.now / "empty").chmod(0o700)
+        (office.now / "link").unlink()
+        (office.now / "link").symlink_to("second")
+        for name in ("new", "other"):
+            (office.now / name).write_text("second")
+
+    monkeypatch.setattr(cli, "confirm_or_abort", work)
+    ran = restore("office", "--delete")
+    assert not office.taken.called
+    assert {(office.now / name).read_text() for name in ("Briefe/Angebot Müller.odt", "new", "other")} == {"second"}
+    assert ((office.now / "link").readlink().name, (office.now / "empty").stat().st_mode & 0o777) == ("second", 0o700)
+    assert (office.now / "deleted").read_text() == "back"
+    assert (ran.return_value, "cannot restore: 4" in ran.output, "Restored only a part" in ran.output) == (
+        4,
+        True,
+        True,
+    )
+    assert restore("office", "--delete", "--yes").return_value == 0
+    assert office.taken.called
+    assert (office.now / "Briefe/Angebot Müller.odt").read_text() == "first"
+
+
+def test_a_file_that_has_become_a_folder_is_named_with_its_reason(office):
+    for name in ("deleted", "report"):
+        (office.old / name).write_text("back")
+    (office.now / "report").mkdir()
+    assert restore("office", "--yes").output.count("another kind of file") == 2
+
+
+def test_a_node_with_an_earlier_program_gets_a_request_that_it_knows(office, monkeypatch):
+    today = on_node.Commands.restore
+
+    def earlier(self, mount, at, source, target, deletes, writes):
+        result = today(self, mount, at, source, target, deletes, writes)
+        return {key: result[key] for key in ("counts", "listed", "written_bytes", "seen")}
+
+    monkeypatch.setattr(on_node.Commands, "restore", earlier)
+    (office.old / "deleted").write_text("back")
+    assert restore("office", "--yes").return_value == 0
+
+
+@pytest.mark.parametrize("more", [(), ("--delete",)])
+def test_a_file_does_not_replace_the_folder_that_it_was_meant_to_go_into(office, more):
+    (office.now / "Rettung").mkdir()
+    (office.now / "Rettung/other").write_text("kept")
+    with pytest.raises(StepFailedError, match="new name"):
+        restore("office/Briefe/Angebot Müller.odt", "--to", "office/Rettung/", "--yes", *more)
+    assert (office.now / "Rettung/other").exists()
+
+
+@pytest.mark.parametrize("to", ["office", "Office/", ""])
+def test_another_name_leaves_the_path_as_it_is(office, to):
+    (office.now / "Briefe/new").write_text("kept")
+    with pytest.raises(ConfigError):
+        restore("office/Briefe", "--to", to, "--delete", "--yes")
+    assert (office.now / "Briefe/new").exists()
+
+
+def test_the_plan_knows_that_a_folder_above_has_become_a_file(office):
+    (office.old / "2029/May").mkdir(parents=True)
+    (office.old / "2029/May/bill").write_text("bill")
+    (office.now / "2029").write_text("a file")
+    with pytest.raises(StepFailedError, match="2029"):
+        restore("office/2029/May/bill", "--plan")
+
+
+@pytest.mark.parametrize(
+    ("path", "hint"),
+    [
+        ("office/briefe/angebot müller.ODT", "Briefe/Angebot Müller.odt"),
+        ("office/Briefe/Angebot Mu\u0308ller.odt", "Angebot Müller.odt"),
+        ("office/Briefe\\Angebot Müller.odt", "Briefe/Angebot Müller.odt"),
+    ],
+)
+def test_a_name_that_only_windows_would_find_is_not_called_missing(office, path, hint):
+    with pytest.raises(StepFailedError, match=f"spelled '{hint}'"):
+        typed("list", path)
+    with pytest.raises(StepFailedError, match=f"spelled '{hint}'"):
+        restore(path, "--plan")
+
+
+def test_odd_and_missing_names_are_taken_as_they_are(office):
+    for name in ("-rf", "back\\slash", "line\nbreak", " blank ", "briefe"):
+        (office.old / name).write_text(name)
+        assert "bytes" in typed("list", f"office/{name}").output
+        assert restore(f"office/{name}/", "--yes").return_value == 0
+        assert (office.now / name).read_text() == name
+    assert typed("list", "office/Briefe/never").output.split() == ["now", "missing"]
+
+
+@pytest.mark.parametrize("path", ["office\\Briefe", "\\\\nas\\office\\Briefe", "Z:\\Briefe"])
+def test_a_path_from_windows_is_answered_with_the_right_form(office, path):
+    with pytest.raises(ConfigError, match="with slashes"):
+        typed("list", path)
+
+
+def test_a_full_disk_is_named_also_if_the_call_had_only_a_descriptor(office, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(places, "NOTES_DIR", tmp_path)
+    for name in ("SETTINGS_FILE", "LVM_SETTINGS_FILE"):
+        monkeypatch.setattr(places, name, tmp_path / name)
+        (tmp_path / name).write_text(office.settings.to_json())
+    monkeypatch.setattr(on_node.Commands, "restore", Mock(side_effect=OSError(errno.ENOSPC, "No space left", 7)))
+    on_node.main("restore")
+    assert json.loads(capsys.readouterr().out) == {"error": "No space left"}
+
+
+@pytest.fixture
+def berlin():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
+        time.tzset()
+        yield
+    time.tzset()
+
+
+def utc(text):
+    return int(datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp())
+
+
+AUTUMN = [utc(f"2030-10-{one}") for one in ("26 23:00:06", "27 00:00:07", "27 00:30:00", "27 01:00:05", "27 02:00:06")]
+
+
+def test_each_listed_time_finds_its_version_when_the_clocks_change(berlin):
+    assert [version_at(AUTUMN, format_time(at)) for at in AUTUMN] == AUTUMN
+    assert version_at(AUTUMN, "2030-10-27 01:59") == AUTUMN[0]
+    assert version_at(AUTUMN, "2030-10-27 02:59") == AUTUMN[3]
+    spring = [utc("2030-03-30 23:00:05"), utc("2030-03-31 00:00:05"), utc("2030-03-31 01:00:05")]
+    assert {version_at(spring, f"2030-03-31 {one}") for one in ("01:59", "02:30")} == {spring[1]}
+
+
+def test_only_the_named_version_is_deleted_when_the_clocks_change(office, berlin, monkeypatch):
+    async def delete(_config, chosen):
+        return {"nas01": chosen}
+
+    office.pair.versions = AUTUMN
+    monkeypatch.setattr(cli, "_delete", delete)
+    for at in AUTUMN:
+        assert json.loads(typed("delete", format_time(at), "--yes", "--json").output) == {"deleted": {"nas01": [at]}}
