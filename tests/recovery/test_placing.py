@@ -76,6 +76,16 @@ def test_a_taken_name_keeps_its_file_and_a_second_run_adds_nothing(tmp_path):
     assert describe(scene.mount) == after
 
 
+def test_names_count_as_the_same_only_if_windows_takes_them_for_the_same(tmp_path):
+    scene = quick_scene(
+        tmp_path,
+        "mkdir Weiß; echo victim | tee Weiß/offer Maße.txt Ärger.txt",
+        "mkdir Weiss; echo theirs | tee Masse.txt ärger.txt",
+    )
+    assert scene.put_back() == {"Weiß": "new", "Weiß/offer": "new", "Maße.txt": "new", "Ärger.txt": "beside"}
+    assert not any((scene.mount / "Weiss").iterdir())
+
+
 def test_no_link_is_followed_and_the_servers_state_stays_out(tmp_path):
     scene = quick_scene(
         tmp_path,

@@ -106,6 +106,14 @@ def name_to_try(folder: str, name: str, label: str, attempt: int, *, is_folder: 
     return (stem.encode()[: LONGEST_NAME_BYTES - len(ending.encode())].decode(errors="ignore") + ending).lstrip()
 
 
+def fold_case(name: str) -> str:
+    """Letter by letter, as Windows and Samba compare names. `str.casefold` would also make "ss" of a sharp s."""
+    folded = name.casefold()
+    if len(folded) == len(name):
+        return folded
+    return "".join(letter.casefold() if len(letter.casefold()) == 1 else letter for letter in name)
+
+
 def join(folder: str, name: str) -> str:
     """A path below the mount, whose own path is empty."""
     return f"{folder}/{name}" if folder else name
@@ -277,8 +285,8 @@ class Folder:
             return name
         if self._by_folded_name is None:
             listed = [] if self.handle is None else os.listdir(self.handle)  # noqa: PTH208 - it has no path
-            self._by_folded_name = {one.casefold(): one for one in listed}
-        similar = self._by_folded_name.get(name.casefold())
+            self._by_folded_name = {fold_case(one): one for one in listed}
+        similar = self._by_folded_name.get(fold_case(name))
         return similar if similar is not None and self._has(similar) else None
 
     def _has(self, name: str) -> bool:
@@ -294,7 +302,7 @@ class Folder:
         """After we have made one."""
         self.changed = True
         if self._by_folded_name is not None:
-            self._by_folded_name[name.casefold()] = name
+            self._by_folded_name[fold_case(name)] = name
 
     def close(self) -> None:
         """Writes new entries to the disk."""
