@@ -1,5 +1,6 @@
 """Updates with Debian's own apt and dpkg, in a container that has a package source of its own."""
 
+import re
 from types import SimpleNamespace
 
 import anyio
@@ -78,6 +79,37 @@ def test_a_source_that_cannot_be_reached_is_not_taken_for_one_without_updates(no
     node.run("rm /usr/bin/apt-get", check=True)
     with pytest.raises(ConfigError, match="has no apt-get"):
         node.look()
+
+
+HOLD_LISTS = """python3 -c 'import fcntl, os
+fcntl.lockf(os.open("/var/lib/apt/lists/lock", os.O_RDWR | os.O_CREAT), fcntl.LOCK_EX)
+os.system(": >/tmp/begun; cat /tmp/go-on")'"""
+
+
+@pytest.mark.parametrize(
+    ("other", "left"),
+    [(HOLD_LISTS, {"tool": "2"}), ("apt-get update && apt-get -y upgrade", {})],
+    ids=["lists", "dpkg"],
+)
+def test_another_apt_is_waited_for(node, other, left):
+    """Such as apt's daily job, or the installation of a run that was interrupted. It ends during the first pause."""
+    node.offer("tool", "2", script=": >/tmp/begun; cat /tmp/go-on")
+    node.run("printf '#!/bin/sh\\n: >/tmp/go-on; cat /tmp/ended' | install /dev/stdin /usr/local/bin/sleep", check=True)
+    node.run(f"cd /tmp; mkfifo begun go-on ended; ({other}; : >ended) & cat begun", check=True)
+    assert node.look() == NodeUpdates(NODE, left)
+
+
+def test_a_full_boot_is_named_and_the_advice_finishes_the_installation(node):
+    node.run("mkdir -p /tmp/kernel/boot && head -c 300000 /dev/zero >/tmp/kernel/boot/image", check=True)
+    node.run("mount -t tmpfs -o size=4k none /boot", check=True)
+    node.offer("kernel", "7")
+    node.offer("tool", "2", "Depends: kernel\n")
+    with pytest.raises(StepFailedError, match=r"seen: .*/boot/image.*No space left"):
+        node.install(node.look())
+    advice = re.search("`(sudo .*?)`", str(refuse_updates([node.look()], ())))[1]
+    assert "No space left" in node.run("cat /var/log/orchestrate-updates.log").stdout, "a look keeps the log"
+    node.run(f"umount /boot; {advice.replace('sudo ', '')} -y", check=True)
+    assert node.run("dpkg --audit").stdout == ""
 
 
 ONE, OTHER = (NodeUpdates(name, {"samba": "2"}, {"samba": "1", "ctdb": "1"}) for name in "ab")

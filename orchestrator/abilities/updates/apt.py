@@ -22,7 +22,7 @@ from states.model.goal import RefusalKind, Refused
 
 SCRIPT = read_scripts("abilities/updates/apt.sh")
 LOG = "/var/log/orchestrate-updates.log"
-LOOK_SECONDS, WORK_SECONDS = 900.0, 4 * 3600.0
+LOOK_SECONDS, WORK_SECONDS = 1800.0, 4 * 3600.0
 PROGRESS_SECONDS = 3.0
 NO_APT = 127
 ShowPercent = Callable[[float], None]
@@ -37,7 +37,7 @@ async def look_for_updates(remote: NodeScriptRunner, node: str) -> NodeUpdates:
             f"{node} has no apt-get, and `update` knows no other package manager.\n"
             "  To update it by hand: orchestrate explain updates"
         )
-    found = parse_updates(node, _output(outcome, node, "look for updates"))
+    found = parse_updates(node, _output(outcome, node, "look for updates", is_logged=False))
     return evolve(found, reboot_due=found.reboot_due or await _boots_another_kernel(remote, node))
 
 
@@ -90,7 +90,7 @@ async def _call_with_progress(remote: NodeScriptRunner, node: str, call: tuple[s
     return outcome
 
 
-def _output(outcome: Outcome, node: str, what: str) -> str:
+def _output(outcome: Outcome, node: str, what: str, *, is_logged: bool = True) -> str:
     if not isinstance(outcome, CommandExited):
         remedy = f"make {node} reachable, and type `orchestrate update` again"
         raise RefusedError(
@@ -99,9 +99,9 @@ def _output(outcome: Outcome, node: str, what: str) -> str:
     text = decode_and_sanitize(outcome.stdout)
     if outcome.code:
         lines = (text + decode_and_sanitize(outcome.stderr)).strip().splitlines()
+        whole = f"Its whole output is in {LOG}. " if is_logged else ""
         raise StepFailedError(
             f"{node} could not {what}.\n  seen: {' '.join(' '.join(lines[-6:]).split()) or f'exit {outcome.code}'}\n"
-            f"  next: on {node}, correct what apt names. Its whole output is in {LOG}. "
-            "Then type `orchestrate update` again"
+            f"  next: on {node}, correct what apt names. {whole}Then type `orchestrate update` again"
         )
     return text

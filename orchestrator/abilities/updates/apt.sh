@@ -10,14 +10,29 @@ apt_upgrade() { # OPTION...
 with_log() { # COMMAND...: prints the end of its output if it fails
 	: >"$UPDATE_PROGRESS"
 	"$@" >"$UPDATE_LOG" 2>&1 3>>"$UPDATE_PROGRESS" </dev/null && return
-	tail -n 6 "$UPDATE_LOG"
+	grep -a -m 1 'No space left' "$UPDATE_LOG" # dpkg goes on with other packages after that
+	grep -av '^(Reading database' "$UPDATE_LOG" | tail -n 5
 	return 1
 }
 
-look_for_updates() { # PACKAGE...: also prints the installed versions of these
+# DPkg::Lock::Timeout does not cover the lock of the package lists, which apt's daily job takes.
+when_unlocked() { # ARGUMENT...: of apt-get, into $said. Returns 2 if another program keeps a lock for ten minutes
+	for _ in $(seq 300); do
+		said=$(LC_ALL=C apt-get -q "$@" 2>&1 </dev/null) && return
+		case $said in *'Could not get lock'*) sleep 2 ;; *) return 1 ;; esac
+	done
+	return 2
+}
+
+print_complaint() { printf '%s\n' "$said" >&2; }
+
+look_for_updates() { # PACKAGE...: also prints the installed versions of these. The last log stays
+	local said
 	command -v apt-get >/dev/null || return 127
 	# Without that mode, apt takes a source that it cannot reach for one without updates.
-	with_log env LC_ALL=C apt-get update -q -o APT::Update::Error-Mode=any || return
+	when_unlocked update -o APT::Update::Error-Mode=any || { print_complaint; return 1; }
+	when_unlocked check # an installation that still runs would look like one that was broken off
+	[ $? != 2 ] || { print_complaint; return 1; }
 	echo '==unfinished'
 	LC_ALL=C dpkg --audit
 	echo '==installed'

@@ -12,6 +12,8 @@ NEED_A_REBOOT = frozenset({"libc6", "systemd", "dbus", "intel-microcode", "amd64
 """A kernel needs no entry, because the node tells which one it boots next."""
 SAME_ON_BOTH = ("samba", "ctdb")
 """With ctdb, nodes serve together only if they have the same version of these."""
+FINISH_INSTALLATION = "sudo dpkg --configure -a; sudo apt-get --fix-broken install"
+"""dpkg alone cannot finish if a package was not unpacked. apt alone refuses to work after dpkg was interrupted."""
 
 
 @frozen
@@ -48,7 +50,7 @@ def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> 
     for one in found:
         if one.unfinished:
             seen = f"an earlier installation on {one.node} was not finished: {one.unfinished}"
-            remedy = f"on {one.node}, type `sudo dpkg --configure -a`. Then type `orchestrate update` again"
+            remedy = f"on {one.node}, type `{FINISH_INSTALLATION}`. Then type `orchestrate update` again"
             return Refused("packages-installed", f"update {one.node}", seen, remedy)
     for package in SAME_ON_BOTH:
         versions = {one.node: one.version_afterwards(package) for one in found if one.node in clustered}
