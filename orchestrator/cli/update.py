@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import socket
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -25,11 +27,14 @@ from orchestrator.cli.up_down import (
 )
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.render import make_console, print_next_step, print_wrapped
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
 from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
 from states.health.serving_summary import summarize_serving
 from states.model.state_enums import Direction
+from states.planning.next_step_advice import next_step
+from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.planning.version_hand_over import without_conflicting_layers
 
 SOMETHING_TO_DO = 10
@@ -59,6 +64,8 @@ def update(obj: dict[str, Path | None], only_plan: bool, reboot: bool, as_json: 
     if not (due := nodes_to_update(found, (), reboot=reboot)) or only_plan:
         if as_json:
             click.echo(json.dumps({"updates": listed, "rebooted": []}))
+        if not due:
+            _warn_if_not_everything_runs(config)
         return SOMETHING_TO_DO if due else 0
     rebooted: list[str] = []
     for one in (one for one in due if one.new):
@@ -88,6 +95,15 @@ def _describe(found: NodeUpdates) -> str:
     return line
 
 
+def _warn_if_not_everything_runs(config: Config) -> None:
+    """A run that ended after its last installation has left that node stopped. It is not started here, because the
+    administrator may have stopped it on purpose."""
+    goal, facts = config.build_goal(Direction.UP), anyio.run(connect_and_look_at_nodes, config)
+    if unfinished := "; ".join(describe_unfinished_work(goal, facts)):
+        print_wrapped(make_console(sys.stderr), f"warning: No update is left, but not everything runs ({unfinished}).")
+        print_next_step(next_step(goal, facts), sys.stderr)
+
+
 def _update_node(
     config: Config,
     node: str,
@@ -104,6 +120,9 @@ def _update_node(
         install()
     except OrchestrateError:
         screen.show_message(f"{node} stays stopped, and no other node is touched. To start it as it is: orchestrate up")
+        raise
+    except KeyboardInterrupt:
+        screen.show_message(f"{node} stays stopped. If apt has begun there, it goes on, so do not switch {node} off.")
         raise
     goal = config.build_goal(Direction.UP)
     if not is_last:  # a new Samba starts when the next node hands the clients over
@@ -122,6 +141,11 @@ def _install_and_reboot(
         with _percent_bar(f"{updates.node}: installing", quiet=quiet) as show:
             needs_reboot = anyio.run(_install, config, updates, show)
     if needs_reboot or reboot:
+        if updates.node == socket.gethostname():
+            screen.show_message(
+                f"This command runs on {updates.node}, so it ends with the reboot. "
+                "To continue afterwards: orchestrate update"
+            )
         reboot_node(config, updates.node, screen)
         rebooted.append(updates.node)
 
