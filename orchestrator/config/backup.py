@@ -10,7 +10,17 @@ from attrs import field, frozen
 
 from orchestrator.config.supervise import TIME_OF_DAY, UNREAD_PREFIX
 
-LOGIN_IN_URL = re.compile(r"(?<=://)[^/:@]*:(.*)@")
+LOGIN_IN_URL = re.compile(r"(?<=://)[^/:]*:(.*)@")
+MISREAD_REPOSITORIES = {
+    r"rest:https?://.*([^\w.~!$&'()*+,;=:@%-]|%(?![0-9A-Fa-f]{2})).*@": (
+        "percent-encoding was expected in the login, such as %2F for / and %25 for %, and %40 for an @ after the host"
+    ),
+    r"sftp:[^/@:]+:[^/].*@[^/]*:": "no password was expected, because SFTP logs in with a key: orchestrate explain sftp",
+    r"sftp:(?!//)([^:]*$|[^:]*\[|[^:]*:\d+[:/])": (
+        "sftp:USER@HOST:/FOLDER was expected, or with a port or an IPv6 address sftp://USER@HOST:PORT//FOLDER"
+    ),
+}
+"""restic takes a part of these for the host, the port or the folder, and its errors would then quote the password."""
 BACKUP_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
@@ -84,6 +94,9 @@ class BackupSection:
         """Those of the keys that open the repository. They never have a value in them."""
         if not re.fullmatch(f"(/|sftp:|rest:https?://|s3:|{UNREAD_PREFIX})[^\\x00-\\x1f]+", self.repository):
             yield "backup.repository: a folder was expected, or a place that begins with sftp:, rest:https:// or s3:"
+        for mistake, expected in MISREAD_REPOSITORIES.items():
+            if re.match(mistake, self.repository, re.ASCII):
+                yield f"backup.repository: {expected}"
         if not re.fullmatch(r"[^\x00-\x1f]+", self.password):
             yield "backup.password: a password on one line was expected. To make one: openssl rand -hex 16"
         for name, value in self.environment.items():

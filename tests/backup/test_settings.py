@@ -13,6 +13,7 @@ from orchestrator.abilities.backup.on_node.failure import JobError
 from orchestrator.abilities.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
+from orchestrator.config.backup import BackupSection
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
 from states.abilities.backup.restore import goal_without_servers
@@ -154,3 +155,42 @@ def test_up_names_the_sheet_until_there_is_a_backup(tmp_path, monkeypatch):
     assert lines_for_first_backup(old_pair(tmp_path), facts)[-1].endswith("orchestrate backups sheet")
     monkeypatch.setattr("orchestrator.abilities.backup.sheet.last_successes", lambda _: {"backup": 1})
     assert lines_for_first_backup(old_pair(tmp_path), facts) == []
+
+
+@pytest.mark.parametrize(
+    ("repository", "advice"),
+    [
+        *((f"rest:https://nas:Sommer{odd}26@host:8000/nas", "%2F") for odd in ("/", "#", "?", "%x", " ", "ü", "^")),
+        ("rest:https://nas:26/Sommer@host/nas", "%2F"),
+        ("sftp:nas:Sommer26@host:/nas", "with a key"),
+        ("sftp:nas@[2001:db8::1]:/nas", "sftp://"),
+        ("sftp:nas@host:2222:/nas", "sftp://"),
+        ("sftp:nas@host:2222/nas", "sftp://"),
+        ("sftp:nas@host/nas", "sftp://"),
+    ],
+)
+def test_a_repository_that_restic_misreads_is_refused_without_its_password(tmp_path, repository, advice):
+    with pytest.raises(ConfigError, match=advice) as refused:
+        old_pair(tmp_path, backup=f'[backup]\nrepository = "{repository}"\npassword = "a"\n')
+    assert "Sommer" not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    "repository",
+    [
+        "rest:https://nas:Sommer%2F26@host:8000/nas",
+        "rest:https://nas:Sommer@:!$&'()*+,;=~26@[2001:db8::1]:8000/nas",
+        "rest:https://it@example.com:Sommer26@host/it%40example.com",
+        "rest:http://host:8000/",
+        "sftp:nas@host:/@backups/a:b",
+        "sftp:nas@example.com@host:2026-backups",
+        "sftp:alias:",
+        "sftp://nas@[2001:db8::1]:2222//backups/nas",
+        "/mnt/a b@c",
+    ],
+)
+def test_a_repository_that_restic_reads_is_taken_and_recorded_without_its_password(repository):
+    section = BackupSection(repository, "a")
+    assert not list(section.access_problems())
+    assert "Sommer" not in section.shown_repository
+    assert ("Sommer" in repository) == any("Sommer" in one for one in section.secrets)
