@@ -6,6 +6,7 @@ import tomllib
 from itertools import product
 
 import pytest
+from attrs import evolve
 
 from orchestrator.abilities.backup.new_config import addresses_of_clients, merge_configs
 from orchestrator.abilities.backup.on_node.backup_job import choose_sample, compare_restored
@@ -194,3 +195,29 @@ def test_a_repository_that_restic_reads_is_taken_and_recorded_without_its_passwo
     assert not list(section.access_problems())
     assert "Sommer" not in section.shown_repository
     assert ("Sommer" in repository) == any("Sommer" in one for one in section.secrets)
+
+
+@pytest.mark.parametrize(
+    "save",
+    [
+        lambda text: text.replace("\n", "\r\n").encode("utf-8-sig"),
+        lambda text: text.replace("\n", "\r\n").encode("utf-16"),
+        lambda text: text.replace("\n", "\xa0\n\xa0 ").replace(" = ", "\xa0= ").encode(),
+        lambda text: text.replace("\n", "\r\n> ").encode(),
+        lambda text: text.replace(" = ", " =\n").replace("you need two", "you\nneed two").encode(),
+        lambda text: text.replace(' = "', " = \u201c").replace('"\n', "\u201d\n").encode(),
+        lambda text: f"Hello Anna,\n\n{text}\n-- \nBob\n".encode(),
+    ],
+    ids=["notepad", "powershell", "hard spaces", "quoted", "wrapped", "word processor", "letter"],
+)
+def test_a_sheet_is_read_as_editors_and_mail_programs_leave_it(tmp_path, save):
+    config = old_pair(tmp_path, backup=BACKUP.replace("#word", "#word\xa0\u201d>"))
+    (tmp_path / "sheet").write_bytes(save(render_sheet(config, None)))
+    assert read_sheet(tmp_path / "sheet") == evolve(config.backup, at=BackupSection().at)
+
+
+@pytest.mark.parametrize("line", ['environment.A = "a-word', 'environment.A = "a\n-word"', 'enviroment.A "a-word"'])
+def test_a_broken_line_of_the_sheet_is_not_passed_over(tmp_path, line):
+    (tmp_path / "sheet").write_text(f'[backup]\nrepository = "/b"\npassword = "b"\n{line}\n')
+    with pytest.raises(ConfigError, match="at line 4"):
+        read_sheet(tmp_path / "sheet")

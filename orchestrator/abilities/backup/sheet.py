@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import codecs
+import re
 import tomllib
 from pathlib import Path
+from typing import Any
 
 from orchestrator.abilities.installation.settings import toml_key, toml_value
 from orchestrator.config import Config
@@ -62,7 +65,7 @@ def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
 def read_sheet(path: Path) -> BackupSection:
     """Raises ConfigError, which quotes nothing of the file."""
     try:
-        table = tomllib.loads(path.read_text("utf-8-sig")).get("backup")
+        table = _parse_sheet(path.read_bytes()).get("backup")
     except OSError as error:
         raise ConfigError(f"{path} cannot be read: {error.strerror}") from error
     except UnicodeDecodeError:
@@ -80,3 +83,18 @@ def read_sheet(path: Path) -> BackupSection:
     for problem in section.access_problems():
         raise ConfigError(f"{path}: {problem}")
     return section
+
+
+def _parse_sheet(data: bytes) -> dict[str, Any]:
+    """The sheet may have been through a mail program or a word processor, and the owner cannot see all that these change.
+
+    No value is changed, and each line keeps its number for an error."""
+    text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")
+    text = re.sub(r"\r\n?", "\n", text)
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError:
+        text = re.sub(r"(?m)^[> \t\xa0]+|[ \t\xa0]+$", "", text)
+    text = re.sub(r"(?ms)\A.*?(?=^\[backup]$)", lambda above: "\n" * above[0].count("\n"), text)
+    text = re.sub(r'(?m)^([\w.]+)[ \xa0]*=[ \xa0]*(\n?)["\u201c\u201e](.*)["\u201c\u201d]$', r'\1 = "\3"\2', text)
+    return tomllib.loads(re.sub(r'(?<="\n)[^="]*\Z', "", text))  # without a signature
