@@ -8,9 +8,34 @@ from orchestrator.abilities.backup.on_node.backup_job import Backup
 from orchestrator.abilities.backup.on_node.failure import JobError
 from orchestrator.abilities.backup.on_node.restic import Complaints, Restic
 from orchestrator.abilities.backup.on_node.restore_job import Restore
-from states.abilities.backup.record import BackupRecord, Stage, parse_record
+from states.abilities.backup.causes import Cause, diagnose
+from states.abilities.backup.record import BackupRecord, Failure, Stage, parse_record
 
 AHEAD = 4e9
+
+
+def recorded_backup(tmp_path, **more):
+    (tmp_path / "valid").touch()
+    request = {
+        **{key: str(tmp_path / key) for key in ("job_folder", "record_file", "last_folder", "view_top")},
+        "kind": "backup",
+        "node": "nas1",
+        "at": AHEAD,
+        "first": "files",
+        "with_ctdb": False,
+        "trial": False,
+        "environment": {},
+        "files": {},
+        "secrets": ["a-secret"],
+        "views": {"files": str(tmp_path)},
+        "record": BackupRecord(started=AHEAD).to_json(),
+        "validity_checks": [["test", "-e", str(tmp_path / "valid")]],
+    }
+    job = Backup(request | more)
+    with job.keeper:
+        job.show("open")
+        job.run()
+    return parse_record((tmp_path / "record_file").read_text())
 
 
 @pytest.mark.parametrize(
@@ -27,28 +52,8 @@ def test_a_failure_is_recorded(tmp_path, monkeypatch, error, spoils_view, stage,
             (tmp_path / "valid").unlink()
         raise error
 
-    (tmp_path / "valid").touch()
     monkeypatch.setattr(Restic, "run", fail)
-    request = {
-        **{key: str(tmp_path / key) for key in ("job_folder", "record_file", "last_folder", "view_top")},
-        "kind": "backup",
-        "node": "nas1",
-        "at": AHEAD,
-        "first": "files",
-        "with_ctdb": False,
-        "trial": False,
-        "environment": {},
-        "files": {},
-        "secrets": ["a-secret"],
-        "views": {"files": str(tmp_path)},
-        "record": BackupRecord(started=AHEAD).to_json(),
-        "validity_checks": [["test", "-e", str(tmp_path / "valid")]],
-    }
-    job = Backup(request)
-    with job.keeper:
-        job.show("open")
-        job.run()
-    record = parse_record((tmp_path / "record_file").read_text())
+    record = recorded_backup(tmp_path)
     assert (record.serial, record.backup_failure.stage, record.backup_failure.at) == (1, stage, AHEAD)
     assert said in record.backup_failure.said
 
@@ -75,3 +80,52 @@ def test_after_a_power_cut_at_its_end_a_restore_only_removes_its_marks(tmp_path,
     job.run()
     assert job.state["failure"] is None
     assert {one.name for one in tmp_path.rglob("*") if one.is_file()} == {"letter", "restored"}
+
+
+RETRY = "Save(<data/ab>) returned error, retrying after 1.2s: write: connection reset by peer"
+BANNER = "subprocess ssh: Authorized use only"
+QUESTION = "Is there a repository at the following location?"
+TRACE = ["github.com/restic/restic/internal/backend/local.(*Local).Remove", "\tinternal/backend/local/local.go:286"] * 8
+TRACE += ["main.main", "\tcmd/restic/main.go:98", "runtime.goexit", "\truntime/asm_amd64.s:1594"]
+TRACE += ["unable to create lock in backend"]
+UNREAD = "Warning: at least one source file could not be read"
+ERRNO = '{"message_type":"error","error":{"Op":"read","Path":"a","Err":5},"during":"archival","item":"/a"}'
+
+
+@pytest.mark.parametrize(
+    ("stage", "code", "lines", "cause", "seen"),
+    [
+        (Stage.OPEN, 1, ["Fatal: 500 Internal", QUESTION, "rest:http://host/"], Cause.UNKNOWN, "Fatal: 500 Internal"),
+        (Stage.OPEN, 1, [*[BANNER] * 4, "permission denied", *TRACE], Cause.UNKNOWN, "permission denied"),
+        (Stage.RESTORE, 1, ["/a: not permitted", "Fatal: There were 2 errors"], Cause.UNKNOWN, "/a: not permitted"),
+        (Stage.BACKUP, 3, [BANNER, RETRY, ERRNO, UNREAD], Cause.UNREADABLE_FILES, "/a read: Input/output error"),
+        (Stage.BACKUP, -9, [RETRY, "restic was ended by signal 9"], Cause.UNKNOWN, "restic was ended by signal 9"),
+        (Stage.CHECK, 1, [RETRY, "repository contains errors"], Cause.DAMAGED, "repository contains errors"),
+        (Stage.BACKUP, 1, [RETRY, "Fatal: context canceled"], Cause.UNREACHABLE, RETRY),
+        (Stage.OPEN, 1, ["subprocess ssh: id: No such file or directory", RETRY], Cause.UNREACHABLE, RETRY),
+        (Stage.OPEN, -9, [RETRY, "no answer within 90 s"], Cause.UNREACHABLE, RETRY),
+    ],
+)
+def test_the_line_that_says_why_is_quoted(stage, code, lines, cause, seen):
+    said = Complaints()
+    for line in lines:
+        said.take(line)
+    assert diagnose(Failure(0, "nas1", stage, code, said.text)) == (cause, seen)
+
+
+def test_of_two_first_backups_into_one_repository_only_the_faster_one_counts(tmp_path, monkeypatch):
+    stored = []
+
+    def run(_, stage, *words, hear=None, **__):
+        if "snapshots" in words:
+            hear([{"id": "1", "hostname": "other", "tags": tags} for tags in stored])
+        elif stage == "backup":
+            stored.append([one.removeprefix("--tag=") for one in words if one.startswith("--tag=")])
+            stored.append(["time=T1", "pair=theirs"])
+            counts = ("total_bytes_processed", "total_files_processed", "files_new", "files_changed", "data_added")
+            hear({"message_type": "summary", "snapshot_id": "2", **dict.fromkeys(counts, 1)})
+
+    monkeypatch.setattr(Restic, "run", run)
+    record = recorded_backup(tmp_path, pair="ours", cluster="nas", upload_kib=0)
+    assert not [tags for tags in stored if "pair=ours" in tags]
+    assert diagnose(record.backup_failure)[0] is Cause.OTHER_PAIR

@@ -48,6 +48,12 @@ SIGNS = {
     r"|does not match id|hash does not match|repository contains errors",
 }
 """The first one that fits counts. Case is ignored."""
+RETRY, KILLED = re.compile(r"retrying after|operation successful after"), "restic was ended by signal"
+EMPTY_WORDS = re.compile(
+    r"Is there a repository at the following location\?\n.*|(Fatal: )?There were \d+ errors"
+    r"|\nunable to create lock in backend$"
+)
+"""restic's last lines, which follow the one with the cause."""
 BY_STAGE = {Stage.SNAPSHOT: Cause.NO_SNAPSHOT, Stage.OWNER: Cause.OTHER_PAIR, Stage.COMPARE: Cause.DIFFERS}
 READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
 
@@ -59,13 +65,20 @@ def diagnose(failure: Failure) -> tuple[Cause, str]:
         return Cause.NOT_INSTALLED, lines[-1]
     if failure.stage in BY_STAGE:
         return BY_STAGE[failure.stage], lines[0][:SHOWN_CHARACTERS]
+    retries = [one for one in lines if RETRY.search(one)]
+    telling = [one for one in EMPTY_WORDS.sub("", failure.said).splitlines() if one.strip()] or lines
     if (failure.stage, failure.code) == (Stage.BACKUP, SOME_FILES_UNREAD):
-        return Cause.UNREADABLE_FILES, lines[0][:SHOWN_CHARACTERS]
-    for shown, sign in SIGNS.items():
-        line = next((one for one in lines if re.search(sign, one, re.IGNORECASE)), None)
-        if line is not None and (cause := _cause_behind(shown, failure)) is not None:
-            return cause, line[:SHOWN_CHARACTERS]
-    return Cause.UNKNOWN, lines[-1][:SHOWN_CHARACTERS]
+        return Cause.UNREADABLE_FILES, next((one for one in telling if one[0] == "/"), telling[-1])[:SHOWN_CHARACTERS]
+    if KILLED in lines[-1]:
+        return Cause.UNKNOWN, lines[-1]
+    # A job of days survives many errors that it retries. They count first only if it was ended in the middle of them.
+    others = [one for one in lines if one not in retries]
+    for candidates in (lines,) if failure.code < 0 or lines[-1] in retries else (others, retries):
+        for shown, sign in SIGNS.items():
+            line = next((one for one in candidates if re.search(sign, one, re.IGNORECASE)), None)
+            if line is not None and (cause := _cause_behind(shown, failure)) is not None:
+                return cause, line[:SHOWN_CHARACTERS]
+    return Cause.UNKNOWN, telling[-1][:SHOWN_CHARACTERS]
 
 
 def _cause_behind(shown: Cause, failure: Failure) -> Cause | None:

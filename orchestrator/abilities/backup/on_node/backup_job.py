@@ -101,6 +101,7 @@ class Backup(Job):
             totals["added_bytes"] += summary["data_added"]
         if not self._is_view_valid():
             raise JobError("snapshot", "the snapshot is not valid")
+        self.restic.require_owner(self.request["pair"])  # a first backup takes days, and shows no mark until its end
         tags = [f"pair={self.request['pair']}", f"files={totals['files']}"]
         tags += [f"bytes.{name}={size}" for name, size in sizes.items()]
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]

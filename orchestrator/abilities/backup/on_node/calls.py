@@ -48,9 +48,7 @@ def prepare_backup(request: dict[str, Any]) -> dict[str, Any]:
             replace_file(folder / PAIR_FILE, os.urandom(8).hex().encode(), 0o644)
         restic.open(may_create=request["may_create"])
     pair = read_word(folder / PAIR_FILE)
-    others = [one for one in restic.snapshots() if one.get("pair", pair) != pair]
-    if others:
-        raise JobError("owner", f"{others[-1]['cluster']} made the backup of {others[-1]['time']} from another disk")
+    restic.require_owner(pair)
     return {"pair": pair, "files": export_from_ctdb() if request["with_ctdb"] else {}}
 
 

@@ -7,6 +7,7 @@ that last one makes it count, because an append-only repository cannot take back
 from __future__ import annotations
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -27,6 +28,8 @@ OPEN_SECONDS, OPEN_RETRIES, END_SECONDS = 90, 3, 15
 NOT_FOUND = 127
 PROGRESS_LINE = re.compile(r"\[\d+(:\d+)+\] ")
 """`check` prints one every two seconds for hours, and these would push its errors out."""
+STACK_LINE = re.compile(r"\t\S+\.(go|s):\d+$|(github\.com/|golang\.org/|main\.|runtime\.)\S+$")
+"""Some errors are followed by dozens of these."""
 
 
 class Restic:
@@ -90,6 +93,13 @@ class Restic:
         ]
         return sorted((one for one in found if "time" in one), key=lambda one: one["time"])
 
+    def require_owner(self, pair: str) -> None:
+        """Fails if the repository has a backup with another mark."""
+        others = [one for one in self.snapshots() if one.get("pair", pair) != pair]
+        if others:
+            last = others[-1]
+            raise JobError("owner", f"{last['cluster']} made the backup of {last['time']} from another disk")
+
 
 class Complaints:
     """The first and the last lines of restic that are no results."""
@@ -107,9 +117,11 @@ class Complaints:
         if isinstance(message, dict) and message.get("message_type") in ("error", "exit_error"):
             error = message.get("error") or message
             words = error.get("message", error) if isinstance(error, dict) else error  # 0.14 prints any value of Go
+            if isinstance(words, dict) and isinstance(words.get("Err"), int):
+                words = f"{words.get('Op', '')}: {os.strerror(words['Err'])}"
             line, message = f"{message.get('item', '')} {words}", None
         for part in line.splitlines() if message is None else ():
-            if part.strip() and not PROGRESS_LINE.match(part):
+            if part.strip() and not PROGRESS_LINE.match(part) and not STACK_LINE.match(part):
                 self.retries += "retrying after" in part
                 (self.first if len(self.first) < 4 else self.last).append(part.strip()[:400])
         return message
