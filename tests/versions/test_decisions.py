@@ -188,3 +188,31 @@ def test_a_restore_needs_room_in_both_pools():
     assert refuse_restore_without_room(reports, GIB, destroys=True) is None
     assert OTHER in refuse_restore_without_room(reports, 3 * GIB, destroys=False).evidence
     assert refuse_restore_without_room([report(stopped_by=OTHER)], 1, destroys=True)
+
+
+FUTURE = NOW + 365 * DAY
+
+
+@pytest.mark.parametrize(
+    ("lasts", "said"),
+    [
+        ((FUTURE, FUTURE), ["no version can be taken, and the last one is dated 8760 hours ahead"]),
+        ((RECENT, FUTURE), ["no version was taken for 48 hours"]),
+        ((NEWEST, FUTURE), []),
+        ((RECENT, NOW + 600), []),
+    ],
+)
+def test_a_version_of_the_future_hides_no_failure(lasts, said):
+    reports = [report(node, last=last, take_failure="refused") for node, last in zip(NAMES, lasts, strict=True)]
+    assert [one.what for one in version_problems("r0", reports, NOW, 1)] == said
+
+
+def test_a_loss_of_the_future_is_no_alarm_for_ever():
+    assert not list(version_problems("r0", [report(lost_at=FUTURE)], NOW, 1))
+
+
+def test_a_version_of_the_future_stays_and_takes_no_place_from_the_others():
+    assert choose_guard_action(Room.LOW, [OLD, FUTURE], NOW, 7, may_stop=True) == GuardAction()
+    assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 0, 0) == [OLD]
+    assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 2, 0) == []
+    assert expired_versions([OLD, RECENT, NEWEST], 0, 1, 0, 0) == []  # a clock that has lost its time

@@ -72,7 +72,7 @@ def pool_problem(pool: NamedPool) -> Problem | None:
 
 
 def _how_to_enlarge(pool: NamedPool) -> Advice:
-    if pool.use.mode in ("ro", "Fail"):
+    if pool.use.is_broken:
         return advise_decision(f"repair the pool on {pool.node}", "thin-pool-full")
     if pool.use.metadata_percent > pool.use.data_percent:
         return Advice("to enlarge its metadata", ("lvextend", "-l", "+100%LV", f"{pool.name}_tmeta"), pool.node)
@@ -98,13 +98,20 @@ def version_problems(resource: str, reports: Sequence[GuardReport], now: float, 
         yield Problem(WRITES_STOPPED, resource, what, seen, advice)
     for one in reports:
         yield from _problems_of_node(one, now, is_stopped=stopped is not None)
-    last = max((one.last for one in reports if one.last is not None), default=None)
+    lasts = [one.last for one in reports if one.last is not None]
     failed = next((one for one in reports if one.take_failure), None)
-    is_late = every_hours and (last is None or now - last > 2 * every_hours * HOUR_SECONDS)
+    is_late = every_hours and all(abs(now - last) > 2 * every_hours * HOUR_SECONDS for last in lasts)
     if failed is not None and is_late and stopped is None and all(one.holds_versions for one in reports):
-        since = "yet" if last is None else f"for {(now - last) / HOUR_SECONDS:.0f} hours"
         advice = Advice("to try it now", orchestrate_command("versions", "take"))
-        yield Problem(NO_NEW_VERSIONS, resource, f"no version was taken {since}", failed.take_failure, advice)
+        yield Problem(NO_NEW_VERSIONS, resource, _describe_lateness(lasts, now), failed.take_failure, advice)
+
+
+def _describe_lateness(lasts: Sequence[int], now: float) -> str:
+    if past := [last for last in lasts if last <= now]:
+        return f"no version was taken for {(now - max(past)) / HOUR_SECONDS:.0f} hours"
+    if lasts:
+        return f"no version can be taken, and the last one is dated {(min(lasts) - now) / HOUR_SECONDS:.0f} hours ahead"
+    return "no version was taken yet"
 
 
 def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> Iterator[Problem]:
@@ -119,7 +126,7 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
         what = f"the thin pool {pool.name} is nearly full, and has only protected versions left to delete"
         advice = advise_decision("find out why clients change so much, or make room", "thin-pool-full")
         yield Problem(THIN_POOL_FULL, node, what, f"it {pool.use}", advice)
-    if report.lost_at is not None and now - report.lost_at < DAY_SECONDS:
+    if report.lost_at is not None and abs(now - report.lost_at) < DAY_SECONDS:
         what = "protected versions were deleted, so that their pool did not run full"
         seen = f"that was {max(now - report.lost_at, 0) / 60:.0f} min ago, and {len(report.versions)} are left there"
         advice = advise_decision("find out what has changed so many files", "versions-lost")

@@ -54,6 +54,11 @@ class PoolUse:
         """Used."""
         return 100 - 100 * self.free_bytes / self.size_bytes
 
+    @property
+    def is_broken(self) -> bool:
+        """The kernel deletes no snapshot of such a pool."""
+        return self.mode in ("ro", "Fail")
+
     def bytes_above(self, room: Room) -> int:
         """How much can be written before the data reaches that room. Negative beyond it."""
         return self.free_bytes - least_free_bytes(room, self.size_bytes)
@@ -71,8 +76,8 @@ class PoolUse:
     def room_for_guard(self, unwritten_bytes: int, bytes_per_second: float = 0.0) -> Room:
         """A small pool that fills fast is short of room sooner, because stopping the clients takes time.
 
-        A pool fails with its disk. That must not stop the clients, whom the other node's disk serves."""
-        if self.mode == "Fail":
+        A broken pool must not stop the clients, whom the other node's disk serves."""
+        if self.is_broken:
             return Room.ENOUGH
         is_late = self.bytes_above(Room.LAST) < unwritten_bytes + bytes_per_second * STOPPING_SECONDS
         is_hurried = is_late and self.data_percent > HURRIED_PERCENT
@@ -116,7 +121,7 @@ def choose_guard_action(
     if room is Room.ENOUGH or not versions:
         return GuardAction()
     oldest_first, stops = sorted(versions), may_stop and room >= Room.SHORT
-    for at in oldest_first[:-1]:
+    for at in [at for at in oldest_first if at <= now][:-1]:  # one from a wrong clock is not the newest
         if at != in_use and now - at > protect_days * DAY_SECONDS:
             return GuardAction(at, stop_writes=stops)
     if room is Room.LAST or (room is Room.SHORT and not may_stop):

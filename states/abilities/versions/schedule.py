@@ -19,8 +19,9 @@ def is_due(last: float | None, now: float, every_hours: int) -> bool:
 def expired_versions(versions: Sequence[int], now: float, hours: int, days: int, weeks: int) -> list[int]:
     """All stay for `hours`. Of the last `days` and `weeks` that have versions, the first one stays.
 
-    Only days with versions count, so neither a wrong clock nor a pair that was off deletes them all."""
-    oldest_first = sorted(versions)
+    Only days with versions count, so neither a wrong clock nor a pair that was off deletes them all. A version
+    of the future stays and does not count, because either its clock or today's can be the wrong one."""
+    oldest_first = sorted(at for at in versions if at <= now)
     kept = {at for at in oldest_first if now - at < hours * HOUR_SECONDS} | set(oldest_first[-1:])
     for count, seconds in ((days, DAY_SECONDS), (weeks, 7 * DAY_SECONDS)):
         first = {(at - FIRST_MONDAY_SECONDS) // seconds: at for at in reversed(oldest_first)}
