@@ -15,6 +15,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from attrs import Factory, asdict, define
@@ -131,6 +132,7 @@ class Guard:
     _tidy_at: float = 0.0
     _report_at: float = 0.0
     _taken_at: float | None = None
+    _lost_at: int | None = None
     _due_since: float = math.inf
     _mounts: list[str] = Factory(lambda self: [one.real_path for one in self.settings.mounts], takes_self=True)
 
@@ -182,6 +184,8 @@ class Guard:
         stops = action.stop_writes
         if action.delete is not None:
             self._releasing.start(self._release_one)
+        else:
+            self._releasing.failure = ""
         asked_by = self.node if stops else read_note(places.STOP_WANTED_FILE)
         try:
             self._keep_writes_stopped(asked_by, volume)
@@ -225,6 +229,8 @@ class Guard:
         notify("WATCHDOG=1")
         if read_note(places.LVM_LOCK_FILE):
             self._resuming.start(self.store.resume_after_killed_lvm)
+        else:
+            self._resuming.failure = ""
         if volume is not None and (now >= self._tidy_at or self._tidying.failure):
             if self._tidying.is_free:
                 self._tidy_at = now + TIDY_SECONDS
@@ -237,7 +243,9 @@ class Guard:
 
     def _is_due(self) -> bool:
         every, now = self.settings.rules.every_hours, time.time()
-        is_open = all(is_due(last, now, every) for last in (read_time(places.LAST_FILE), self._taken_at))
+        # a full root file system keeps the time of a version from being noted
+        lasts = (read_time(places.LAST_FILE), self._taken_at, *self.store.mounted_versions())
+        is_open = all(is_due(last, now, every) for last in lasts)
         if not is_open or writers.stopped_by() or self._mounts[0] not in mount_points():
             self._due_since = math.inf
             if not is_open:
@@ -261,7 +269,7 @@ class Guard:
             "versions": self.store.mounted_versions(),
             "last": read_time(places.LAST_FILE),
             "stopped_by": writers.stopped_by(),
-            "lost_at": read_time(places.LOST_FILE),
+            "lost_at": self._lost_at or read_time(places.LOST_FILE),
             "take_failure": self._taking.failure,
             "own_failure": self._stop_failure or next((job.failure for job in jobs if job.failure), ""),
         }
@@ -281,9 +289,11 @@ class Guard:
             return
         self.store.release(action.delete)
         log(f"deleted the version {places.stamp_of(action.delete)}, because the pool {volume.use}")
-        places.CHANGED_FILE.touch()
         if action.is_loss:
-            replace_file(places.LOST_FILE, f"{int(time.time())}\n")
+            self._lost_at = int(time.time())
+            with suppress(OSError):  # the root file system may be full, and the next deletion must not wait
+                replace_file(places.LOST_FILE, f"{self._lost_at}\n")
+        places.CHANGED_FILE.touch()
 
     def _close_shares(self) -> None:
         writers.reload_shares(self._mounts)
@@ -311,12 +321,12 @@ class Guard:
     @changing_versions()
     def _tidy(self) -> None:
         """Removes what has expired or was left over, and mounts the rest, the newest first."""
-        store, rules, failures = self.store, self.settings.rules, list[NodeError]()
+        store, rules, failures = self.store, self.settings.rules, list[NodeError | OSError]()
 
         def attempt(work: Callable[..., object], *arguments: object) -> None:
             try:
                 work(*arguments)
-            except NodeError as error:
+            except (NodeError, OSError) as error:
                 failures.append(error)
 
         if not places.LVM_SETTINGS_FILE.exists():

@@ -184,6 +184,8 @@ class Commands:
     def make_room(self) -> list[int]:
         """Deletes the oldest versions until the pool has enough room, and returns them."""
         deleted: list[int] = []
+        if (volume := self.store.read_volume()) is None or volume.use.is_broken:
+            return deleted  # an error here would keep the other node's clients from writing
         for at in self.store.list_snapshots()[0]:
             if (volume := self.store.read_volume()) is None or volume.use.room() is Room.ENOUGH:
                 break

@@ -70,7 +70,7 @@ def sync_paths(*paths: Path) -> None:
 def read_note(path: Path) -> str:
     """Empty if there is none."""
     try:
-        return path.read_text().strip()
+        return path.read_text(errors="surrogateescape").strip()
     except FileNotFoundError:
         return ""
 

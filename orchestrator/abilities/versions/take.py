@@ -83,8 +83,8 @@ async def take_version(
     for primary in (shells[node] for node in primary_nodes(facts, wanted)):
         try:
             clock, used = await _begin(primary, settings)
-            last = max((one.last for one in reports.values() if one.last is not None), default=None)
-            if if_due and not is_due(last, clock, settings.rules.every_hours):
+            lasts = [one.last for one in reports.values()]  # the highest one may come from a wrong clock
+            if if_due and not all(is_due(last, clock, settings.rules.every_hours) for last in lasts):
                 return None
             if not used:
                 continue
@@ -93,15 +93,29 @@ async def take_version(
                 raise RefusedError(trims)
             if trims:
                 note("Giving the free room of the file system back to the pools.")
-                await primary.call("trim its file system", "trim", *used, limit=TRIM_SECONDS)
+                await _trim(primary, used, note, is_needed=all(last is None for last in lasts))
                 clock, used = await _begin(primary, settings)
-            return await _Take(remote, settings, shells, clock + (last == clock)).run(
+            return await _Take(remote, settings, shells, clock + (clock in lasts)).run(
                 facts, primary, list(used), dict(chosen)
             )
         finally:
             with anyio.CancelScope(shield=True):  # the node also thaws by itself
                 await _failures_on([primary.node], lambda node: shells[node].call("thaw", "end", limit=30))
     raise failure("No version was taken", "no node has the file system mounted", "orchestrate status")
+
+
+async def _trim(primary: NodeShell, mounts: Iterable[str], note: Callable[[str], None], *, is_needed: bool) -> None:
+    """Raises StepFailedError only if it `is_needed`, because a trim that always fails would prevent every version."""
+    try:
+        await primary.call("trim its file system", "trim", *mounts, limit=TRIM_SECONDS)
+    except StepFailedError as error:
+        if is_needed:
+            raise
+        note(f"warning: {_without_advice(error)}")
+
+
+def _without_advice(error: StepFailedError) -> str:
+    return " ".join(str(error).partition("\n  next:")[0].split())
 
 
 async def _begin(primary: NodeShell, settings: GuardSettings) -> tuple[int, dict[str, int]]:
@@ -161,6 +175,6 @@ class _Take:
                 )
         if len(failed) == len(nodes):
             raise failed[nodes[0]]
-        why_not |= {node: " ".join(str(error).partition("\n  next:")[0].split()) for node, error in failed.items()}
+        why_not |= {node: _without_advice(error) for node, error in failed.items()}
         got = tuple(node for node in nodes if node not in failed)
         return TakenVersion(self.at, got, {node: why for node, why in why_not.items() if why}, seconds)

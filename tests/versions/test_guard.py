@@ -1,0 +1,150 @@
+"""The guard, `resume` and `take` when something else has gone wrong. The pool and the nodes are mocks."""
+
+from __future__ import annotations
+
+import errno
+import json
+import time
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
+import anyio
+import pytest
+
+from orchestrator.abilities.versions import guard, on_node, places, take, writers
+from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.abilities.versions.store import NodeError, ThinVolume, VersionStore
+from orchestrator.config.versions import VersionsSection
+from orchestrator.errors import StepFailedError
+from tests.versions.test_decisions import DAY, GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
+
+SETTINGS = GuardSettings(VersionsSection(), {ONE: "pair/r0", OTHER: "pair/r0"}, (VersionedMount("files", "/files"),))
+
+
+def volume(pool):
+    return ThinVolume(80 * GIB, 40 * GIB, "pair-pool-tpool", pool)
+
+
+@pytest.fixture
+def store(tmp_path, monkeypatch):
+    """Has no versions. The node's files are in `tmp_path`, its jobs run at once, and it has no smbd and no peer."""
+    for name in (name for name in vars(places) if name.endswith("_FILE")):
+        monkeypatch.setattr(places, name, tmp_path / name)
+    monkeypatch.setattr(places, "NOTES_DIR", tmp_path)
+    monkeypatch.setattr(writers, "EXPORT_TABLE", tmp_path / "etab")
+    monkeypatch.setattr(writers, "_smbd_processes", tuple)
+    for module in (guard, writers):
+        monkeypatch.setattr(module, "run", Mock())
+    monkeypatch.setattr(guard, "NODE_FOLDER", tmp_path)
+    monkeypatch.setattr(guard, "notify", Mock())
+    monkeypatch.setattr(guard, "unwritten_bytes", lambda: 0)
+    monkeypatch.setattr(guard, "mount_points", lambda: {"/files"})
+    monkeypatch.setattr(guard.Job, "start", lambda job, work: job._run(work))
+    monkeypatch.setattr(guard.Guard, "_take", Mock())
+    places.LVM_SETTINGS_FILE.touch()
+    found = Mock(VersionStore)
+    found.read_volume.return_value, found.list_snapshots.return_value = volume(use(50)), ([], [])
+    found.active_versions.return_value, found.mounted_versions.return_value = [], []
+    found.is_released.return_value = False
+    return found
+
+
+def turn(one, monkeypatch):
+    """Runs the guard's loop once, and returns its report."""
+    places.CHANGED_FILE.touch()
+    monkeypatch.setattr(guard.Guard, "_pause_seconds", Mock(side_effect=SystemExit))
+    with pytest.raises(SystemExit):
+        one.run()
+    return json.loads(places.REPORT_FILE.read_text().partition(" ")[2])
+
+
+def test_a_failed_deletion_is_no_alarm_once_the_pool_has_room(store, monkeypatch):
+    one = guard.Guard(SETTINGS, ONE, store)
+    store.read_volume.return_value, store.active_versions.return_value = volume(use(8)), [1, 2]
+    store.release.side_effect = NodeError("busy")
+    assert turn(one, monkeypatch)["own_failure"] == "busy"
+    store.read_volume.return_value = volume(use(50))
+    assert turn(one, monkeypatch)["own_failure"] == ""
+
+
+def test_a_failure_to_resume_devices_is_no_alarm_once_lvm_has_worked_again(store, monkeypatch):
+    one = guard.Guard(SETTINGS, ONE, store)
+    places.LVM_LOCK_FILE.write_text("busy\n")
+    store.resume_after_killed_lvm.side_effect = NodeError("gone")
+    assert turn(one, monkeypatch)["own_failure"] == "gone"
+    places.LVM_LOCK_FILE.write_text("")
+    assert turn(one, monkeypatch)["own_failure"] == ""
+
+
+def test_lost_versions_are_reported_with_a_full_root_file_system(store, monkeypatch):
+    for path in (places.LOST_FILE, places.STOPPED_FILE):
+        path.with_name(f".{path.name}.new").mkdir()  # so that it cannot be written
+    store.read_volume.return_value, store.active_versions.return_value = volume(use(0.5)), [int(time.time())]
+    said = turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+    assert said["lost_at"] is not None
+    assert said["own_failure"].startswith("writes cannot be stopped")
+
+
+def test_a_version_whose_time_could_not_be_noted_is_not_taken_again(store, monkeypatch):
+    monkeypatch.setattr(guard.time, "time", lambda: NOW + 600)
+    one = guard.Guard(SETTINGS, ONE, store)
+    store.mounted_versions.return_value = [NEWEST, NOW + 365 * DAY]
+    assert one._is_due()
+    store.mounted_versions.return_value = [NEWEST, NOW, NOW + 365 * DAY]
+    assert not one._is_due()
+
+
+def test_an_export_whose_name_is_not_utf8_does_not_end_the_guard(store, monkeypatch):
+    writers.EXPORT_TABLE.write_bytes(b"/other/b\xfcro\t*(rw)\n/files/a\t*(rw)\n")
+    writers.note_stop(OTHER)
+    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    writers.run.assert_called_once_with("exportfs", "-i", "-o", "ro", "*:/files/a")
+
+
+def test_a_version_that_cannot_be_read_does_not_keep_others_from_expiring(store, monkeypatch):
+    store.list_snapshots.return_value, store.active_versions.return_value = ([1, 2, 3], []), [1, 2, 3]
+    store.mount.side_effect = OSError(errno.EIO, "Input/output error")
+    assert "Input/output" in turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"]
+    assert store.mount.call_count == 2
+    store.remove.assert_called_once_with(2)
+
+
+@pytest.mark.parametrize("pool", [use(0, 100, "Fail"), use(50, 100, "ro"), None])
+def test_a_broken_pool_loses_no_version_and_keeps_no_client_from_writing(store, monkeypatch, pool):
+    store.read_volume.return_value, store.active_versions.return_value = pool and volume(pool), [1, 2]
+    store.list_snapshots.side_effect = store.release.side_effect = NodeError("the disk is gone")
+    assert on_node.Commands(SETTINGS, store).make_room() == []
+    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["stopped_by"] == ""
+    store.release.assert_not_called()
+
+
+def taken_at(monkeypatch, reports, **more):
+    """The time of the new version, on a node whose `fstrim` fails."""
+
+    async def call(_what, word, *_arguments, **_limits):
+        if word == "trim":
+            raise StepFailedError("fstrim: the discard operation is not supported")
+        return f"{NOW + 60}\n{GIB} /files\n"
+
+    answers = {one.node: SimpleNamespace(report=one) for one in reports}
+    remote = Mock()
+    remote.config.wanted_resource_state.return_value.nodes = (ONE, OTHER)
+    monkeypatch.setattr(take, "versioned_resource", Mock())
+    monkeypatch.setattr(take, "read_reports", AsyncMock(return_value=answers))
+    monkeypatch.setattr(take, "nodes_for_version", lambda *_: {ONE: "", OTHER: ""})
+    monkeypatch.setattr(take, "primary_nodes", lambda *_: [ONE])
+    monkeypatch.setattr(take, "node_shell", lambda _, node: SimpleNamespace(node=node, call=call))
+    monkeypatch.setattr(take, "_Take", lambda *given: Mock(run=AsyncMock(return_value=given[-1])))
+    return anyio.run(lambda: take.take_version(remote, SETTINGS, Mock(nodes=()), Mock(), **more))
+
+
+def test_a_failed_trim_prevents_only_the_very_first_version(monkeypatch):
+    assert taken_at(monkeypatch, [report(), report(OTHER)]) == NOW + 60
+    with pytest.raises(StepFailedError, match="discard"):
+        taken_at(monkeypatch, [report(last=None), report(OTHER, last=None)])
+
+
+def test_a_version_of_the_future_on_one_node_does_not_hide_that_of_this_hour(monkeypatch):
+    reports = [report(last=NOW + 60), report(OTHER, last=NOW + 9 * HOUR)]
+    assert taken_at(monkeypatch, reports, if_due=True) is None
+    assert taken_at(monkeypatch, reports) == NOW + 61
