@@ -5,7 +5,10 @@ import subprocess
 
 import pytest
 
+from orchestrator.abilities.preparation.run import _failure_message
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.abilities.preparation.plan import plan_preparation
+from states.abilities.preparation.steps import ServerFacts
 
 APT_GET = """#!/bin/sh
 [ "$1" = install ] || exit 0
@@ -53,3 +56,33 @@ def test_the_owners_policy_stays(install, tmp_path):
     (tmp_path / "policy").chmod(0o755)
     assert install() == (0, [104] * 4)
     assert (tmp_path / "policy").read_text() == "#!/bin/sh\nexit 104\n"
+
+
+@pytest.mark.parametrize(
+    ("volume", "calls"),
+    [("pair/r0", ["vgchange"]), ("", ["lvremove", "lvcreate", "lvcreate", "lvrename", "vgchange"])],
+)
+def test_a_volume_that_has_its_name_is_never_made_again(volume, calls):
+    """A power cut came before the group lost its tag. The volume has got files since, and is inactive today."""
+    script = f"""{read_scripts("abilities/preparation/look.sh", "abilities/preparation/steps.sh")}
+        pvs() {{ echo pair orchestrate-unfinished; }}; lvs() {{ [ "$1" = "{volume}" ]; }}
+        lvchange() {{ false; }}; wipefs() {{ :; }}; zero_samples() {{ :; }}
+        for tool in vgcreate vgchange lvremove lvcreate lvrename; do eval "$tool() {{ echo $tool; }}"; done
+        make_volume /dev/no-such-disk pair r0 8192 16384 8192 64"""
+    assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout.split() == calls
+
+
+@pytest.mark.parametrize(
+    ("said", "advice"),
+    [
+        (
+            "E: dpkg was interrupted, you must manually run 'dpkg --configure -a' to correct the problem.",
+            "--fix-broken",
+        ),
+        ("E: Unmet dependencies. Try 'apt --fix-broken install' with no packages", "dpkg --configure -a"),
+        ("E: Unable to locate package samba", "its package sources"),
+    ],
+)
+def test_the_advice_fits_what_apt_said(said, advice):
+    (item,) = plan_preparation([ServerFacts("a", missing_packages=("samba",))], "r0").items
+    assert advice in _failure_message(item.step, said).partition("next:")[2]

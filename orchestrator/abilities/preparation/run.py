@@ -15,6 +15,7 @@ from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
 from states.abilities.preparation.steps import ALLOW_SUDO, INSTALL_PACKAGES, MAKE_VOLUME
+from states.abilities.updates.plan import FINISH_INSTALLATION
 from states.model.goal import RunLedger, Step
 from states.model.state_enums import Direction, MetadataState
 
@@ -76,7 +77,10 @@ async def _remind_forever(watch: ProgressListener, step: Step) -> None:
 
 
 def _failure_message(step: Step, said: str) -> str:
+    # apt names these commands in every language
+    is_broken_off = "dpkg --configure -a" in said or "--fix-broken" in said
+    way_on = f"type `{FINISH_INSTALLATION}`" if is_broken_off else WAYS_ON[step.kind]
     return (
         f"could not {step.description}.\n  seen: {' '.join(said.split()) or step.because}\n"
-        f"  next: on {step.node}, {WAYS_ON[step.kind]}. Then type the same again"
+        f"  next: on {step.node}, {way_on}. Then type the same again"
     )

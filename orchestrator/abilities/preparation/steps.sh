@@ -54,6 +54,8 @@ make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the vol
 		[ -z "$used" ] || { printf '%s %s\n' "$1" "$used"; return 76; }
 		vgcreate -q --addtag "$UNFINISHED" "$2" "$1" || return
 	fi
+	# An earlier try ended just before the tag was removed. The volume may have got files since then.
+	if lvs "$2/$3" >/dev/null 2>&1; then vgchange -q --deltag "$UNFINISHED" "$2"; return; fi
 	lvchange -q -ay "$2/$3-new" 2>/dev/null || create_volume "$@" || return
 	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && lvrename -q "$2" "$3-new" "$3" && vgchange -q --deltag "$UNFINISHED" "$2"
 }
