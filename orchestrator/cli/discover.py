@@ -33,6 +33,8 @@ async def discover_cluster(
 ) -> tuple[Config, SurveyResults, tuple[str, ...]]:
     """The cluster of the nodes that were typed. With one node, its definitions name the others. `wait`: for every
     node's answer."""
+    for text in (text for text in nodes if not text.rpartition("@")[2]):
+        raise ConfigError(f"{text!r} has no host. Type each node as for ssh, such as USER@HOST, without a space")
     typed = {text: SshDestination.parse(text) for text in nodes}
     answers = await _survey_nodes(typed, wait=wait)
     if len(typed) == 1 and answers.surveys:
@@ -91,7 +93,12 @@ def _require_usable_nodes(
             )
         )
     if len(set(names.values())) < len(names):
-        raise ConfigError(f"{' and '.join(typed)} are one machine, {next(iter(names.values()))}")
+        name = next(one for one in names.values() if list(names.values()).count(one) > 1)
+        raise ConfigError(
+            f"{' and '.join(text for text in typed if names[text] == name)} are one machine, or both have the host name {name}.\n"
+            "  To rename a server, type there: sudo hostnamectl set-hostname NAME\n"
+            "  Then write the new name into its /etc/hosts, too."
+        )
     if len(names) < 2:
         raise ConfigError(f"{next(iter(names.values()))} has no resource with another node. Type both nodes")
 

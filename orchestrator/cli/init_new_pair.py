@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from ipaddress import ip_interface
+from ipaddress import ip_address, ip_interface
 from pathlib import Path
 from typing import TypeVar
 
@@ -43,6 +44,9 @@ from states.model.size_format import format_size
 from states.model.sizes import MIB
 
 Answer = TypeVar("Answer")
+IPMI_PORT, LAST_PORT = 623, 65535
+HOST_NAME = re.compile(r"([\w-]+\.)*(?!\d+\.?$)[\w-]+\.?", re.ASCII)
+"""A name that ends in a number is a mistyped address."""
 LAYOUT = """\
 Usually one server serves, and the other one takes over. That is simpler, and suits most offices.
 Both can serve at once, on GFS2. That needs a BMC in each. To compare: orchestrate explain choosing
@@ -131,17 +135,20 @@ def ask_about_pair(
         raise ConfigError(f"both servers need the same user, not {' and '.join(one.login for one in servers)}")
     if given.both_serve and given.witness:
         raise ConfigError(NEEDS_FENCING)
+    replication = _network_of(servers, given.replication) if given.replication else None
+    candidates = [replication] if replication else networks
+    if not any(one.version == 4 for one in candidates):
+        raise ConfigError(f"the copy needs an IPv4 network that both servers are in, not {candidates[0]}")
     disks = _choose_disks(servers, given.disk)
     both_serve = _choose_layout(given)
     addresses = _choose_addresses(servers, networks, given.address, both_serve=both_serve)
-    replication = _network_of(servers, given.replication) if given.replication else None
     pair = NewPair(
         servers,
         typed,
         disks,
         addresses,
         replication or replication_network(servers, addresses[0].network),
-        _choose_protection(servers, given, both_serve=both_serve),
+        _choose_protection(servers, addresses, given, both_serve=both_serve),
         given.name or default_name(list(typed)),
         given.share or "files",
     )
@@ -282,13 +289,16 @@ def _network_of(servers: Sequence[Hardware], text: str) -> Network:
 def _clients_address(servers: Sequence[Hardware], text: str) -> Address:
     network, address = _network_of(servers, text), ip_interface(text).ip
     owners = {one.address.ip: server.node for server in servers for one in server.addresses}
+    owners |= {ip_address(one.bmc_address): f"the BMC of {one.node}" for one in servers if one.bmc_address}
     owners |= dict.fromkeys((network.network_address, network.broadcast_address), "the network itself")
     if address in owners:
         raise ConfigError(f"{address} belongs to {owners[address]}. The clients need an address that no machine has")
     return ip_interface(f"{address}/{network.prefixlen}")
 
 
-def _choose_protection(servers: Sequence[Hardware], given: NewPairOptions, *, both_serve: bool) -> Protection:
+def _choose_protection(
+    servers: Sequence[Hardware], clients: Sequence[Address], given: NewPairOptions, *, both_serve: bool
+) -> Protection:
     if given.bmc and given.witness:
         raise ConfigError("type either --bmc or --witness. You can add the other one to the file")
     found = [one.bmc_address for one in servers]
@@ -300,16 +310,36 @@ def _choose_protection(servers: Sequence[Hardware], given: NewPairOptions, *, bo
         _say(f"Both BMCs report the address {found[0]}. Give each one an address of its own in its set-up.")
     options = "--bmc ADDRESS --bmc ADDRESS" + ("" if both_serve else ", or --witness USER@HOST, or --witness none")
     question, read = (FENCING, _named_bmcs) if both_serve else (PROTECTION, _named_protection)
-    chosen = _ask(question.format(first=servers[0].node), options, known, partial(read, servers), offered)
     own = {name for server in servers for name in (server.node, *(str(one.address.ip) for one in server.addresses))}
-    for one in filter(None, (chosen.witness, *chosen.bmcs.values())):
-        if one.host in own:
-            raise ConfigError(f"{one.host} is one of the two servers. A BMC or a witness has an address of its own")
+    taken = dict.fromkeys(own, "one of the two servers") | {
+        str(one.ip): "an address for the clients" for one in clients
+    }
+
+    def read_and_check(text: str) -> Protection:
+        named = read(servers, text)
+        for one in filter(None, (named.witness, *named.bmcs.values())):
+            _require_usable_address(one, taken)
+        return named
+
+    chosen = _ask(question.format(first=servers[0].node), options, known, read_and_check, offered)
     if not chosen.bmcs:
         return chosen
     user = _ask("The user of the BMCs", "--bmc-user", given.bmc_user or chosen.bmcs[servers[0].node].user, str)
     password = read_password("The password of the BMCs", from_stdin=given.password_stdin, twice=False)
     return Protection({node: evolve(one, user=one.user or user) for node, one in chosen.bmcs.items()}, password)
+
+
+def _require_usable_address(device: SshDestination, taken: Mapping[str, str]) -> None:
+    """`taken`: what has each address that no BMC and no witness can have."""
+    try:
+        host = str(ip_address(device.host))
+    except ValueError:
+        if not HOST_NAME.fullmatch(host := device.host):
+            raise ConfigError(f"{host} is no IP address or host name") from None
+    if device.port > LAST_PORT:
+        raise ConfigError(f"{device.port} is no port")
+    if host in taken:
+        raise ConfigError(f"{host} is {taken[host]}. A BMC or a witness has an address of its own")
 
 
 def _named_bmcs(servers: Sequence[Hardware], text: str) -> Protection:
@@ -324,6 +354,6 @@ def _named_protection(servers: Sequence[Hardware], text: str) -> Protection:
     named = [SshDestination.parse(word) for word in text.replace(",", " ").split() if not word.endswith("@")]
     if len(named) == 1 and named[0].user:
         return Protection(witness=named[0])
-    if len(named) != 2 or named[0] == named[1] or "/" in text:
+    if len(named) != 2 or len({(one.host, one.port or IPMI_PORT) for one in named}) < 2 or "/" in text:
         raise ConfigError(f"two different addresses of BMCs, USER@HOST or none was expected, not {text}")
     return Protection({server.node: one for server, one in zip(servers, named, strict=True)})

@@ -36,17 +36,18 @@ class FoundDisk:
 
 @frozen
 class FoundAddress:
-    """`mbit`: the speed of its card, 0 if that is not known."""
+    """`mbit`: the speed of its card, 0 if that is not known. `is_tunnel`: it belongs to a VPN or the like."""
 
     card: str
     address: IPv4Interface | IPv6Interface
     is_dynamic: bool
     mbit: int
+    is_tunnel: bool
 
 
 @frozen
 class Hardware:
-    """`bmc_address` is known only if the server has ipmitool."""
+    """`bmc_address` is known only if the server has ipmitool. `ssh_ports`: empty if they are not known."""
 
     node: str
     login: str
@@ -58,6 +59,7 @@ class Hardware:
     bmc_address: str
     watchdog: str
     is_virtual: bool
+    ssh_ports: tuple[int, ...]
 
     def address_in(self, network: Network) -> FoundAddress:
         """Its first one there."""
@@ -83,6 +85,7 @@ def parse_hardware(node: str, said: OutputSections) -> Hardware:
         return FoundDisk(device, int(size) // 1024, int(sector), tuple(links.split()), used or about.why_unfit, about)
 
     speeds = {card: int(mbit) for card, mbit in rows("speeds", r"/([^/]+)/speed:(\d+)$")}
+    tunnels = {card for (card,) in rows("tunnels", r"/([^/]+)/(?:type|tun_flags):")}
     return Hardware(
         node,
         said.get("login") or "root",
@@ -90,14 +93,15 @@ def parse_hardware(node: str, said: OutputSections) -> Hardware:
         tuple(starmap(found_disk, rows("disks", r"^(\S+)\t([1-9]\d*)\t(\d+)\t(.*)\t(.*)$"))),
         tuple((said.get("groups") or "").split()),
         tuple(
-            FoundAddress(card, ip_interface(address), "dynamic" in rest.split(), speeds.get(card, 0))
+            FoundAddress(card, ip_interface(address), "dynamic" in rest.split(), speeds.get(card, 0), card in tunnels)
             for card, address, rest in rows("addresses", r"^\d+: (\S+) +inet6? ([\da-f.:]+/\d+)(.*)$")
             if "temporary" not in rest.split()
         ),
         bool(said.get("bmc")),
-        next((one for (one,) in rows("bmc", r"^IP Address +: ([1-9][\d.]+)$")), ""),
+        next((one for (one,) in rows("bmc", r"^IP Address +: ([1-9]\d*(?:\.\d+){3})$")), ""),
         (said.get("watchdog") or "").partition("\n")[0],
         (said.get("virtual") or "none").strip() != "none",
+        tuple(dict.fromkeys(int(port) for (port,) in rows("sshd", r"^\S+ \S+:(\d+)(?: |$)"))),
     )
 
 
@@ -112,10 +116,17 @@ def shared_networks(servers: Sequence[Hardware]) -> list[Network]:
 
 
 def replication_network(servers: Sequence[Hardware], clients: Network) -> Network:
-    """The fastest one on other cards than that of the clients; without one, that of the clients."""
-    apart = [
-        network
-        for network in shared_networks(servers)
-        if all(one.address_in(network).card != one.address_in(clients).card for one in servers)
-    ]
-    return max(apart, key=lambda network: min(one.address_in(network).mbit for one in servers), default=clients)
+    """The fastest one on other cards than that of the clients; without one, that of the clients. A tunnel comes last,
+    because it reports 10 Gbit/s over any link. The servers must have an IPv4 network in common."""
+
+    def rank(network: Network) -> tuple[bool, bool, bool, int]:
+        found = [one.address_in(network) for one in servers]
+        is_direct = not any(one.is_tunnel for one in found)
+        return is_direct, has_own_cards(servers, network, clients), network == clients, min(one.mbit for one in found)
+
+    return max((one for one in shared_networks(servers) if one.version == 4), key=rank)
+
+
+def has_own_cards(servers: Sequence[Hardware], network: Network, clients: Network) -> bool:
+    """No server has `network` on the card of the clients."""
+    return all(one.address_in(network).card != one.address_in(clients).card for one in servers)

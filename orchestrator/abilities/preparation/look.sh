@@ -58,6 +58,11 @@ whole_disks() { # of each: DEVICE BYTES SECTOR
 	done
 }
 
+look_cards() { # FOLDER: of the kernel's network devices
+	say speeds; grep -sH '' "$1"/*/speed
+	say tunnels; grep -sHvxE '1|32' "$1"/*/type; grep -sH '' "$1"/*/tun_flags # neither Ethernet nor InfiniBand, or a program's
+}
+
 look_hardware() {
 	look_node
 	say login; printf '%s\n' "${SUDO_USER:-$(id -un)}"
@@ -70,7 +75,8 @@ look_hardware() {
 	whole_disks | while read -r device _; do say about "$device"; describe_disk "$device"; done
 	say groups; ! have vgs || vgs --noheadings -o vg_name
 	say addresses; ip -o address show up scope global
-	say speeds; grep -s '' /sys/class/net/*/speed
+	look_cards /sys/class/net
+	say sshd; sshd -T 2>/dev/null | grep -i '^listenaddress '
 	say bmc
 	if [ -e /dev/ipmi0 ] || [ -e /sys/firmware/dmi/entries/38-0 ]; then echo present; ! have ipmitool || timeout 15 ipmitool lan print; fi
 	say virtual; systemd-detect-virt --vm 2>/dev/null

@@ -10,7 +10,7 @@ from os.path import commonprefix
 
 from attrs import field, frozen
 
-from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Network
+from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Network, has_own_cards
 from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination, quote_toml_key, quote_toml_string
@@ -21,6 +21,7 @@ from states.model.sizes import MIB, internal_metadata_kib
 Address = IPv4Interface | IPv6Interface
 Value = str | int | list[str]
 LONGEST_CLUSTER_NAME = 32
+SSH_PORT = 22
 LEAST_GFS2_MIB = 64
 JOURNAL_MIB = 128
 """Red Hat's advice for GFS2. A smaller one slows writers down, and a larger one the recovery after a crash."""
@@ -152,13 +153,18 @@ def _share_table(pair: NewPair, **keys: Value) -> str:
     return _table(f"share.{quote_toml_key(pair.share)}", **keys) + rights
 
 
+def _unusual_ssh_port(server: Hardware) -> int:
+    """0 if sshd listens on port 22, which is the only port of `address_on_nodes`."""
+    return 0 if SSH_PORT in server.ssh_ports else next(iter(server.ssh_ports), 0)
+
+
 def _node_table(pair: NewPair, server: Hardware) -> str:
     typed, own = pair.typed[server.node], str(server.address_in(pair.clients).address.ip)
     text = _table(
         f"node.{quote_toml_key(server.node)}",
         address=typed.host,
-        port=typed.port,
-        address_on_nodes="" if typed.host == own else own,
+        port=typed.port or _unusual_ssh_port(server),
+        address_on_nodes="" if typed.host == own or _unusual_ssh_port(server) else own,
         replication_address=str(server.address_in(pair.replication).address.ip),
     )
     if (bmc := pair.protection.bmcs.get(server.node)) is None:
@@ -196,12 +202,15 @@ def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:
 
 def remarks_on(pair: NewPair) -> Iterator[str]:
     """What is weaker or goes further than its owner may expect."""
-    if pair.replication == pair.clients:
+    if not has_own_cards(pair.servers, pair.replication, pair.clients):
         yield "The copy shares the clients' network. A cable of its own between the servers is faster and safer."
     for server in pair.servers:
         for found in map(server.address_in, dict.fromkeys((pair.clients, pair.replication))):
             if found.is_dynamic:
                 yield f"{server.node} got {found.address.ip} automatically. Make sure that this address never changes."
+        host = pair.typed[server.node].host
+        if (port := _unusual_ssh_port(server)) and host not in {str(one.address.ip) for one in server.addresses}:
+            yield f"sshd on {server.node} has port {port}, so the other server logs in to {host}. Make sure that it can reach that name."
         yield from _remarks_on_disk(server.node, pair.disks[server.node])
         if pair.protection.witness and not server.watchdog:
             yield f"{server.node} shows no watchdog, so the kernel's softdog is used: orchestrate explain witness"
