@@ -21,6 +21,7 @@ SAVED = {
         "cp1252"
     ),
     "title-and-gaps": f"Our users,,,\n,,,\n{PLAIN},,,\n\n# the end\n".encode(),
+    "numbered": b'#,user,password,groups,uid\n1,anna,"a,b;""c",sales;board,\n#2,Bob,,sales,1005\n# the end\n',
     "spaced": 'user, password, groups, uid\nanna\u00a0, "a,b;""c", @sales;board,\nBob, , sales, 1005\n'.encode(),
 }
 
@@ -28,6 +29,16 @@ SAVED = {
 @pytest.mark.parametrize("form", SAVED)
 def test_each_form_gives_the_same_users(form):
     assert parse_user_table(SAVED[form], "f").users == USERS
+
+
+@pytest.mark.parametrize("data", [b"user;;\nanna;;\n", b";user\n;anna\n", b"user\t\nanna\t\n#bob\t\n"])
+def test_empty_columns_beside_the_only_one_are_ignored(data):
+    assert parse_user_table(data, "f").users == (NewUser("anna"),)
+
+
+def test_a_password_in_the_first_column_can_begin_like_a_comment():
+    table = parse_user_table(b"password,user\n#1,anna\n# new, since May\n", "f")
+    assert table.users == (NewUser("anna", "#1"),)
 
 
 @pytest.mark.parametrize(
@@ -43,6 +54,10 @@ def test_each_form_gives_the_same_users(form):
         (b"user,password\nanna,secret \n", "begins or ends with a space"),
         (b"user,password\nanna,secr\xe9t\n", "depends on the file's encoding"),
         (b"user,password\nanna,1.23457E+11\n", "rounded"),
+        (b"user,password\nanna,1.23456789012346E+017\n", "rounded"),
+        (b"user,password\nanna,#NAME?\n", "line 2: the password looks like an error of the spreadsheet"),
+        (b"user,password\nanna,Err:509\n", "an error of the spreadsheet"),
+        (b'Staff\nuser,password\nanna,"secr"et\n', "line 3: a quotation mark"),
         (b'user,password\nanna,"secret\nbob,other\n', "quotation mark"),
         (b"user;uid\nanna;1.005\n", "a whole number"),
         (b"user,uid\nanna,1005\nTotal,1005\n", "line 3: Total looks like the sum"),

@@ -25,8 +25,10 @@ HEADINGS = {
 TOTALS = ("total", "totals", "sum", "summe", "gesamt")
 DELIMITERS = ",;\t|"
 WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d\d")
+ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d{2,3}")
 """What a spreadsheet makes of many digits."""
+FORMULA_ERROR = re.compile(r"#(NAME\?|NOM\?|N/A|NV|(REF|VALUE|NUM|BEZUG|WERT|ZAHL|DIV/0|ERROR)!)|(Err|Fehler):\d{3}")
+"""What it makes of a password that begins with =, + or -, and of a lookup that finds nothing."""
 
 
 @frozen
@@ -41,10 +43,11 @@ class NewUser:
 
 @frozen
 class UserTable:
-    """`ignored`: the headings of the other columns."""
+    """`ignored`: the headings of the other columns. `skipped`: the lines that are comments, but have several cells."""
 
     users: tuple[NewUser, ...]
     ignored: tuple[str, ...]
+    skipped: tuple[int, ...]
 
 
 @frozen
@@ -56,8 +59,9 @@ class _Row:
 def parse_user_table(data: bytes, source: str) -> UserTable:
     """`source`: the file's name, for messages. Raises ConfigError, which names the lines that are wrong."""
     text, is_unicode = _decode(data, source)
-    heading, rows = _find_heading(text, source)
+    heading, below = _find_heading(text, source)
     columns = _columns(heading, source)
+    rows = [row for row in below if not _is_comment(row, heading, columns)]
     if not 0 < len(rows) <= MOST_USERS:
         raise ConfigError(f"{source} has {len(rows)} users below its headings, and 1 to {MOST_USERS} are possible")
     users, mistakes, lines = [], [], dict[str, int]()
@@ -75,7 +79,8 @@ def parse_user_table(data: bytes, source: str) -> UserTable:
             "\n  ".join([f"{source} has mistakes, so no user was added", *mistakes[:MOST_MISTAKES], *more])
         )
     ignored = (_trim(one) for at, one in enumerate(heading.cells) if at not in columns.values())
-    return UserTable(tuple(users), tuple(filter(None, ignored)))
+    skipped = (row.line for row in below if _is_comment(row, heading, columns) and any(map(_trim, row.cells[1:])))
+    return UserTable(tuple(users), tuple(filter(None, ignored)), tuple(skipped))
 
 
 def _decode(data: bytes, source: str) -> tuple[str, bool]:
@@ -96,36 +101,58 @@ def _decode(data: bytes, source: str) -> tuple[str, bool]:
 
 def _find_heading(text: str, source: str) -> tuple[_Row, list[_Row]]:
     """The row with the most known headings, by whichever delimiter, and the rows below it. Titles may stand above it."""
-    best: tuple[int, _Row, list[_Row]] | None = None
-    errors = []
-    for delimiter in DELIMITERS:
-        try:
-            rows = _rows(text, delimiter)
-        except csv.Error as error:
-            errors.append((delimiter, error))
-            continue
-        for at, row in enumerate(rows):
-            known = {_meaning(cell) for cell in row.cells} - {""}
-            if known & {"user", "name"} and (best is None or len(known) > best[0]):
-                best = len(known), row, rows[at + 1 :]
-    if best is not None:
-        return best[1], best[2]
-    for delimiter, cause in errors:
-        if delimiter in text.partition("\n")[0]:
-            raise ConfigError(
-                f"{source} has a quotation mark that is not closed, or that stands inside a cell: {cause}"
-            )
+    readings = {delimiter: _rows(text, delimiter) for delimiter in DELIMITERS}
+    found = []
+    for rows, error in readings.values():
+        counts = [_known_headings(row) for row in rows]
+        if known := max(counts, default=0):
+            at = counts.index(known)
+            found.append(((known, not error, len(rows[at].cells)), rows[at], rows[at + 1 :], error))
+    if found:
+        _, heading, below, error = max(found, key=lambda one: one[0])
+        if not error:
+            return heading, below
+    else:
+        first_line = text.partition("\n")[0]
+        error = next((one for delimiter, (_, one) in readings.items() if one and delimiter in first_line), "")
+    if error:
+        raise ConfigError(f"{source} has mistakes, so no user was added\n  {error}")
     raise ConfigError(
         f"{source} has no column with the heading 'user'\n  Begin it with a line such as: user,password,groups"
     )
 
 
-def _rows(text: str, delimiter: str) -> list[_Row]:
-    """Spaces behind each delimiter of the headings are a habit of the writer, and so are no part of the cells."""
+def _known_headings(row: _Row) -> int:
+    """0 if the row cannot be the headings. A lone "#" heads a column of row numbers."""
+    known = {_meaning(cell) for cell in row.cells} - {""}
+    is_comment = row.cells[0].startswith("#") and _trim(row.cells[0]) != "#"
+    return len(known) if known & {"user", "name"} and not is_comment else 0
+
+
+def _rows(text: str, delimiter: str) -> tuple[list[_Row], str]:
+    """The rows up to the first one that cannot be read, and its mistake.
+
+    Spaces behind each delimiter of the headings are a habit of the writer, and so are no part of the cells."""
     spaced = re.search(rf"(?i)\b(user|name|login)\w*\"?{re.escape(delimiter)} ", text) is not None
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter, skipinitialspace=spaced, strict=True)
-    rows = (_Row(reader.line_num, tuple(cells)) for cells in reader)
-    return [row for row in rows if any(map(_trim, row.cells)) and not row.cells[0].startswith("#")]
+    rows, last_line = list[_Row](), 0
+    try:
+        for cells in reader:
+            last_line = reader.line_num
+            if any(map(_trim, cells)):
+                rows.append(_Row(last_line, tuple(cells)))
+    except csv.Error:
+        return rows, f"line {last_line + 1}: a quotation mark is not closed, or stands inside a cell"
+    return rows, ""
+
+
+def _is_comment(row: _Row, heading: _Row, columns: dict[str, int]) -> bool:
+    """A password or a row number may begin with "#", too. Its row has a user's name."""
+    if not row.cells[0].startswith("#"):
+        return False
+    may_be_cell = columns.get("password") == 0 or _trim(heading.cells[0]) == "#"
+    name = _trim(row.cells[columns["user"]]) if columns["user"] < len(row.cells) else ""
+    return not may_be_cell or bool(why_no_account_name(name))
 
 
 def _meaning(heading: str) -> str:
@@ -184,3 +211,5 @@ def _mistakes_of_user(user: NewUser, cells: dict[str, str], *, is_unicode: bool)
         yield "the password has a letter that depends on the file's encoding. Save the file as 'CSV UTF-8'"
     elif ROUNDED_NUMBER.fullmatch(user.password):
         yield "the password looks like a number that the spreadsheet has rounded. Format its column as text"
+    elif FORMULA_ERROR.fullmatch(user.password):
+        yield "the password looks like an error of the spreadsheet. Format its column as text, and type it again"
