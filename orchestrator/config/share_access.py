@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 from enum import IntEnum
 from fnmatch import fnmatchcase
@@ -67,7 +68,9 @@ def shares_naming(config: Config, entry: str) -> list[str]:
 def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[ShareAccess]:
     """For each share. A share above its folder may give more than its own lists do."""
     own = (user, *(f"@{group}" for group in groups))
-    direct = {name: _access_by_lists(config, name, own) for name in config.share}
+    direct = {
+        name: _refusal_by_options(config, name, own) or _access_by_lists(config, name, own) for name in config.share
+    }
     found = dict(direct)
     for outer, inner in permutations(config.share, 2):
         right, known = direct[outer].right, found[inner].right
@@ -167,6 +170,17 @@ def _who_gains(config: Config, outer: str, inner: str) -> str:
 
 def _right_of_guests(share: ShareSection) -> Right:
     return Right[share.guests.upper()] if share.guests in ("read", "write") else Right.NONE
+
+
+def _refusal_by_options(config: Config, name: str, own: Collection[str]) -> ShareAccess | None:
+    """Two options of smb.conf win over every list."""
+    options = {key.lower().replace(" ", ""): text for key, text in config.share[name].options.items()}
+    if options.get("available", "").strip().lower() in ("no", "false", "off", "0"):
+        return ShareAccess(name, Right.NONE, "its option `available` switches it off")
+    words = re.findall(r'(?:"[^"]*"|[^\s,;"])+', options.get("invalidusers", ""))
+    if entries := _matching(config, [re.sub(r"^[@+&]*[@+]&?", "@", one.replace('"', "")) for one in words], own):
+        return ShareAccess(name, Right.NONE, f"its option `invalid users` has {', '.join(entries)}")
+    return None
 
 
 def _access_by_lists(config: Config, name: str, own: Collection[str]) -> ShareAccess:
