@@ -14,6 +14,7 @@ from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
 from orchestrator.config.share_access import access_of_user, shares_naming
+from orchestrator.errors import StepFailedError
 from orchestrator.file_server.users.directory import StoredChange
 from orchestrator.file_server.users.node_calls import AccountNodes
 from states.file_server.users.accounts import Accounts
@@ -34,6 +35,11 @@ def run_on_accounts(config: Config, what: str, work: Callable[[AccountNodes], Aw
 
 def change_warnings(stored: StoredChange) -> Iterator[str]:
     """About each node that lacks the change."""
+    if stored.without_password:
+        yield (
+            f"Samba on {stored.before.server} has not stored the password of {', '.join(stored.without_password)}. "
+            "To set one, or to see why: orchestrate user password NAME"
+        )
     for node, why in stored.before.missed.items():
         yield f"{node} was not told ({why}). It gets the change when it next starts to serve, or by: orchestrate up"
     for left in stored.left:
@@ -46,6 +52,11 @@ def report(text: str, document: Mapping[str, object], warnings: list[str], as_js
     for warning in () if as_json else warnings:
         click.echo(add_current_config_flag(f"warning: {warning}"), err=True)
     return 0
+
+
+def exit_code_of(stored: StoredChange) -> int:
+    """A change that is only partly made is reported, and still counts as failed."""
+    return StepFailedError.code if stored.without_password else 0
 
 
 def open_shares(config: Config, pair: Accounts, name: str) -> dict[str, str]:

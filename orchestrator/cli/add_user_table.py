@@ -11,6 +11,7 @@ from attrs import evolve
 from orchestrator.cli.account_commands import (
     align_columns,
     change_warnings,
+    exit_code_of,
     inherited_shares,
     open_shares,
     report,
@@ -35,6 +36,7 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
     new = [one.name for one in users if not seen.has_password(one.name)]
     made = {one.name: _make_password() for one in users if one.name in new and not one.password}
     warnings = [f'the column "{heading}" is not used' for heading in table.ignored]
+    warnings += [f"line {line} is skipped, because it begins with #" for line in table.skipped]
     warnings += inherited_shares(config, operations.former_names_in_shares(config, seen.pair, planned))
     if not yes:
         for line in (_planned_users(config, planned, users, new), *(f"warning: {one}" for one in warnings)):
@@ -44,9 +46,10 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
     stored = run_on_accounts(
         config, "Adding the users", lambda nodes: operations.add_users(nodes, seen, users, wall_clock())
     )
-    made = {name: password for name, password in made.items() if not stored.before.has_password(name)}
+    former, new = len(users) - len(new), [name for name in new if name not in stored.without_password]
+    made = {name: made[name] for name in new if name in made and not stored.before.has_password(name)}
     lines = [f"Added {len(new)} users."]
-    lines += [f"{len(users) - len(new)} were there already, and keep their passwords."] * (len(users) > len(new))
+    lines += [f"{former} were there already, and keep their passwords."] * bool(former)
     if made:
         lines += ["These passwords are shown only now:", *(f"{name}\t{word}" for name, word in made.items())]
     listed = [
@@ -54,7 +57,8 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
         | {"password": made.get(one.name), "shares": open_shares(config, stored.after, one.name)}
         for one in users
     ]
-    return report("\n".join(lines), {"users": listed}, [*(warnings if yes else ()), *change_warnings(stored)], as_json)
+    report("\n".join(lines), {"users": listed}, [*(warnings if yes else ()), *change_warnings(stored)], as_json)
+    return exit_code_of(stored)
 
 
 def _in_spelling_of_list(pair: Accounts, users: Sequence[NewUser]) -> list[NewUser]:

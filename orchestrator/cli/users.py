@@ -12,6 +12,7 @@ import click
 from orchestrator.cli.account_commands import (
     align_columns,
     change_warnings,
+    exit_code_of,
     inherited_shares,
     open_shares,
     report,
@@ -84,7 +85,8 @@ def add_user(
     new = NewUser(name or "", read_password(f"New password for {name}", from_stdin=password_stdin), groups, uid)
     stored = _run_with_consent(config, f"Adding {name}", partial(operations.add_user, user=new), yes)
     number, opened = stored.after.users[new.name].number, open_shares(config, stored.after, new.name)
-    made = "".join(f" Made the group {one}." for one in dict.fromkeys(groups) if one not in stored.before.pair.groups)
+    groups = operations.spell_groups(stored.after, groups)
+    made = "".join(f" Made the group {one}." for one in groups if one not in stored.before.pair.groups)
     text = f"Added the user {name} with the number {number}.{made}\n{_describe_shares(new.name, opened)}"
     return report(text, {"user": name, "uid": number, "shares": opened}, list(change_warnings(stored)), as_json)
 
@@ -106,7 +108,16 @@ def list_shares(obj: Options, name: str, as_json: bool) -> int:
         {"name": one.share, "right": None if one.right is None else str(one.right), "because": one.because}
         for one in found
     ]
-    warnings = [] if seen.has_password(name) else [f"{name} has no password, and so cannot log in"]
+    warnings = [f"{name} has no password, and so cannot log in"] * (name in seen.locked_out)
+    warnings += [
+        f'Samba does not find "{entry}", which the share {one.share} lists. Write "@{spelt}" into cluster.toml'
+        for one in found
+        for entry in one.entries
+        for spelt in seen.pair.groups_of(name)
+        if entry != f"@{spelt}"
+        and entry.lower() == f"@{spelt.lower()}"
+        and not operations.has_own_sid(seen.pair, spelt)
+    ]
     return report(
         align_columns([("SHARE", "RIGHT", "BECAUSE"), *rows]), {"user": name, "shares": listed}, warnings, as_json
     )
@@ -188,7 +199,8 @@ def import_users(obj: Options, names: tuple[str, ...], yes: bool, as_json: bool)
     if not yes:
         confirm_or_abort(f"Import {described}?")
     stored = run_on_accounts(config, "Importing", lambda nodes: operations.import_users(nodes, chosen))
-    return report(f"Imported {described}.", {"imported": list(chosen)}, list(change_warnings(stored)), as_json)
+    report(f"Imported {described}.", {"imported": list(chosen)}, list(change_warnings(stored)), as_json)
+    return exit_code_of(stored)
 
 
 @user.command("repair")
@@ -236,7 +248,8 @@ def add_group(obj: Options, name: str, users: tuple[str, ...], gid: int | None, 
     config = _read_file_server_config(obj)
     _require_plain_names(name)
     work = partial(operations.add_to_group, group=name, users=users, gid=gid)
-    return _report_group(config, _run_with_consent(config, f"Changing {name}", work, yes), name, as_json)
+    stored = _run_with_consent(config, f"Changing {name}", work, yes)
+    return _report_group(config, stored, operations.spell_groups(stored.after, [name])[0], as_json)
 
 
 @group.command("remove")
@@ -254,6 +267,12 @@ def remove_group(obj: Options, name: str, users: tuple[str, ...], yes: bool, as_
         what = f"Take {', '.join(users)} out of {name}" if users else f"Remove the group {name} from all its users"
         confirm_or_abort(f"{what}, and end their sessions?")
     stored = run_on_accounts(config, f"Changing {name}", lambda nodes: operations.remove_from_group(nodes, name, users))
+    if gone := operations.removed_group(stored.before.pair, name):
+        warning = (
+            f"an earlier command has removed {gone.name}. If it was interrupted, members who are still connected keep "
+            f"the group's rights. To end their sessions: orchestrate group remove {gone.name} USER..."
+        )
+        return _report_group(config, stored, gone.name, as_json, [] if users else [warning])
     return _report_group(config, stored, operations.listed_names(stored.before.pair, "group", [name])[0], as_json)
 
 
@@ -312,16 +331,15 @@ def _run_with_consent(
         return run_on_accounts(config, what, partial(work, inherits=True))
 
 
-def _report_group(config: Config, stored: StoredChange, name: str, as_json: bool) -> int:
+def _report_group(config: Config, stored: StoredChange, name: str, as_json: bool, more: Sequence[str] = ()) -> int:
     found = stored.after.groups.get(name)
     members = stored.after.members_of(name) if found else []
     text = f"Members of {name}: {', '.join(members) or 'none'}" if found else f"Removed the group {name}."
     document = {"group": name, "gid": found.number if found else None, "members": members}
     if found and (shares := shares_naming(config, f"@{name}")):
         text += f"\nThese shares list the group: {', '.join(shares)}"
-    return report(
-        text, document, [*change_warnings(stored), *([] if found else _still_listed(config, f"@{name}"))], as_json
-    )
+    warnings = [*change_warnings(stored), *([] if found else _still_listed(config, f"@{name}")), *more]
+    return report(text, document, warnings, as_json)
 
 
 def _table(first: str, last: str, rows: Sequence[tuple[str, int, list[str]]]) -> str:

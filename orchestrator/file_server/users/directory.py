@@ -134,11 +134,12 @@ def _local_accounts(node: str, sections: OutputSections, pair: Accounts) -> Acco
 
 @frozen
 class StoredChange:
-    """`left`: what each node that answered still lacks."""
+    """`left`: what each node that answered still lacks. `without_password`: users whose password Samba has not stored."""
 
     before: Directory
     after: Accounts
     left: list[AccountDifferences]
+    without_password: tuple[str, ...] = ()
 
 
 def refusing(change: Callable[..., Accounts], *arguments: object) -> Accounts:

@@ -31,7 +31,7 @@ from orchestrator.file_server.users.user_table import NewUser
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from states.file_server.users import changes
-from states.file_server.users.accounts import NUMBERS, Accounts, Kind
+from states.file_server.users.accounts import NUMBERS, Accounts, Kind, RemovedAccount
 
 
 class FormerNamesError(ConfigError):
@@ -51,11 +51,13 @@ async def add_user(nodes: AccountNodes, user: NewUser, *, inherits: bool) -> Sto
             raise ConfigError(
                 f"the user {name} exists already\n  To set its password: orchestrate user password {name}"
             )
-        return _unless_former_names(nodes, seen, with_users(seen, [user]), inherits=inherits)
+        spelt = evolve(user, groups=spell_groups(seen.pair, user.groups))
+        return _unless_former_names(nodes, seen, with_users(seen, [spelt]), inherits=inherits)
 
     stored = await store_change(nodes, await read_directory(nodes), change)
-    require_on_server(stored, (name, *user.groups))
-    await _map_groups(nodes, stored, user.groups)
+    groups = spell_groups(stored.after, user.groups)
+    require_on_server(stored, (name, *groups))
+    await _map_groups(nodes, stored, groups)
     await _store_password(nodes, stored.before, name, stored.after.users[name].number, user.password)
     return stored
 
@@ -68,8 +70,7 @@ async def add_users(nodes: AccountNodes, seen: Directory, users: Sequence[NewUse
     await _map_groups(nodes, stored, groups)
     new = (user for user in users if user.password and not stored.before.has_password(user.name))
     lines = [smbpasswd_line(one.name, stored.after.users[one.name].number, one.password, now) for one in new]
-    await _import_passwords(nodes, stored.before, lines)
-    return stored
+    return evolve(stored, without_password=await _import_passwords(nodes, stored.before, lines))
 
 
 def with_users(seen: Directory, users: Sequence[NewUser]) -> Accounts:
@@ -153,12 +154,14 @@ async def add_to_group(
 
     def change(seen: Directory) -> Accounts:
         members = listed_names(seen.pair, "user", users)
-        after = changes.add_members(changes.add_group(seen.pair, seen.local, group, gid), group, members)
+        (spelt,) = spell_groups(seen.pair, [group])
+        after = changes.add_members(changes.add_group(seen.pair, seen.local, spelt, gid), spelt, members)
         return _unless_former_names(nodes, seen, after, inherits=inherits)
 
     stored = await store_change(nodes, await read_directory(nodes), change)
-    require_on_server(stored, [group])
-    await _map_groups(nodes, stored, [group])
+    groups = spell_groups(stored.after, [group])
+    require_on_server(stored, groups)
+    await _map_groups(nodes, stored, groups)
     return stored
 
 
@@ -166,6 +169,8 @@ async def remove_from_group(nodes: AccountNodes, group: str, users: Sequence[str
     """Without `users`, removes the group itself."""
 
     first = await read_directory(nodes)
+    if gone := removed_group(first.pair, group):
+        return await _complete_removal(nodes, first, gone, listed_names(first.pair, "user", users))
     (group,), users = listed_names(first.pair, "group", [group]), listed_names(first.pair, "user", users)
 
     def change(seen: Directory) -> Accounts:
@@ -176,12 +181,34 @@ async def remove_from_group(nodes: AccountNodes, group: str, users: Sequence[str
     stored = await store_change(nodes, first, change)
     seen = stored.before
     await _end_sessions(nodes, seen, users or seen.pair.members_of(group))
-    if not users and (number := seen.pair.groups[group].number) in NUMBERS:
-        await _call_server(
-            nodes, seen, "take the group from Samba", AccountCall(("unmap_group", f"{seen.sid}-{number}"))
-        )
+    if not users:
+        await _unmap_group(nodes, seen, seen.pair.groups[group].number)
     require_on_server(stored, [group])
     return stored
+
+
+def removed_group(pair: Accounts, name: str) -> RemovedAccount | None:
+    """The last group of that name, if the list has none now."""
+    if name.lower() in map(str.lower, pair.groups):
+        return None
+    same = [one for one in pair.removed if one.kind == "group" and one.name.lower() == name.lower()]
+    return same[-1] if same else None
+
+
+async def _complete_removal(
+    nodes: AccountNodes, seen: Directory, group: RemovedAccount, users: Sequence[str]
+) -> StoredChange:
+    """The list is written first, so the nodes and Samba may still have the group. The list no longer has its members."""
+    stored = await store_change(nodes, seen, lambda now: now.pair)
+    await _end_sessions(nodes, seen, users)
+    await _unmap_group(nodes, seen, group.number)
+    require_on_server(stored, [group.name])
+    return stored
+
+
+async def _unmap_group(nodes: AccountNodes, seen: Directory, gid: int) -> None:
+    if gid in NUMBERS:
+        await _call_server(nodes, seen, "take the group from Samba", AccountCall(("unmap_group", f"{seen.sid}-{gid}")))
 
 
 @frozen
@@ -220,14 +247,24 @@ async def import_users(nodes: AccountNodes, users: dict[str, ImportableUser]) ->
 
     stored = await store_change(nodes, await read_directory(nodes), change)
     require_on_server(stored, users)
-    await _import_passwords(nodes, stored.before, [one.password_line for one in users.values() if one.password_line])
-    return stored
+    lines = [one.password_line for one in users.values() if one.password_line]
+    return evolve(stored, without_password=await _import_passwords(nodes, stored.before, lines))
 
 
-async def _import_passwords(nodes: AccountNodes, seen: Directory, lines: Sequence[str]) -> None:
-    if lines:
-        call = AccountCall(("import_passwords",), as_whole_file("\n".join(lines)), limit=MANY_ACCOUNTS_SECONDS)
-        await _call_server(nodes, seen, "store the passwords", call)
+async def _import_passwords(nodes: AccountNodes, seen: Directory, lines: Sequence[str]) -> tuple[str, ...]:
+    """Returns the users whom Samba has skipped."""
+    if not lines:
+        return ()
+    call = AccountCall(("import_passwords",), as_whole_file("\n".join(lines)), limit=MANY_ACCOUNTS_SECONDS)
+    said = require_success(seen.server, "store the passwords", await nodes.run(seen.server, call))
+    known = {line.partition(":")[0].lower() for line in said.found["samba"].splitlines()}
+    return tuple(name for line in lines if (name := line.partition(":")[0]).lower() not in known)
+
+
+def spell_groups(pair: Accounts, names: Iterable[str]) -> tuple[str, ...]:
+    """Each group once, as the list spells it, because SMB ignores case. A new group keeps its first spelling."""
+    spelt = {one.lower(): one for one in pair.groups}
+    return tuple(dict.fromkeys(one if one in pair.groups else spelt.setdefault(one.lower(), one) for one in names))
 
 
 def listed_names(pair: Accounts, kind: Kind, names: Sequence[str]) -> list[str]:
@@ -248,10 +285,15 @@ async def _store_password(nodes: AccountNodes, seen: Directory, name: str, uid: 
     await _call_server(nodes, seen, "set the password", AccountCall(("set_password", name, *rid), f"{password}\n"))
 
 
+def has_own_sid(pair: Accounts, group: str) -> bool:
+    """Samba finds such a group in any spelling, and any other group only as Unix spells it."""
+    return group not in pair.users and pair.groups[group].number in NUMBERS
+
+
 async def _map_groups(nodes: AccountNodes, stored: StoredChange, groups: Iterable[str]) -> None:
     """Give new groups a SID of the server, so that clients find them by name. Older groups keep the SID that ACLs have."""
-    numbers = {name: stored.after.groups[name].number for name in groups if name not in stored.after.users}
-    words = [word for name, gid in numbers.items() if gid in NUMBERS for word in (f"{stored.before.sid}-{gid}", name)]
+    numbers = {name: stored.after.groups[name].number for name in groups if has_own_sid(stored.after, name)}
+    words = [word for name, gid in numbers.items() for word in (f"{stored.before.sid}-{gid}", name)]
     if words:
         call = AccountCall(("map_groups", *words), limit=MANY_ACCOUNTS_SECONDS)
         await _call_server(nodes, stored.before, "tell Samba of the group", call)

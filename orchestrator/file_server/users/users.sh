@@ -81,7 +81,7 @@ set_password() { # USER [RID]: with a RID for a user that Samba does not know ye
 }
 
 import_passwords() { with_stdin_as_file import_smbpasswd; }
-import_smbpasswd() { as_pair pdbedit -i "smbpasswd:$1" >&2; }
+import_smbpasswd() { as_pair pdbedit -i "smbpasswd:$1" >&2 && echo '==samba' && list_password_times; } # pdbedit returns 0 even if it has skipped users
 
 forget_password() { as_pair pdbedit -x -u "$1"; }
 
