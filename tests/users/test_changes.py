@@ -58,6 +58,14 @@ def test_what_belongs_to_another_account_is_refused_with_a_way_on(add, name, num
     assert raised.value.refused.advice.is_actionable
 
 
+def test_a_user_and_a_group_never_get_one_sid():
+    pair = changes.add_group(accounts("user:bob:70009:50"), NODES, "sales", 70005)
+    with pytest.raises(changes.AccountRefusedError, match="the group sales"):
+        changes.add_user(pair, NODES, "new", 70005)
+    with pytest.raises(changes.AccountRefusedError, match="the user bob"):
+        changes.add_group(pair, NODES, "new", 70009)
+
+
 def test_a_main_group_goes_only_with_its_last_user():
     with pytest.raises(changes.AccountRefusedError):
         changes.remove_group(PAIR, "anna")

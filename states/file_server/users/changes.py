@@ -127,6 +127,9 @@ def _choose_number(pair: Accounts, nodes: Nodes, kind: Kind, name: str, wanted: 
     names = (one for accounts in (pair, *nodes.values()) for one in accounts.numbers(kind))
     if twin := next((one for one in names if one != name and one.lower() == name.lower()), ""):
         raise AccountRefusedError(what, f"SMB cannot tell it from {twin}", advise_decision("choose another name"))
+    if wanted is not None and (holder := _holder_of_sid(pair, kind, name, wanted)):
+        advice = advise_decision(f"choose a free number, such as {_next_number(pair, nodes)}", "users")
+        raise AccountRefusedError(what, f"with the number {wanted}, Samba cannot tell it from {holder}", advice)
     if wanted is not None and kind == "user":
         return _require_free(pair, nodes, kind, name, wanted)
     node, number = next(
@@ -141,6 +144,14 @@ def _choose_number(pair: Accounts, nodes: Nodes, kind: Kind, name: str, wanted: 
         seen = f"{node} still has the removed {kind} of that name, whose files the new one would get"
         raise AccountRefusedError(what, seen, Advice("to delete it", (f"{kind}del", name), node))
     return _require_free(pair, nodes, kind, name, number if wanted is None else wanted)
+
+
+def _holder_of_sid(pair: Accounts, kind: Kind, name: str, number: int) -> str:
+    """SIDs end with the pair's own numbers, for users and groups alike. A user's own group has no SID of that form."""
+    other: Kind = "group" if kind == "user" else "user"
+    holder = next((one for one, taken in pair.numbers(other).items() if taken == number), name)
+    group = holder if kind == "user" else name
+    return f"the {other} {holder}" if holder != name and number in NUMBERS and group not in pair.users else ""
 
 
 def _require_free(pair: Accounts, nodes: Nodes, kind: Kind, name: str, number: int) -> int:
