@@ -139,7 +139,7 @@ def list_backups(obj: Options, as_json: bool) -> int:
 @json_option
 @click.pass_obj
 def stop_backup(obj: Options, as_json: bool) -> int:
-    """Stop the backup or restore that is running. What it has transferred is kept for the next one."""
+    """Stop the backup or restore that is running. The next backup does not send again what this one has stored."""
 
     async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> Job | None:
         if known.job is None or not known.job.runs:
