@@ -6,6 +6,7 @@ import anyio
 import pytest
 
 from orchestrator.abilities.comparison.offers import check_offers
+from orchestrator.abilities.comparison.parse import parse_exports
 from orchestrator.abilities.comparison.run import Served
 from orchestrator.config import load
 from tests.config.config_support import GOOD, written
@@ -31,6 +32,17 @@ valid user = anna
 [gone]
 path = /srv/files/gone
 """
+HEALTHY_SHARES = """
+[global]
+[homes]
+read only = no
+[quoted]
+path = "/srv/files/My Share"
+[made]
+path = /srv/files/made
+root preexec = mkdir -p /srv/files/made
+"""
+HEALTHY_EXPORTS = "/srv/nfs4 *(rw,fsid=0,crossmnt)\n/srv/nfs4/a 192.0.2.7\n"
 
 
 @pytest.fixture
@@ -92,3 +104,37 @@ def test_shares_of_smb_conf(tmp_path, nodes):
         ("own-share-unlike-others", "samba", "büro, homes of all, scans, gone"),
         ("own-share-unlike-others", "samba", "unknown name: scans"),
     )
+
+
+def test_usual_ways_to_write_a_healthy_share(tmp_path, nodes):
+    serving, _ = nodes
+    serving.run("mkdir '/srv/files/My Share' /srv/files/anna && useradd -M -d /srv/files/anna anna", check=True)
+    for node in nodes:
+        node.write("/etc/samba/smb.conf", HEALTHY_SHARES)
+    assert not findings(tmp_path, nodes, "smbd")
+    serving.run("usermod -d /home/anna anna", check=True)
+    assert_found(findings(tmp_path, nodes, "smbd"), ("offer-not-replicated", "clients", "the share homes"))
+    serving.run("cat >>/etc/samba/smb.conf", stdin="[global]\ntemplate homedir = /srv/files/%U\n", check=True)
+    assert not findings(tmp_path, nodes, "smbd")
+
+
+def test_usual_ways_to_write_a_healthy_export(tmp_path, nodes):
+    serving, standby = nodes
+    for node in nodes:
+        node.run("mkdir -p /srv/nfs4/a /srv/own", check=True)
+        node.write("/etc/exports", HEALTHY_EXPORTS)
+    serving.run("mkdir /srv/files/a && mount --bind /srv/files/a /srv/nfs4/a", check=True)
+    assert not findings(tmp_path, nodes, "nfs-server")
+    standby.run("rm -r /srv/nfs4", check=True)
+    standby.run("cat >>/etc/exports", stdin="/srv/own *(rw,fsid=root)\n/srv/files/a 192.0.2.7 (rw)\n", check=True)
+    assert_found(
+        findings(tmp_path, nodes, "nfs-server"),
+        ("offer-folder-missing", "b", "/srv/nfs4"),
+        ("offer-not-replicated", "clients", "/srv/own"),
+        ("server-settings-refused", "b", "No host name given"),
+    )
+
+
+def test_a_backslash_continues_an_export_and_no_comment():
+    text = '# old \\\n"/srv/a #1" one(rw) \\\n two(ro) # three(rw) \\\n/srv/b *(ro)\n'
+    assert parse_exports(text) == {"/srv/a #1": {"one": "rw", "two": "ro"}, "/srv/b": {"*": "ro"}}

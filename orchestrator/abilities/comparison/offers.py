@@ -30,8 +30,10 @@ SCRIPT = strip_shell_comments(
 TESTPARM_COMPLAINT = re.compile(r"^.*(?:Unknown parameter encountered|invalid value|Error loading).*", re.MULTILINE)
 EXPORTFS_REMARK = re.compile(
     r"Failed to stat|subtree_check|Assuming default|default has changed|No file systems exported|open /etc/exports"
+    r"|No options for"
 )
-"""Missing folders are judged apart, because a standby lacks the replicated ones. /etc/exports may be among them."""
+"""Missing folders are judged apart, because a standby lacks the replicated ones. /etc/exports may be among them.
+A client without options is valid. A space before its options also brings the complaint "No host name given"."""
 
 
 async def offer_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
@@ -116,7 +118,7 @@ def parse_offers(config: Config, node: str, said: OutputSections, *, has_mounts:
         node,
         has_mounts,
         (
-            *_share_offers(shares, said.get("usershares") or ""),
+            *_share_offers(shares, said, has_mounts=has_mounts),
             *(one for one in _export_offers(config, said) if has_run and (has_mounts or not one.is_passing)),
         ),
         {program: lines for program, lines in complaints.items() if lines},
@@ -128,12 +130,16 @@ def parse_offers(config: Config, node: str, said: OutputSections, *, has_mounts:
     )
 
 
-def _share_offers(shares: Mapping[str, Settings], usershares: str) -> Iterator[Offer]:
+def _share_offers(shares: Mapping[str, Settings], said: OutputSections, *, has_mounts: bool) -> Iterator[Offer]:
+    """Without a path, [homes] offers the folders of the accounts. A standby may lack those accounts."""
+    guesses_homes = has_mounts and said.get("replicated-homes") is None
     for name, one in shares.items():
-        fixed, variable, _ = (one.get("path") or ("/home" if name == "homes" else "")).partition("%")
+        homes = one.get("template homedir", "/home") if name == "homes" and guesses_homes else ""
+        fixed, variable, _ = (one.get("path") or homes).partition("%")
         if path := fixed.rpartition("/")[0] if variable else fixed:
-            yield Offer(f"the share {name}", path, one.get("read only") == "No" or "write list" in one)
-    for name, path in re.findall(r"^\[(.+)\]\npath=(.+)$", usershares, re.MULTILINE):
+            is_writable = one.get("read only") == "No" or "write list" in one
+            yield Offer(f"the share {name}", path, is_writable, makes_folder="root preexec" in one or "preexec" in one)
+    for name, path in re.findall(r"^\[(.+)\]\npath=(.+)$", said.get("usershares") or "", re.MULTILINE):
         yield Offer(f"the share {name}", path, is_writable=True, is_passing=True)
 
 
@@ -143,5 +149,7 @@ def _export_offers(config: Config, said: OutputSections) -> Iterator[Offer]:
     described = {"/".join((config.mount_of(one), *one.folder_names)) for one in config.export.values()}
     for path, clients in (in_force | in_files).items():
         if path not in described:
-            is_writable = any("rw" in options.split(",") for options in clients.values())
-            yield Offer(f"the export {path}", path, is_writable, is_passing=path not in in_files)
+            options = set(",".join(clients.values()).split(","))
+            leads_on = any(one.startswith(f"{path}/") for one in (*in_files, *replicated_mounts(config)))
+            is_root = leads_on and not options.isdisjoint(("fsid=0", "fsid=root"))
+            yield Offer(f"the export {path}", path, "rw" in options, path not in in_files, is_only_root=is_root)

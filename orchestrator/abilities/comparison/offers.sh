@@ -4,10 +4,19 @@ look_offered_shares() { # SMB_CONF. One on the replicated disk cannot be read on
 	have testparm && [ -r "$1" ] || return 0
 	say testparm; { timeout -k 1 10 testparm -s "$1" >/dev/null; } 2>&1
 	say shares; timeout -k 1 10 testparm -s "$1" 2>/dev/null
+	if [ "$(timeout -k 1 10 testparm -s --section-name=homes --parameter-name='read only' "$1" 2>/dev/null)" = No ]; then
+		! has_replicated_home || say replicated-homes
+	fi
 	for usershare in "$(timeout -k 1 10 testparm -s --parameter-name='usershare path' "$1" 2>/dev/null || printf /nonexistent)"/*; do
 		[ ! -f "$usershare" ] || { say usershares; timeout -k 1 10 net -s "$1" usershare info --long 2>/dev/null; }
 		break
 	done
+}
+has_replicated_home() { # of a person
+	awk -F : '$3 >= 1000 && $3 != 65534 { print $6 }' /etc/passwd | xargs -r -d '\n' readlink -m -- | {
+		while IFS= read -r home; do ! (mounted='' && is_replicated "$home") || exit 0; done
+		exit 1
+	}
 }
 
 # exportfs has no dry run. So it gets an empty folder for its tables, and no /proc through which it could reach the kernel's server.

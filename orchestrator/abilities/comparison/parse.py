@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.comparison.facts import Account, NodeSetup, Place, SambaLogin, Settings
@@ -18,6 +19,8 @@ OPPOSITE_OF_DEFAULT = {
     "no_subtree_check": "subtree_check",
 }
 """Of the options in exports(5)."""
+FOLDER_SETTINGS = ("path", "template homedir")
+"""testparm prints the quotes around them, and smbd ignores those."""
 
 
 def parse_node_setup(node: str, sections: OutputSections) -> NodeSetup:
@@ -74,7 +77,8 @@ def parse_samba_sections(text: str) -> dict[str, dict[str, str]]:
             section = found.setdefault(line[1:-1].lower(), {})
         elif line.startswith("\t"):
             key, _, value = line.partition("=")
-            section[re.sub(r" *: *", " : ", key.strip().lower())] = value.strip()
+            key, value = re.sub(r" *: *", " : ", key.strip().lower()), value.strip()
+            section[key] = value.strip('"') if key in FOLDER_SETTINGS else value
     return found
 
 
@@ -90,10 +94,7 @@ def _logins(sections: OutputSections) -> dict[str, SambaLogin] | None:
 def parse_exports(text: str) -> dict[str, dict[str, str]]:
     """The options of each client of each folder, so that two spellings of the same exports are equal."""
     found: dict[str, dict[str, str]] = {}
-    for line in text.replace("\\\n", " ").splitlines():
-        words = [word.replace('"', "") for word in re.findall(r'#.*|(?:"[^"]*"|[^\s"])+', line) if word[0] != "#"]
-        if not words:
-            continue
+    for words in _words_of_exports(text):
         path = re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), words[0].encode())
         clients, common = found.setdefault(path.decode(errors="replace").rstrip("/") or "/", {}), ""
         for word in words[1:]:
@@ -105,6 +106,17 @@ def parse_exports(text: str) -> dict[str, dict[str, str]]:
         if not clients:
             clients["*"] = _without_defaults(common)
     return found
+
+
+def _words_of_exports(text: str) -> Iterator[list[str]]:
+    """Those of each entry. A backslash continues a line, unless it ends a comment."""
+    words: list[str] = []
+    for word in re.findall(r'#.*|\\?\n|(?:"[^"\n]*"|(?!\\\n)[^\s"])+', f"{text}\n\n"):
+        if word == "\n" and words:
+            yield words
+            words = []
+        elif not word.startswith("#") and not word.endswith("\n"):
+            words.append(word.replace('"', ""))
 
 
 def _without_defaults(options: str) -> str:

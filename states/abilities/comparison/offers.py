@@ -38,12 +38,15 @@ class Folder:
 @frozen
 class Offer:
     """`title`: such as "the share scans". `path`: up to its first variable. `is_passing`: no file of settings has it, as
-    after `exportfs HOST:PATH` or `net usershare add`."""
+    after `exportfs HOST:PATH` or `net usershare add`. `makes_folder`: a command runs before a client gets in, and may
+    make the folder. `is_only_root`: the root of NFS 4, which leads to the folders with the files."""
 
     title: str
     path: str
     is_writable: bool
     is_passing: bool = False
+    makes_folder: bool = False
+    is_only_root: bool = False
 
 
 @frozen
@@ -110,12 +113,13 @@ def _offer_problems(one: NodeOffers, offer: Offer, nodes: Sequence[NodeOffers]) 
         return
     served = [other.folders.get(offer.path) for other in nodes if other.has_mounts]
     comes_with_mount = not one.has_mounts and Folder(Storage.MOUNTED_FROM_REPLICATED, exists=True) in served
-    if folder.storage is Storage.OWN_DISK and not comes_with_mount:
+    if folder.storage is Storage.OWN_DISK and not comes_with_mount and not offer.is_only_root:
         advice = advise_repair("", "move its files into a replicated mount, and change its path on both nodes", CHECK)
         what = f"{offer.title} is not replicated, so clients would find other files after a take-over"
         severity = Severity.WARNING if offer.is_writable else Severity.NOTICE
         yield Problem(NOT_REPLICATED, "clients", what, f"{offer.path} is on a node's own disk", advice, severity)
-    if not folder.exists and (one.has_mounts or folder.storage is Storage.OWN_DISK) and not comes_with_mount:
+    is_due = (one.has_mounts or folder.storage is Storage.OWN_DISK) and not comes_with_mount and not offer.makes_folder
+    if is_due and not folder.exists:
         advice = advise_repair(node, f"make that folder on {node}, or remove {offer.title}", CHECK)
         yield Problem(
             FOLDER_MISSING, node, f"it lacks the folder of {offer.title}", f"there is no {offer.path}", advice
