@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
+import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, StepFailedError
+from orchestrator.file_server.domain.membership import JoinRequest, join_domain
 from orchestrator.file_server.domain.settings import wanted_membership
 from states.file_server.domain.facts import DomainOnNode
 from states.file_server.domain.problems import obstacles_to_join
@@ -58,3 +62,13 @@ def test_winbind_starts_between_smbd_and_the_addresses(tmp_path):
 def test_obstacles(tmp_path, seen, codes):
     node = evolve(DomainOnNode("a", has_nss=True, workgroup="OFFICE", serves=True), **seen)
     assert [one.code for one in obstacles_to_join(wanted_membership(loaded(tmp_path, SERVICE)), [node])] == codes
+
+
+@pytest.mark.parametrize("unit", ["", "Servers/Files"])
+def test_a_failed_join_names_the_ou_as_a_possible_cause(tmp_path, unit):
+    call = mock.AsyncMock(side_effect=StepFailedError("No such object"))
+    nodes = mock.Mock(wanted=wanted_membership(loaded(tmp_path, SERVICE)), call=call)
+    seen = DomainOnNode("a", has_nss=True, workgroup="OFFICE", serves=True)
+    with pytest.raises(StepFailedError) as failed:
+        anyio.run(join_domain, nodes, seen, JoinRequest("admin", "secret", unit=unit))
+    assert ("the OU Servers/Files" in str(failed.value)) == bool(unit)

@@ -85,9 +85,10 @@ async def _make_account(nodes: DomainNodes, seen: DomainOnNode, member: tuple[st
     try:
         said = await nodes.call(seen.node, member, join, password=request.password)
     except StepFailedError as error:
+        of_unit = f"\n        Also check that the domain has the OU {request.unit}" if request.unit else ""
         raise StepFailedError(
             f"{wanted.server} could not join {wanted.realm.lower()}\n  seen: {error}\n"
-            f"  next: check the password of {request.user}, and that this user may add computers"
+            f"  next: check the password of {request.user}, and that this user may add computers{of_unit}"
         ) from error
     if (account := said.get("taken")) is not None:
         cost = "Another server that uses this account would lose the domain. To avoid that, change `name` in [samba]"
