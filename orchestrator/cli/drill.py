@@ -94,7 +94,8 @@ def drill(ctx: click.Context, service: str | None, node: str | None, yes: bool, 
     screen.show_message(_announcement(plan))
     if not yes:
         confirm_or_abort(f"Crash {plan.victim} now?")
-        _refuse_if_changed(plan, _plan_or_refuse(config, anyio.run(_look_with_checks, config), name, node or ""), name)
+        now = _plan_or_refuse(config, anyio.run(_look_with_checks, config), name, node or "")
+        _refuse_if_changed(plan, now, name, node or "")
     rehearsal = Rehearsal(
         config, plan, screen, DrillRecord(int(wall_clock()), DrillResult.BEGUN, plan.victim, plan.standby)
     )
@@ -231,13 +232,12 @@ def _plan_or_refuse(config: Config, facts: ClusterFacts, service: str, node: str
     return plan
 
 
-def _refuse_if_changed(agreed: DrillPlan, now: DrillPlan, service: str) -> None:
+def _refuse_if_changed(agreed: DrillPlan, now: DrillPlan, service: str, node: str) -> None:
     """The answer may have come long after the question."""
     if (now.victim, now.boot_id, now.services) != (agreed.victim, agreed.boot_id, agreed.services):
         seen = "a service has moved, or the node has booted, since the question was asked"
-        raise RefusedError(
-            refuse_drill(seen, Advice("to begin again", orchestrate_command("drill", *filter(None, [service]))))
-        )
+        chosen = ("--node", node) if node else filter(None, [service])
+        raise RefusedError(refuse_drill(seen, Advice("to begin again", orchestrate_command("drill", *chosen))))
 
 
 def _announcement(plan: DrillPlan) -> str:

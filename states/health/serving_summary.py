@@ -94,6 +94,11 @@ class UsabilityOnNode:
     why: str = ""
     away: bool = False
 
+    @property
+    def clause(self) -> str:
+        """`why` with a subject, to stand behind "because"."""
+        return f"it {self.why}" if self.away else self.why
+
 
 def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     """Whether files are served now, and by which nodes."""
@@ -119,7 +124,7 @@ def _summarize_nodes(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     uses = _usability_with_stack(goal.stack, facts) if goal.stack is not None else _usability_without_stack(goal, facts)
     parts = {use.part: tuple(one.node for one in uses if one.part == use.part and one.usable) for use in uses}
     obstacles = {
-        use.node: next((one.why for one in uses if one.node == use.node and not one.usable), "") for use in uses
+        use.node: next((one.clause for one in uses if one.node == use.node and not one.usable), "") for use in uses
     }
     everywhere = tuple(node for node in obstacles if all(node in nodes for nodes in parts.values()))
     answer, sentences = _answer_and_sentences(goal, facts, uses, parts)

@@ -24,6 +24,7 @@ from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
 from states.health.serving_summary import ServingState, summarize_serving
 from states.health.unfit_disks import unfit_disk_problems
+from states.model.clients_network import nodes_cut_off
 from states.model.connection_log import ConnectionLog
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
@@ -130,6 +131,8 @@ class Forecaster:
         note = "if its fence agent answers" if self._waits_for_agent(name) and not self.goal.arbiter.shuts_out else ""
         survivor = self._peer_of(name)
         found = self._outcome(f"{name} dies", facts, self._pause_at_parting(survivor), name, note=note)
+        if survivor in nodes_cut_off(self.facts):  # a plan would expect its addresses to start
+            return Forecast(found.fault, (), None, f"{survivor} has lost the network of its clients")
         unfit = unfit_disk_problems(self.goal, self.facts)
         if seen := next((one.evidence for one in unfit if one.about == survivor), ""):
             return Forecast(found.fault, (), None, seen, doubted=True)

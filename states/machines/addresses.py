@@ -79,9 +79,10 @@ TABLE = (
 
 def recorded_move(facts: ClusterFacts) -> AddressMove:
     """The choice that is in force. The emptied node's own record counts, and its partner's copy only while that node
-    cannot be seen. So a node that was replaced gets addresses."""
+    cannot be seen. So a node that was replaced gets addresses, also under a new name."""
     records = {node.name: node.layer(ADDRESSES_LAYER).moved for node in facts.nodes if node.reachable}
-    found = {one for one in records.values() if one.node and records.get(one.node, one) == one}
+    names = {node.name for node in facts.nodes}
+    found = {one for one in records.values() if one.node in names and records.get(one.node, one) == one}
     return found.pop() if len(found) == 1 else NO_MOVE
 
 

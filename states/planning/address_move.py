@@ -8,10 +8,10 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Decision, GoalReached, RefusalKind, Refused, RunState, Step, wait_for_answers
 from states.model.profiles import NO_STACK
 from states.model.remedy import STATUS, Advice
-from states.model.state_enums import Direction
+from states.model.state_enums import Direction, Layer
 from states.model.state_table import choose_row
 from states.planning.step_safety_gate import admit_optional_steps, admit_steps
-from states.rules.node_reachability import advice_for_unreachable_node
+from states.rules.node_reachability import task_for_silent_node
 from states.rules.stack_layers import why_node_cannot_serve
 
 
@@ -20,20 +20,27 @@ def decide_address_move(run: RunState, emptied: str) -> Decision:
     if run.ledger.in_flight:
         return wait_for_answers()
     wished = _wished_move(run.facts, emptied)
-    involved = _nodes(run) if emptied else (recorded_move(run.facts).node,)
+    is_any_record_seen = any(run.facts.node(name).reachable for name in _nodes(run))
+    involved = _nodes(run) if emptied or not is_any_record_seen else (recorded_move(run.facts).node,)
     for name in filter(None, involved):
-        node = run.facts.node(name)
-        if not node.reachable:
-            seen, advice = (
-                f"{name} cannot be reached: {node.why}",
-                advice_for_unreachable_node(run.goal, run.facts, name),
-            )
-            return Refused("unknown-is-not-down", "move the addresses", seen, advice, RefusalKind.UNREACHABLE)
-        if name != emptied and (why := why_node_cannot_serve(run.goal, run.facts, name)):
-            lacks = Advice("to see what it lacks", STATUS)
-            return Refused("addresses-to-a-server", f"move the addresses to {name}", why, lacks)
+        if refused := _refuse_unfit_node(run, name, emptied):
+            return refused
     steps = _next_steps(run, wished)
     return admit_steps(run, None, steps) if steps else GoalReached()
+
+
+def _refuse_unfit_node(run: RunState, name: str, emptied: str) -> Refused | None:
+    """A move needs the node itself, so the advice is neither to fence it nor to go on without it."""
+    node, lacks = run.facts.node(name), Advice("to see what it lacks", STATUS)
+    if not node.reachable:
+        seen = f"{name} cannot be reached: {node.why}"
+        advice = Advice(command=STATUS, first=task_for_silent_node(run.facts, name))
+        return Refused("unknown-is-not-down", "move the addresses", seen, advice, RefusalKind.UNREACHABLE)
+    if name != emptied and (why := why_node_cannot_serve(run.goal, run.facts, name)):
+        return Refused("addresses-to-a-server", f"move the addresses to {name}", why, lacks)
+    if node.layer(ADDRESSES_LAYER).state is Layer.UNKNOWN:
+        return Refused("unknown-is-not-down", "move the addresses", f"the addresses of {name} could not be seen", lacks)
+    return None
 
 
 def steps_to_keep_move(run: RunState) -> tuple[Step, ...]:

@@ -13,6 +13,7 @@ from attrs import frozen
 
 from states.abilities.recovery.rules import LVM_UNDER_DRBD, how_to_free_backing_disk
 from states.machines.addresses import RECORD_MOVE, TAKE_ADDRESSES
+from states.model.clients_network import nodes_cut_off
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import Goal, Step
 from states.model.layer_names import describe_layer, plain_name
@@ -462,6 +463,8 @@ def why_node_cannot_serve(goal: Goal, facts: ClusterFacts, name: str) -> str:
     node = facts.node(name)
     if not node.reachable or node.leaving:
         return f"{name} {'is shutting down' if node.reachable else facts.describe_absence(name)}"
+    if name in nodes_cut_off(facts):
+        return f"{name} has lost the network of its clients"
     for placed in (goal.stack or NO_STACK).layers:
         fact = node.layer(placed.name)
         if placed.spec.serves and name in placed.nodes and fact.state is not Layer.UP:

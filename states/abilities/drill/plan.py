@@ -15,6 +15,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RefusalKind, Refused
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.planning.next_step_advice import next_step
+from states.rules.supervisor_limits import refuse_node_in_maintenance
 
 CHECK = Advice("to see what each fault would do", orchestrate_command("check"))
 
@@ -61,6 +62,8 @@ def plan_drill(forecaster: Forecaster, service: str, own_boot_id: str, node: str
     goal, facts = forecaster.goal, forecaster.facts
     if (refused := refuse_unless_whole(goal, facts)) is not None:
         return refused
+    if kept := refuse_node_in_maintenance(facts, tuple(one.name for one in facts.nodes)):
+        return Refused("drill-needs-take-over", "drill", *kept)
     places = {one.name: one.node for one in service_statuses(goal, facts)}
     victim = facts.node(node or (places[service] if service else _node_worth_crashing(goal, facts, own_boot_id)))
     if places and victim.name not in places.values():
