@@ -134,3 +134,8 @@ def test_no_password_leaves_the_node():
     line = 'device bmc fence_x ip=192.0.2.21 passwd="two hidden words" community=hidden # hidden\n'
     said = subprocess.run(["sh", "-c", script], input=line, capture_output=True, text=True, check=True).stdout
     assert said.split() == ["device", "bmc", "fence_x", "ip=192.0.2.21", "passwd=", "community="]
+
+
+def test_a_share_whose_path_is_in_quotes_is_found(tmp_path):
+    told = described(samba='[global]\n[docs]\n\tpath = "/srv/office/My Files"')
+    assert used(tmp_path, told).share["docs"].path == "My Files"

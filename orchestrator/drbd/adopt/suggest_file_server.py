@@ -189,7 +189,7 @@ def _ini_sections(text: str) -> dict[str, dict[str, str]]:
 def _share_lines(said: OutputSections, systems: list[_FileSystem], left_out: list[str]) -> Iterator[str]:
     """The shares of our own file with their options; without that file, those of smb.conf by their paths."""
     for name, keys in _ini_sections(said.get("our-shares") or said.get("samba") or "").items():
-        path = keys.get("path", "")
+        path = keys.get("path", "").strip('"')  # testparm prints the quotes, and smbd ignores them
         system = next((one for one in systems if f"{path}/".startswith(f"{one.mount}/")), None)
         if system is None or name.lower() in SMB_SPECIAL:
             continue
