@@ -22,11 +22,11 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.differences import warn_of_differences
 from orchestrator.cli.move_addresses import move_addresses
+from orchestrator.cli.shares_before_move import require_shares_to_open_without
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
-from orchestrator.file_server.shares.trial import find_refusing_shares
 from orchestrator.layers.connections.open_files import OpenFiles, open_files_script, parse_open_files, protocols_of
 from orchestrator.remote_command import Command
 from orchestrator.render.open_files import open_files_lines
@@ -34,7 +34,6 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.health.unserved import share_that_a_move_breaks
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
@@ -102,15 +101,6 @@ async def _look_before_move(config: Config, service: str, to: str | None) -> tup
         outcome = await remote.transport.run(Command(node, ("sh", "-c", open_files_script(section)), limit=15.0))
     text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
     return facts, parse_open_files(text, section)
-
-
-async def _require_shares_to_open(config: Config, facts: ClusterFacts, there: str) -> None:
-    """Refuse a node on which a share would stop working."""
-    async with connect_to_nodes(config) as remote:
-        found = await find_refusing_shares(config, remote.transport, facts)
-    if worse := share_that_a_move_breaks(found, there):
-        what = f"move {config.samba_service} to {there}"
-        raise RefusedError(Refused("layer-failed", what, f"{worse.what}: {worse.evidence}", worse.advice))
 
 
 def _print_result(config: Config, service: str, node: str, sent: int, pause: float | None) -> None:
@@ -240,7 +230,7 @@ def _move_service(
     if there not in goal.resources[0].nodes:
         raise ConfigError(f"{there} has no storage. {service} can run on {' or '.join(goal.resources[0].nodes)}")
     if there != here and service == config.samba_service:
-        anyio.run(_require_shares_to_open, config, facts, there)
+        require_shares_to_open_without(config, facts, here, f"move {service} to {there}")
     is_asked = there != here and (as_json or not quiet)
     listed["findings"] = warn_of_differences(config, facts, (service,), quiet=quiet) if is_asked else []
     for line in () if quiet or as_json else open_files_lines(in_use):

@@ -45,6 +45,7 @@ from orchestrator.cli.common import (
     wall_clock,
 )
 from orchestrator.cli.resync_wait import wait_for_resync
+from orchestrator.cli.shares_before_move import require_shares_to_open_without, share_broken_by_leaving
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
 from orchestrator.config.share_addresses import dns_records, lines_for_clients
@@ -89,6 +90,7 @@ from states.planning.plan import build_plan
 from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.planning.version_hand_over import hand_over_goals, without_conflicting_layers
 from states.rules.mixed_versions import refuse_unequal_installations, version_conflicts
+from states.rules.stack_layers import why_node_cannot_serve
 from states.rules.stale_copy import RISK_FLAG
 from states.rules.stale_copy import RULE as UNSURE
 
@@ -236,13 +238,27 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
     )
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         if only and not degraded and (config.service or config.samba.clustering == "ctdb"):
-            _move_clients_off_node(config, only, anyio.run(connect_and_look_at_nodes, config), journal, screen)
+            before = anyio.run(connect_and_look_at_nodes, config)
+            if why := _why_clients_lose_files(config, before, only):
+                screen.show_message(f"warning: {why}. So clients will miss files once {only} has stopped.")
+            _move_clients_off_node(config, only, before, journal, screen)
         reached, facts, sent = run_to_goal(config, goal, journal, screen)
         if only and goal.arbiter.has_handler and _is_frozen(facts):
             screen.show_message(f"Writes wait until it is certain that {only} cannot serve.")
             facts = anyio.run(_look_after_freeze, config)
     print_run_outcome(config, reached, facts, sent, as_json=as_json, quiet=quiet)
     return 0
+
+
+def _why_clients_lose_files(config: Config, facts: ClusterFacts, node: str) -> str:
+    """If this node stops. `down` only warns, because its owner may have to switch the node off whatever follows."""
+    goal = config.build_goal(Direction.UP)
+    hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one
+    if not config.service and node in config.storage_nodes and not hands_over:
+        why = {one: why_node_cannot_serve(goal, facts, one) for one in config.storage_nodes}
+        if not why.pop(node) and all(why.values()):
+            return "; ".join(why.values())
+    return broken.what if (broken := share_broken_by_leaving(config, facts, node)) else ""
 
 
 def _is_frozen(facts: ClusterFacts) -> bool:
@@ -312,6 +328,7 @@ def _restart_node(
 
 def stop_node(config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen) -> Outcome:
     """Move its clients to the other node, and stop everything on it. Raises what the engine raises."""
+    require_shares_to_open_without(config, facts, node, f"stop {node}")
     moves = _move_clients_off_node(config, node, facts, journal, screen)
     goal = config.build_goal(Direction.DOWN, only=frozenset({node}))
     reached, stopped, stops = run_to_goal(config, goal, journal, screen)

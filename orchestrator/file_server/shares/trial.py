@@ -53,7 +53,7 @@ async def find_refusing_shares(
     """Unless `thorough`, a node that has passed tries again only after its settings, modules or folders have changed."""
 
     async def ask(node: str) -> list[Problem]:
-        serves = _serves_shares(config, facts.node(node))
+        serves = serves_shares(config, facts.node(node))
         call = trial_call(config, serves=serves, thorough=thorough)
         limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(config.share)
         said = output_of(await call_node(transport, node, SCRIPT, call, limit=limit))
@@ -67,7 +67,8 @@ def _layer(config: Config, node: NodeFacts, kind: str) -> Layer:
     return node.layer(f"{kind} {config.samba_service}".strip()).state
 
 
-def _serves_shares(config: Config, node: NodeFacts) -> bool:
+def serves_shares(config: Config, node: NodeFacts) -> bool:
+    """Samba runs on this node."""
     return _layer(config, node, "units" if config.samba_service else "samba") is Layer.UP
 
 
@@ -77,7 +78,7 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
         return False
     if any(fact.state is Layer.HUNG for fact in node.layers):  # the trial would hang too, or blame the share
         return False
-    if _serves_shares(config, node):
+    if serves_shares(config, node):
         frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
         return not frozen and _layer(config, node, "shares") is not Layer.DOWN
     service = config.service.get(config.samba_service)

@@ -1,0 +1,34 @@
+"""Before clients are moved to the other node: whether their shares open there."""
+
+from __future__ import annotations
+
+import anyio
+
+from orchestrator.cli.common import connect_to_nodes
+from orchestrator.config import Config
+from orchestrator.errors import RefusedError
+from orchestrator.file_server.shares.trial import find_refusing_shares, serves_shares
+from states.health.unserved import share_that_a_move_breaks
+from states.model.facts import ClusterFacts
+from states.model.goal import Refused
+from states.model.problem import Problem
+
+
+def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> Problem | None:
+    """A share that opens on this node, which serves it, and would refuse its clients on the other one."""
+    if not config.share or node not in config.storage_nodes or not serves_shares(config, facts.node(node)):
+        return None
+    found = anyio.run(_try_shares, config, facts)
+    others = (share_that_a_move_breaks(found, one) for one in config.storage_nodes if one != node)
+    return next(filter(None, others), None)
+
+
+def require_shares_to_open_without(config: Config, facts: ClusterFacts, node: str, what: str) -> None:
+    """Raises RefusedError. `what`: the step that would take this node's clients away."""
+    if worse := share_broken_by_leaving(config, facts, node):
+        raise RefusedError(Refused("layer-failed", what, f"{worse.what}: {worse.evidence}", worse.advice))
+
+
+async def _try_shares(config: Config, facts: ClusterFacts) -> list[Problem]:
+    async with connect_to_nodes(config) as remote:
+        return await find_refusing_shares(config, remote.transport, facts)

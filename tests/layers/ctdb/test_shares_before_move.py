@@ -1,0 +1,53 @@
+"""Clients are not sent to a node on which their share does not open."""
+
+from unittest import mock
+
+import pytest
+
+from orchestrator.cli import move_addresses, shares_before_move, up_down
+from orchestrator.errors import RefusedError
+from states.health.unserved import refusing_share_problem
+from states.model.state_enums import Layer
+from tests.layers.ctdb.facts_support import TEXT, seen
+from tests.support.stack_cluster import ONE, OTHER, loaded, with_layer
+
+
+@pytest.fixture
+def config(tmp_path):
+    return loaded(tmp_path, TEXT)
+
+
+def refuse_on(monkeypatch, *nodes):
+    found = [refusing_share_problem("files", node, "NT_STATUS_BAD_NETWORK_NAME", "", serves=True) for node in nodes]
+    monkeypatch.setattr(shares_before_move, "_try_shares", mock.AsyncMock(return_value=found))
+
+
+def test_an_update_or_a_restart_leaves_the_node_running_on_which_alone_a_share_opens(config, monkeypatch):
+    refuse_on(monkeypatch, OTHER)
+    with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
+        up_down.stop_node(config, ONE, seen(config), None, None)
+
+
+def test_no_address_moves_to_such_a_share(config, monkeypatch):
+    refuse_on(monkeypatch, OTHER)
+    monkeypatch.setattr(move_addresses, "connect_and_look_at_nodes", mock.AsyncMock(return_value=seen(config)))
+    with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
+        move_addresses.move_addresses({}, config, ONE, as_json=False, quiet=True)
+
+
+@pytest.mark.parametrize(
+    ("refusing", "without_samba", "why"),
+    [
+        ((), (), ""),
+        ((ONE,), (), ""),
+        ((ONE, OTHER), (), ""),
+        ((OTHER,), (ONE,), ""),
+        ((), (ONE, OTHER), ""),
+        ((OTHER,), (), f"the share files refuses every client on {OTHER}"),
+        ((), (OTHER,), f"Samba on {OTHER} is down: as an example"),
+    ],
+)
+def test_down_warns_only_if_clients_are_worse_off_afterwards(config, monkeypatch, refusing, without_samba, why):
+    refuse_on(monkeypatch, *refusing)
+    facts = with_layer(seen(config), "samba", Layer.DOWN, nodes=without_samba)
+    assert up_down._why_clients_lose_files(config, facts, ONE) == why
