@@ -11,10 +11,14 @@ look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables 
 	[ "$new_pair" = no ] || data_on_disk "$3"
 	[ "$new_pair$attached" != yesno ] && [ $((sectors / 2)) -ge "${wish%%,*}" ] ||
 		timeout -k 1 10 lvs --noheadings --nosuffix --units b --separator '|' -o vg_name,lv_name,vg_free,pool_lv "$3" 2>/dev/null |
-		while read -r line; do printf 'below %s\n' "$line"; done
+		while read -r line; do printf 'below %s\n' "$line"; look_pool "${line%%|*}" "${line##*|}"; done
 	# Without its peer a Primary may be frozen, and whoever reads its device then hangs.
 	[ "$linked" = yes ] && [ "${wish%%,*}$mounts_from" != 0- ] && read -r sectors <"/sys/class/block/drbd$2/size" || return 0
 	look_above "$2" "$sectors" "$mounts_from"
+}
+
+look_pool() { # GROUP POOL: POOL is empty for a thick volume
+	[ -z "$2" ] || printf 'pool %s\n' "$(timeout -k 1 10 lvs --noheadings --nosuffix --units b -o lv_size "$1/$2" 2>/dev/null)"
 }
 
 # MINOR: the smallest write of each file system that is mounted from it. $mixed has " MINOR " for each device with `accept_mixed_sectors`.

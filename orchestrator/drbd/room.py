@@ -7,7 +7,7 @@ import shlex
 
 from orchestrator.config import Config
 from orchestrator.config.sections import service_of_resource
-from states.model.sizes import Room
+from states.model.sizes import Room, ThinPool
 
 
 def sized_devices_variable(config: Config, node: str) -> str:
@@ -44,6 +44,8 @@ def parse_room(text: str, shown: str, minor: int) -> Room:
         return Room(limited)
     below = re.search(r"^below (\S+)\|(\S+)\|([0-9]+)\|(\S*)$", text, re.MULTILINE)
     data, mounted = (re.search(rf"^{word} (\S+)", text, re.MULTILINE) for word in ("data", "mounted"))
+    pool_bytes = number("pool *")
+    pool_kib = pool_bytes // 1024 if pool_bytes else None
     return Room(
         limited,
         f"{below[1]}/{below[2]}" if below else "",
@@ -54,4 +56,5 @@ def parse_room(text: str, shown: str, minor: int) -> Room:
         number("volume"),
         mounted[1] if mounted else "",
         number(r"mounted \S+"),
+        ThinPool(f"{below[1]}/{below[4]}", pool_kib, int(below[3]) // 1024) if below and below[4] else None,
     )

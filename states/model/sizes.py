@@ -10,6 +10,15 @@ FIXED_METADATA_KIB = 36
 
 
 @frozen
+class ThinPool:
+    """The pool of a thin volume. `name`: VG/LV. `kib`: None if it could not be read. `free_kib`: in its group."""
+
+    name: str
+    kib: int | None
+    free_kib: int
+
+
+@frozen
 class Room:
     """What a look saw around one volume on one node. It asks only as far as cluster.toml has a `size` or `data_on`."""
 
@@ -22,6 +31,7 @@ class Room:
     service_volume_kib: int | None = None  # the logical volume above DRBD that a service mounts
     file_system: str = ""  # the kind of the mounted one
     file_system_kib: int | None = None
+    pool: ThinPool | None = None  # of `logical_volume`
 
 
 NO_ROOM_SEEN = Room()

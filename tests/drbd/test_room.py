@@ -10,7 +10,7 @@ import pytest
 from fixtures.sim.drbd.text import usable
 from orchestrator.drbd.room import parse_room
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.sizes import Room, disk_kib_for_data, internal_metadata_kib, unused_disk_kib
+from states.model.sizes import Room, ThinPool, disk_kib_for_data, internal_metadata_kib, unused_disk_kib
 
 SIZES_KIB = (12 * 2**10, 2**20, 2**20 + 4, 20 * 2**30)
 SHOWN = """
@@ -61,7 +61,7 @@ def test_a_limit_counts_for_its_own_volume():
 
 def test_a_thin_volume_has_no_limit_and_a_size_that_was_not_read_is_unknown():
     assert parse_room("below vg0|r0|0|pool\ndata LVM2_member \nphysical \n", "", 1) == Room(
-        logical_volume="vg0/r0", data_kind="LVM2_member"
+        logical_volume="vg0/r0", data_kind="LVM2_member", pool=ThinPool("vg0/pool", None, 0)
     )
 
 

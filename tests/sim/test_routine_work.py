@@ -150,6 +150,47 @@ def test_no_disk_is_enlarged_unless_both_can_be():
     on_a_service(act)
 
 
+def make_disks_thin(scene: Scene, pools_mib: tuple[int, int], free_mib: int = 0) -> None:
+    for tools, mib in zip(scene.stack.room, pools_mib, strict=True):
+        tools.pool_kib, tools.free_kib = mib * MIB, free_mib * MIB
+
+
+def test_a_thin_volume_grows_only_after_both_pools():
+    async def act(scene):
+        await scene.brought_up()
+        edit(scene, size="60M")
+        make_disks_thin(scene, (200, 140), free_mib=200)
+        await refused(scene, "room-on-every-disk", f"type on {OTHER}: lvextend -L 264m below/pool")
+        make_disks_thin(scene, (200, 264))
+        assert (await scene.up()).code == 0
+        assert has_grown(scene)
+
+    on_a_service(act)
+
+
+def test_the_size_of_a_larger_disk_is_refused_for_its_thin_volume_and_the_advised_one_is_taken():
+    async def act(scene):
+        await scene.brought_up()
+        edit(scene, size="270M")
+        make_disks_thin(scene, (266, 266))
+        await refused(scene, "room-on-every-disk", 'write size = "60M" in [resource.r0]')
+        edit(scene, size="60M")
+        assert (await scene.up()).code == 0
+        assert has_grown(scene)
+
+    on_a_service(act)
+
+
+def test_a_thin_volume_that_its_owner_has_made_larger_than_its_pool_still_grows():
+    async def act(scene):
+        await scene.brought_up()
+        edit(scene, size="60M")
+        make_disks_thin(scene, (20, 20))
+        assert (await scene.up()).code == 0
+
+    on_a_service(act)
+
+
 def test_room_that_both_disks_have_is_offered_and_used_only_if_cluster_toml_says_so():
     async def act(scene):
         await scene.brought_up()

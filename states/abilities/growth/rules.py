@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from states.abilities.growth.steps import MAKE_ROOM
+from states.abilities.versions.layout import EXTENT_KIB, LEAST_DISK_KIB, holds_versions
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
@@ -14,6 +15,7 @@ from states.rules.rule_context_and_violation import RuleContext, SafetyRule, adv
 
 Found = tuple[str, Advice] | None
 BLANK = (DiskContents.BLANK, DiskContents.ZEROS)
+LEAST_SPARE_POOL_KIB = LEAST_DISK_KIB // 5
 
 
 def _then_up(kind: ManualTaskKind, words: str, node: str = "") -> Advice:
@@ -47,7 +49,32 @@ def _refuse_growth_without_room(asked: RuleContext) -> Found:
             return f"cluster.toml wants {format_size(kib)}, but {why}", _then_up(
                 ManualTaskKind.DECIDE, words, side.node
             )
+        if found := _refuse_growth_beyond_pool(side, kib, asked.wanted.name):
+            return found
     return None
+
+
+def _refuse_growth_beyond_pool(side: ResourceOnNode, kib: int, resource: str) -> Found:
+    """LVM lets a thin volume outgrow its pool. Both pools would then run full together, and DRBD would lose both disks.
+    A volume that is larger than its pool already is left to its owner. The advice keeps a fifth of the pool spare."""
+    pool, present_kib, node = side.volume.room.pool, side.volume.backing_size or 0, side.node
+    if pool is None or present_kib >= kib:
+        return None
+    seen = f"cluster.toml wants {format_size(kib)}, but the thin pool {pool.name} on {node}"
+    if pool.kib is None:
+        return f"{seen} could not be read", _then_up(ManualTaskKind.REPAIR_NODE, f"on {node}, make `lvs` work", node)
+    if present_kib > pool.kib or holds_versions(pool.kib, kib):
+        return None
+    needed_kib = (kib + max(kib // 4, LEAST_SPARE_POOL_KIB)) // EXTENT_KIB * EXTENT_KIB
+    seen += f" has {format_size(pool.kib)}, and should have {format_size(needed_kib)} for that"
+    if needed_kib <= pool.kib + pool.free_kib:
+        return seen, Advice("to extend the pool", ("lvextend", "-L", f"{needed_kib // MIB}m", pool.name), node)
+    fitting_kib = (pool.kib - max(pool.kib // 5, LEAST_SPARE_POOL_KIB)) // EXTENT_KIB * EXTENT_KIB
+    words = (
+        f'write size = "{max(fitting_kib, present_kib) // MIB}M" in [resource.{resource}], '
+        f"or add a disk to the group {pool.name.partition('/')[0]} on {node} with vgextend"
+    )
+    return seen, _then_up(ManualTaskKind.DECIDE, words, node)
 
 
 def _refuse_resize_of_incomplete_pair(asked: RuleContext) -> Found:
