@@ -18,7 +18,8 @@ STARTUP_GRACE_SECONDS = 60.0
 """Seconds after a start in which nothing that stood before is called cleared: the cluster has yet to be looked at."""
 CORRECTION_PAUSES_SECONDS = (5.0, 10.0, 30.0, 60.0, 300.0, 900.0)
 """Seconds from an alert to its first correction, to the second, and so on. The last value is repeated."""
-_NUMBER = re.compile(r"(?<![\w./:-])\d{1,18}(?:\.\d+)?(?= (%|[KMGT]iB|s\b|min\b|h\b|blocks|attempts|failed|times))")
+_NUMBER = re.compile(r"(?<![\w./:-])\d{1,18}(?:\.\d+)?(?= (%|[KMGT]iB|blocks|attempts|failed|times|are left))")
+_TIME_SPAN = re.compile(r"(?<![\w./:-])\d{1,18}(?:\.\d+)? (?:s|min|h|hours|days)\b(?: \d{1,2} (?:min|h)\b)?")
 
 
 class AlertPhase(Enum):
@@ -69,7 +70,8 @@ def alarm_text_for_comparison(alarm: Problem) -> str:
         matters = alarm.severity is not Severity.NOTICE and found[1].endswith("iB")
         return str(int(float(found[0])).bit_length()) if matters else "some"
 
-    return _NUMBER.sub(coarsen_number, "\n".join((alarm.severity.value, alarm.what, alarm.evidence, alarm.remedy)))
+    text = "\n".join((alarm.severity.value, alarm.what, alarm.evidence, alarm.remedy))
+    return _NUMBER.sub(coarsen_number, _TIME_SPAN.sub("some time", text))
 
 
 def update_alarms_and_alerts(
@@ -112,6 +114,7 @@ def _update_vanished_alarm(one: ActiveAlarm, now: float, settle: float) -> tuple
 def _update_persisting_alarm(
     one: ActiveAlarm, alarm: Problem, now: float, repeat: float
 ) -> tuple[ActiveAlarm, AlertPhase | None]:
+    one = evolve(one, told=min(one.told, now))  # the clock may have been set back
     said = one.outdated or alarm_text_for_comparison(one.alarm)
     after = evolve(one, alarm=alarm, gone=None, outdated="" if alarm_text_for_comparison(alarm) == said else said)
     if alarm.severity.rank > one.alarm.severity.rank:

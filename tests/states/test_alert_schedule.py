@@ -8,8 +8,10 @@ from attrs import evolve
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from states.abilities.versions.problems import VERSIONS_LOST, GuardReport, version_problems
 from states.health.problem_kinds import SPLIT_BRAIN
 from states.model.problem import Problem, ProblemKind, Severity
+from states.model.resync_estimate import format_time_left
 from states.watch.alert_schedule import (
     CLEAR_DELAY_SECONDS,
     ActiveAlarm,
@@ -139,3 +141,22 @@ def test_an_alarm_that_changes_all_the_time_is_no_flood() -> None:
     assert len(told(growing)) == 1
     restless = [(float(at), (evolve(SPLIT, evidence=f"cause{at}"),)) for at in range(3600)]
     assert len(told(restless)) == 9
+
+
+def test_an_alarm_that_only_grows_older_is_not_corrected() -> None:
+    def aged(hours: int) -> tuple[Problem, ...]:
+        now = 1e9 + 3600 * hours
+        report = GuardReport("nas01", versions=(0,) * hours, lost_at=int(now))
+        lost = (one for one in version_problems("r0", [report], now, 1) if one.kind is VERSIONS_LOST)
+        old = evolve(SPLIT, what=f"the last backup is {format_time_left(3600 * hours)} old")
+        return (*lost, old, evolve(AWAY, what=f"no version was taken for {hours} hours"))
+
+    assert {at for at, _, _ in told([(3600.0 * hours, aged(hours)) for hours in range(3, 100)])} == {3 * 3600.0}
+
+
+def test_reminders_and_corrections_go_on_after_the_clock_was_set_back() -> None:
+    assert told([(1e9, (SPLIT,)), (0.0, (SPLIT,)), (60.0, (SPLIT,))], 60)[1:] == [
+        (60.0, SPLIT.code, AlertPhase.REPEATED)
+    ]
+    other = (evolve(SPLIT, evidence="other"),)
+    assert told([(1e9, (SPLIT,)), (0.0, other), (5.0, other)])[1:] == [(5.0, SPLIT.code, AlertPhase.REPEATED)]
