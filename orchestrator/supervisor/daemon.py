@@ -43,7 +43,7 @@ from orchestrator.run.journal import Journal, close_unfinished_steps, last_known
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
 from orchestrator.supervisor.lead import LeadWaiter, Turn
-from orchestrator.supervisor.listeners.alerts import load_standing_alarms
+from orchestrator.supervisor.listeners.alerts import alarms_as_last_told, load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
 from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
@@ -431,6 +431,8 @@ class SupervisorDaemon:
                 await shared.fetch(frozenset(turn.silent))
                 alarms = load_standing_alarms(shared.file, self.log)
                 as_leader = partial(LeaderAlerts, shared, replaces_leader=turn.replaces != NO_HOLDER)
+            elif section.alerts.has_channel:
+                alarms = alarms_as_last_told(alarms, shared.file, self.log)
             recorder = self._create_history_recorder(config, journal, transport, turn)
             told = create_all_listeners(config, self._board, self.clock, self.log, self.journal(config), as_leader)
             told += (

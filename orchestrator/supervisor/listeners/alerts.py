@@ -447,6 +447,12 @@ def load_standing_alarms(memory: Path, log: Any) -> dict[str, Problem]:
     return {one.alarm.key: one.alarm for one in standing if one.alarm.key not in gone}
 
 
+def alarms_as_last_told(journaled: Mapping[str, Problem], memory: Path, log: Any) -> dict[str, Problem]:
+    """The journal has the words and the severity with which an alarm began. The file has those of its last alert."""
+    told = load_standing_alarms(memory, log) if journaled else {}
+    return {key: told.get(key, alarm) for key, alarm in journaled.items()}
+
+
 def was_handed_over(memory: Path) -> bool:
     """The supervisor that wrote the file has lost the lead, and sends nothing more."""
     try:
