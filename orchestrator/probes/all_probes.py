@@ -36,15 +36,30 @@ from states.file_server.users.problems import (
     account_problems,
 )
 from states.health.next_kernel import NEXT_KERNEL, next_kernel_finding
+from states.health.unserved import SHARE_REFUSES
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
-from states.model.problem import Problem
+from states.model.problem import LayerOnNode, Problem, SideOf
 from states.watch.resync_limit import RESYNC_SLOW
 
 
 async def _ask_symptoms(question: Question) -> Answer:
-    return Answer(await find_symptoms(question.remote, question.facts, question.now, notes=question.thorough))
+    """A lost node keeps its own alarms, but not those of a resource, because the other node may go on without it."""
+    config, facts = question.config, question.facts
+    found = await find_symptoms(question.remote, facts, question.now, notes=question.thorough)
+    unheard = set(question.running) - found.answered
+    unseen = set(config.storage_nodes) - set(question.reachable) - facts.nodes_fenced
+
+    def is_unchecked(alarm: Problem) -> bool:
+        if not isinstance(alarm.subject, LayerOnNode | SideOf):
+            return bool(unheard)
+        if alarm.code != SHARE_REFUSES.code:
+            return alarm.subject.node in unheard | unseen
+        is_described = any(alarm.about == f"share {name} on {alarm.where}" for name in config.share)
+        return is_described and alarm.subject.node in found.shares_untried | unseen
+
+    return Answer(question.keep_raised(found.problems, is_unchecked))
 
 
 async def _ask_preparation(question: Question) -> Answer:
@@ -67,9 +82,17 @@ async def _ask_accounts(question: Question) -> Answer:
     names = reachable_storage_nodes(nodes, question.facts)
     repairs = question.may_repair and section.layers.get("users", section.policy) == "repair"
     repaired = [name for name in names if repairs and not question.facts.node(name).maintenance]
-    found = await compare_accounts(nodes, names, repaired, reads_mount=can_read_mounts(question.facts))
+    reads_mount = can_read_mounts(question.facts)
+    found = await compare_accounts(nodes, names, repaired, reads_mount=reads_mount)
     silent = frozenset(question.config.node_names) - {one.node for one in found}
-    return Answer((problem for one in found for problem in account_problems(one)), silent)
+    failed = {one.node for one in found if one.error and not one.pending}
+
+    def is_unchecked(alarm: Problem) -> bool:
+        needs_mount = alarm.code in (ACCOUNTS_UNTRUSTED.code, ACCOUNTS_WENT_BACK.code)
+        return not reads_mount if needs_mount else alarm.about in failed
+
+    problems = (problem for one in found for problem in account_problems(one))
+    return Answer(question.keep_raised(problems, is_unchecked), silent)
 
 
 async def _ask_verifies(question: Question) -> Answer:

@@ -38,6 +38,17 @@ class Question:
         """The nodes that have answered the look."""
         return [node.name for node in self.facts.nodes if node.reachable]
 
+    @property
+    def running(self) -> list[str]:
+        """The nodes with storage that have answered the look, or are only slow."""
+        return [name for name in self.config.storage_nodes if name in self.reachable or self.facts.is_only_slow(name)]
+
+    def keep_raised(self, found: Iterable[Problem], is_unchecked: Callable[[Problem], bool]) -> tuple[Problem, ...]:
+        """`found`, and the raised alarms whose cause the probe could not check this time."""
+        problems = tuple(found)
+        keys = {one.key for one in problems}
+        return *problems, *(one for one in self.raised if one.key not in keys and is_unchecked(one))
+
 
 def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
     return tuple(problems)

@@ -68,6 +68,6 @@ def alarm_from_record(record: Mapping[str, Any]) -> Problem:
     record is damaged."""
     severity, about = Severity(record["severity"]), str(record["about"])
     kind = _BY_CODE.get(record["name"]) or ProblemKind(record["name"], severity)
-    layer, _, node = about.partition(" on ")
-    subject = ClientsOf(about) if kind is NOT_SERVED else LayerOnNode(layer, node) if node else about
+    layer, _, node = about.rpartition(" on ")  # the name of a share may have that word, too
+    subject = ClientsOf(about) if kind is NOT_SERVED else LayerOnNode(layer, node) if layer else about
     return Problem(kind, subject, record["what"], record["evidence"], record["remedy"], severity)

@@ -70,6 +70,7 @@ def facts_with_refusing_shares(facts: ClusterFacts, probed: Iterable[Problem]) -
             one.code == SHARE_REFUSES.code
             and one.severity is Severity.CRITICAL
             and isinstance(one.subject, LayerOnNode)
+            and any(node.name == one.subject.node for node in facts.nodes)  # a stored alarm may name a former node
         ):
             node = facts.node(one.subject.node)
             layer = next((fact.name for fact in node.layers if fact.kind == "shares"), "shares")

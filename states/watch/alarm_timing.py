@@ -57,8 +57,10 @@ class LastingProblems:
         return bool({key for key, _ in self._first_seen} - {one.key for one in self.alarms})
 
     def take_answer(self, found: Iterable[Problem], silent: Collection[str], now: float) -> None:
-        """`silent`: subjects of which the answer says nothing, so that their alarms stay."""
-        seen = {(one.key, one.cause): one for one in found}
+        """`silent`: subjects of which the answer says nothing, so that their alarms stay. Of several problems with
+        one key, the worst counts."""
+        worst = {one.key: one for one in sorted(found, key=lambda one: one.severity.rank)}
+        seen = {(one.key, one.cause): one for one in worst.values()}
         self._first_seen = {name: self._first_seen.get(name, now) for name in seen}
         raised = {one.key: one for one in self.alarms}
         standing = {key: one for key, one in raised.items() if one.about in silent}

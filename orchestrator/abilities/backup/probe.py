@@ -16,7 +16,7 @@ from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.node.lease import SUPERVISOR_SUFFIX, own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.backup.problems import ALARM_KINDS, SUBJECT, backup_problems
+from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems
 
 ASK_SECONDS = 30
 
@@ -37,7 +37,9 @@ async def _ask_backups(question: Question) -> Answer:
             known = evolve(known, record=evolve(known.record, backup_failure=error.failure))
     is_watched = question.may_repair or config.supervise.on_nodes
     schedule = schedule_of(config.backup)
-    return Answer(backup_problems(schedule, known.record, known.job, question.now, is_watched=is_watched))
+    found = backup_problems(schedule, known.record, known.job, question.now, is_watched=is_watched)
+    may_miss_job = any(name not in known.copies for name in question.running)
+    return Answer(question.keep_raised(found, lambda one: may_miss_job and one.code == RESTORE_UNFINISHED.code))
 
 
 async def _keep_schedule(question: Question, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 import anyio
-from attrs import evolve
+from attrs import evolve, frozen
 
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
 from orchestrator.abilities.symptoms.ask import ask_node
@@ -14,12 +14,13 @@ from orchestrator.abilities.symptoms.failed_step import parse_recorded_failures
 from orchestrator.abilities.symptoms.kernel_lines import Line, find_breaks, last_damage_report, parse_kernel_lines
 from orchestrator.abilities.symptoms.waiting_writes import find_waiting_writes
 from orchestrator.config import Config
-from orchestrator.file_server.shares.trial import find_refusing_shares
+from orchestrator.file_server.shares.trial import try_shares_on_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.symptoms.facts import BreakCause, FileSystemErrors, NodeSymptoms, ReplicationPath
 from states.abilities.symptoms.problems import HOUR_SECONDS, STUCK_RESENDS, symptom_problems
 from states.abilities.verify.record import parse_verify_record
+from states.health.unserved import SHARES_UNTRIED
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, Severity, worst_first
 from states.model.state_enums import Direction
@@ -29,20 +30,28 @@ SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(o
 MOUNTED = re.compile(r"mounted (\S+) ([\w-]+) (.+) ([0-9]{1,18})")
 
 
-async def find_symptoms(
-    remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool
-) -> tuple[Problem, ...]:
-    """The worst first. `now`: seconds since the epoch. `notes`: also those, which takes longer."""
+@frozen
+class FoundSymptoms:
+    """`problems`: the worst first. `answered`: the nodes that have told their symptoms. `shares_untried`: those on
+    which the trial of the shares has no result."""
+
+    problems: tuple[Problem, ...]
+    answered: frozenset[str]
+    shares_untried: frozenset[str]
+
+
+async def find_symptoms(remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool) -> FoundSymptoms:
+    """`now`: seconds since the epoch. `notes`: also those, which takes longer."""
     names = [name for name in remote.config.storage_nodes if facts.node(name).reachable]
     seen: dict[str, NodeSymptoms] = {}
-    refusing: list[Problem] = []
+    trials: dict[str, list[Problem] | None] = {}
 
     async def read(node: str) -> None:
         peers = [name for name in names if name != node]
         seen[node] = await read_node_symptoms(remote, node, peers, thorough=notes)
 
     async def try_shares() -> None:
-        refusing.extend(await find_refusing_shares(remote.config, remote.transport, facts, thorough=notes))
+        trials.update(await try_shares_on_nodes(remote.config, remote.transport, facts, thorough=notes))
 
     async with anyio.create_task_group() as group:
         group.start_soon(try_shares)
@@ -56,7 +65,14 @@ async def find_symptoms(
     starts = sorted((parse_verify_record(name, text).last_started, name) for name, text in records)
     goal = remote.config.build_goal(Direction.UP)
     found = symptom_problems(goal, facts, [seen[name] for name in names], {name: now - at for at, name in starts})
-    return worst_first(one for one in (*found, *taken, *refusing) if notes or one.severity is not Severity.NOTICE)
+    refusing = (one for result in trials.values() for one in result or ())
+    return FoundSymptoms(
+        worst_first(one for one in (*found, *taken, *refusing) if notes or one.severity is not Severity.NOTICE),
+        frozenset(name for name in names if seen[name].has_answered),
+        frozenset(
+            name for name, got in trials.items() if got is None or any(one.kind is SHARES_UNTRIED for one in got)
+        ),
+    )
 
 
 async def read_node_symptoms(
@@ -92,6 +108,7 @@ async def read_node_symptoms(
         tuple(parse_recorded_failures(answer.get("failures") or "")),
         answer.get("virtual") is not None,
         tuple(volume for device, volume in volumes.items() if answer.get(f"busy {device}") is not None),
+        has_answered=answer.whole,
     )
 
 

@@ -8,13 +8,16 @@ from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from states.abilities.installation.facts import Installed
 from states.abilities.versions.problems import (
+    NO_NEW_VERSIONS,
     THIN_POOL_FULL,
     VERSION_KINDS,
+    VERSIONS_LOST,
     pool_problem,
     unguarded_problem,
     version_problems,
 )
 from states.model.facts import NodeFacts
+from states.model.state_enums import Role
 
 
 def _has_unguarded_volumes(config: Config) -> bool:
@@ -45,7 +48,16 @@ async def _ask_versions(question: Question) -> Answer:
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
         *filter(None, (pool_problem(pool) for answer in answers.values() for pool in answer.pools)),
     ]
-    return Answer(found, frozenset(config.storage_nodes) - answers.keys() | frozenset([] if reports else [resource]))
+    unreported = set(question.running) - {one.node for one in reports}
+    # only the guard of a node that serves takes versions, and may be the only one that has stopped the writes
+    may_serve = any(
+        name not in question.reachable or question.facts.node(name).side(resource).role is Role.PRIMARY
+        for name in unreported
+    )
+    silent = {*config.storage_nodes} - answers.keys() | {*([resource] if may_serve or not reports else [])}
+    of_guard = VERSIONS_LOST.code, NO_NEW_VERSIONS.code
+    problems = question.keep_raised(found, lambda one: one.code in of_guard and one.about in unreported)
+    return Answer(problems, frozenset(silent))
 
 
 PROBES = (

@@ -51,16 +51,25 @@ async def find_refusing_shares(
     config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool = False
 ) -> list[Problem]:
     """Unless `thorough`, a node that has passed tries again only after its settings, modules or folders have changed."""
+    trials = await try_shares_on_nodes(config, transport, facts, thorough=thorough)
+    return [one for found in trials.values() for one in found or ()]
 
-    async def ask(node: str) -> list[Problem]:
+
+async def try_shares_on_nodes(
+    config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool
+) -> dict[str, list[Problem] | None]:
+    """The same by node. None for a node that has not answered, or on which the trial would hang."""
+
+    async def ask(node: str) -> list[Problem] | None:
         serves = serves_shares(config, facts.node(node))
         call = trial_call(config, serves=serves, thorough=thorough)
         limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(config.share)
         said = output_of(await call_node(transport, node, SCRIPT, call, limit=limit))
-        return list(parse_trial(config, node, said or "", serves=serves))
+        return None if said is None else list(parse_trial(config, node, said, serves=serves))
 
     nodes = (name for name in config.storage_nodes if config.share and _can_try(config, facts.node(name)))
-    return [one for found in (await ask_each(nodes, ask)).values() for one in found]
+    hanging = (name for name in config.storage_nodes if config.share and _would_hang(config, facts.node(name)))
+    return {**dict.fromkeys(hanging), **await ask_each(nodes, ask)}
 
 
 def _layer(config: Config, node: NodeFacts, kind: str) -> Layer:
@@ -72,15 +81,20 @@ def serves_shares(config: Config, node: NodeFacts) -> bool:
     return _layer(config, node, "units" if config.samba_service else "samba") is Layer.UP
 
 
+def _would_hang(config: Config, node: NodeFacts) -> bool:
+    """The trial would wait for a layer or for DRBD, or blame the share."""
+    frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
+    return any(fact.state is Layer.HUNG for fact in node.layers) or (frozen and serves_shares(config, node))
+
+
 def _can_try(config: Config, node: NodeFacts) -> bool:
     """Samba has the settings of cluster.toml, and the node either stands by, or has its folders and can read them."""
     if node.layer("settings" if config.samba_service else "files").state is not Layer.UP:
         return False
-    if any(fact.state is Layer.HUNG for fact in node.layers):  # the trial would hang too, or blame the share
+    if _would_hang(config, node):
         return False
     if serves_shares(config, node):
-        frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
-        return not frozen and _layer(config, node, "shares") is not Layer.DOWN
+        return _layer(config, node, "shares") is not Layer.DOWN
     service = config.service.get(config.samba_service)
     return service is not None and node.side(service.resource).role is Role.SECONDARY
 

@@ -7,7 +7,7 @@ try_shares() {
 	shift 6
 	command -v smbclient >/dev/null || { printf '==untried\nsmbclient is not installed\n'; return; }
 	[ -r "$conf" ] && { [ -d "${folder%/*}" ] || mkdir -p "${folder%/*}"; } || return 0
-	read_inputs "$@" || return 0
+	read_inputs "$@" || { printf '==untried\n'; return; }
 	[ ! -r "$folder.passed" ] || read -r passed <"$folder.passed"
 	[ "$when" = always ] || [ "$passed" != "$inputs" ] || return 0
 	timeout $((40 + $#)) flock "$folder.lock" unshare --net --ipc --pid --fork --kill-child \

@@ -83,3 +83,4 @@ class NodeSymptoms:
     is_virtual: bool = False
     busy: tuple[tuple[str, int], ...] = ()  # resource and number of each volume that had writes under way
     waiting: tuple[WaitingWrites, ...] = ()
+    has_answered: bool = True
