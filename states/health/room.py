@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from states.model.facts import ClusterFacts
-from states.model.fullness import Fullness
+from states.model.fullness import RELIEVED_PERCENT, Fullness
 from states.model.goal import Goal
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
@@ -44,6 +44,14 @@ def file_system_rooms(goal: Goal, facts: ClusterFacts, off: frozenset[str] = fro
         ]
         if seen:
             yield max(seen, key=lambda one: one.room.used_percent)
+
+
+def is_still_nearly_full(goal: Goal, facts: ClusterFacts, alarm: Problem) -> bool:
+    """The alarm warns of a file system that has got only a little room since."""
+    if alarm.code != FILE_SYSTEM_FULL.code or alarm.severity is not Severity.WARNING:
+        return False
+    rooms = (one.room for one in file_system_rooms(goal, facts) if one.name == alarm.about)
+    return any(room.used_percent >= RELIEVED_PERCENT for room in rooms)
 
 
 def full_file_system_alarms(goal: Goal, facts: ClusterFacts, off: frozenset[str] = frozenset()) -> Iterator[Problem]:

@@ -15,6 +15,7 @@ from states.abilities.installation.planned_reboot import (
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
 from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT
+from states.health.room import is_still_nearly_full
 from states.health.serving_summary import ServingState
 from states.health.take_over_alarms import (
     cluster_fences_by_itself,
@@ -188,6 +189,7 @@ def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:
     return not _is_disproved(moment.health, alarm) and (
         alarm.about in moment.decision.unclear
         or is_explained_by_reboot(moment.health.facts, alarm)
+        or is_still_nearly_full(moment.health.goal, moment.health.facts, alarm)
         or (alarm.about in waiting and not alarm.kind.immediate)
     )
 

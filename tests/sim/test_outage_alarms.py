@@ -89,3 +89,13 @@ def test_a_file_system_that_fills_is_a_warning_and_then_critical(tmp_path):
             ] == severities
 
     supervised(tmp_path, act)
+
+
+def test_the_warning_of_a_full_file_system_does_not_come_and_go_with_each_file(tmp_path):
+    async def act(scene, watchman):
+        for percent, warns in ((89, False), (90, True), (88, True), (87, False)):
+            scene.stack.percent = percent
+            await sleep(330)  # only the regular look sees such small changes
+            assert any(one.code == "file-system-full" for one in watchman.told.snapshots[-1].alarms) == warns, percent
+
+    supervised(tmp_path, act)
