@@ -39,6 +39,11 @@ def test_no_share_is_tried_on_a_node_that_hangs(config):
     assert anyio.run(find_refusing_shares, config, None, withdrawn(config, ONE, OTHER)) == []
 
 
+def test_no_share_is_tried_on_a_node_that_reaches_no_disk(config):
+    facts = with_side(withdrawn(config, ONE), OTHER, disk=DiskState.DISKLESS, peer_disk=DiskState.UNKNOWN)
+    assert anyio.run(find_refusing_shares, config, None, facts) == []
+
+
 def test_the_source_of_a_resync_is_rebooted_after_it(config):
     copying = {"replication": ReplicationState.SYNC_SOURCE, "peer_disk": DiskState.INCONSISTENT}
     advice = advice_if_only_a_reboot_helps(goal_of(config), with_side(withdrawn(config, ONE), ONE, **copying))

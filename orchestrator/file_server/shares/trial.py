@@ -23,7 +23,7 @@ from orchestrator.transport import Transport
 from states.health.unserved import refusing_share_problem, untried_shares_problem
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
-from states.model.state_enums import Layer, Role
+from states.model.state_enums import DiskState, Layer, Role
 
 SCRIPT, SMBD_SCRIPT = read_scripts("file_server/shares/trial.sh"), read_scripts("file_server/shares/trial_smbd.sh")
 FOLDER = f"{RUN}/share-trial"
@@ -87,6 +87,11 @@ def _would_hang(config: Config, node: NodeFacts) -> bool:
     return any(fact.state is Layer.HUNG for fact in node.layers) or (frozen and serves_shares(config, node))
 
 
+def _reaches_no_disk(node: NodeFacts) -> bool:
+    """A share that refuses there is not to blame."""
+    return any(one.disk is DiskState.DISKLESS and one.peer_disk is not DiskState.UP_TO_DATE for _, one in node.sides)
+
+
 def _can_try(config: Config, node: NodeFacts) -> bool:
     """Samba has the settings of cluster.toml, and the node either stands by, or has its folders and can read them."""
     if node.layer("settings" if config.samba_service else "files").state is not Layer.UP:
@@ -94,7 +99,7 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
     if _would_hang(config, node):
         return False
     if serves_shares(config, node):
-        return _layer(config, node, "shares") is not Layer.DOWN
+        return _layer(config, node, "shares") is not Layer.DOWN and not _reaches_no_disk(node)
     service = config.service.get(config.samba_service)
     return service is not None and node.side(service.resource).role is Role.SECONDARY
 
