@@ -356,7 +356,8 @@ def _layer_status_table(stack: LayerStack, facts: ClusterFacts) -> Table:
                 else Text(fact.state.value, colour_of_state(fact.state))
             )
             if placed.name == "samba" and not unseen and facts.node(node).sessions is not None:
-                cells[-1].append(f", {facts.node(node).sessions} sessions", "default")
+                count = facts.node(node).sessions
+                cells[-1].append(f", {count} session{'' if count == 1 else 's'}", "default")
         table.add_row(plain_label(placed.name), *cells)
     return table
 

@@ -207,8 +207,9 @@ def test_the_page_about_verifies(pair):
         assert not has("verify_started")
     pair.sh(N2, "drbdadm disk-options --resync-rate=500K r0; drbdadm verify r0")
     pair.until(lambda: re.search(r"verified: *[1-9]\d\.", pair.sh(N2, "cat /proc/drbd")) is not None, "a tenth", 200)
-    pair.sh(N2, "drbdadm disconnect r0; drbdadm disk-options --resync-rate=100M r0; drbdadm connect r0")
+    pair.sh(N2, "drbdadm disconnect r0; drbdadm connect r0")
     pair.until(lambda: pair.state()["state"] == "Primary", "they connect again", 200)
+    pair.lab.run(N2, "drbdadm disk-options --resync-rate=100M r0", check=True)
     assert "Comparing again from the first block" in type_well(pair, verify).err
 
 

@@ -247,7 +247,7 @@ def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
     flags = pair.both("cat /sys/fs/gfs2/*/withdraw")  # each mounted version has one, too
     if withdrawn := [node for node, said in flags.items() if "1" in said.split()]:
         for node in withdrawn:
-            until(lambda node=node: advised(pair)[-2:] == ["fence", node], "status advises the reboot")
+            until(lambda node=node: advised(pair)[-3:] == ["fence", node, "--yes"], "status advises the reboot")
             run_well(pair, "fence", node, "--yes")
             pair.lab.power_on(node)
     else:
