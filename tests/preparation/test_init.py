@@ -1,6 +1,5 @@
 """`init` for blank servers: from what they print and what is answered, to a file that loads."""
 
-import io
 import re
 from pathlib import Path
 
@@ -11,8 +10,7 @@ from attrs import evolve
 from orchestrator.abilities.preparation.hardware import parse_hardware
 from orchestrator.abilities.preparation.look import needed_programs
 from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
-from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_alerts, ask_about_pair
-from orchestrator.config import load
+from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_alerts
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.drbd.adopt.generate_config import SshDestination
@@ -22,29 +20,14 @@ from orchestrator.text.output_sections import OutputSections
 from states.abilities.preparation.plan import new_volume_kib
 from states.model.facts import ClusterFacts
 from states.model.sizes import MIB, internal_metadata_kib
+from tests.preparation.init_support import BOTH, GIVEN, at_terminal, loaded
 from tests.preparation.servers_support import PRINTED, SERVERS, TYPED
 
-GIVEN = NewPairOptions(disk=("sdb",), address=("192.0.2.50",), bmc_user="admin", password_stdin=True)
-BOTH = {"both_serve": True, "address": ("192.0.2.50", "192.0.2.51")}
 ROOT = Path(__file__).parents[2]
 
 
 def with_disks_of(kib):
     return tuple(evolve(one, disks=(evolve(one.disks[1], kib=kib),)) for one in SERVERS)
-
-
-@pytest.fixture
-def ask(monkeypatch):
-    def asked(stdin="secret", servers=SERVERS, typed=TYPED, **options):
-        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(stdin.encode())))
-        return ask_about_pair(servers, typed, evolve(GIVEN, **options))
-
-    return asked
-
-
-def loaded(folder, text):
-    (folder / "cluster.toml").write_text(text)
-    return load(folder / "cluster.toml")
 
 
 def test_the_file_of_the_readme_is_the_one_that_init_writes(ask):
@@ -116,17 +99,6 @@ def test_long_names_ipv6_and_a_taken_group_fit_gfs2_and_samba(ask, tmp_path):
 def test_the_layout_is_asked_only_if_no_option_decides_it(monkeypatch, options, typed, addresses):
     pair = at_terminal(monkeypatch, typed, **{"address": ()} | options)
     assert [str(one.ip) for one in pair.addresses] == ["192.0.2.50", "192.0.2.51"][:addresses]
-
-
-def at_terminal(monkeypatch, typed, servers=SERVERS, **options):
-    """Each typed line has to be asked for."""
-    left = list(typed)
-    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"secret")))
-    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
-    monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
-    pair = ask_about_pair(servers, TYPED, evolve(GIVEN, **options))
-    assert left == []
-    return pair
 
 
 def test_a_disk_with_unknown_data_needs_a_second_yes_and_a_blank_one_does_not(monkeypatch, capsys):

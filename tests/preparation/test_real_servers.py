@@ -12,10 +12,8 @@ from orchestrator.cli import discover
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError
 from orchestrator.text.output_sections import OutputSections
+from tests.preparation.init_support import BOTH, at_terminal, loaded
 from tests.preparation.servers_support import PRINTED, TYPED
-from tests.preparation.test_init import BOTH, ask, at_terminal, loaded
-
-__all__ = ["ask"]
 
 OFFICE = "2: eno1    inet 192.0.2.1{n}/24 scope global eno1\n"
 IPV6 = "2: eno1    inet6 2001:db8::1{n}/64 scope global\n"

@@ -19,19 +19,7 @@ from states.abilities.versions.room import GuardAction, PoolUse, Room, choose_gu
 from states.abilities.versions.schedule import expired_versions, is_due
 from states.abilities.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
 from states.model.problem import Severity
-
-GIB, HOUR, NOW = 1 << 30, 3600, 20_000 * DAY
-OLD, RECENT, NEWEST = NOW - 8 * DAY, NOW - 2 * DAY, NOW - HOUR
-ONE, OTHER = NAMES
-
-
-def use(free_percent, metadata_percent=10.0, mode="rw"):
-    return PoolUse(100 * GIB, int(free_percent * GIB), metadata_percent, mode)
-
-
-def report(node=ONE, pool=None, **more):
-    usual = GuardReport(node, NamedPool(node, "pair/pool", pool or use(50)), 80 * GIB, 40 * GIB, (NEWEST,), NEWEST)
-    return evolve(usual, **more)
+from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, OLD, ONE, OTHER, RECENT, report, use
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,8 @@ from orchestrator.abilities.versions.settings import GuardSettings, VersionedMou
 from orchestrator.abilities.versions.store import NodeError, ThinVolume, VersionStore
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
-from tests.versions.test_decisions import DAY, GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
+from states.abilities.versions.room import DAY_SECONDS as DAY
+from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
 
 SETTINGS = GuardSettings(VersionsSection(), {ONE: "pair/r0", OTHER: "pair/r0"}, (VersionedMount("files", "/files"),))
 
