@@ -18,7 +18,7 @@ from typing import Protocol
 
 from attrs import Factory, define
 
-from orchestrator.abilities.placing.on_node import opened
+from orchestrator.abilities.placing.on_node import fold_case, opened
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
@@ -83,7 +83,7 @@ def other_spelling(top: int, names: Sequence[str]) -> str:
     Windows ignores letter case and writes backslashes, and a Mac may write an umlaut as two characters."""
 
     def folded(name: str) -> str:
-        return unicodedata.normalize("NFC", name).casefold()
+        return fold_case(unicodedata.normalize("NFC", name))
 
     with folder_at(top, names[:-1]) as folder:
         if not names or status_of(folder, names[-1]) is not None:
@@ -91,7 +91,7 @@ def other_spelling(top: int, names: Sequence[str]) -> str:
     spelled: list[str] = []
     for name in (part for typed in names for part in typed.split("\\") if part):
         with folder_at(top, spelled) as folder:
-            there = [] if folder is None else os.listdir(folder)  # noqa: PTH208 - a descriptor
+            there = [] if folder is None else os.listdir(folder)  # noqa: PTH208 - pathlib takes no descriptor
         alike = [one for one in there if folded(one) == folded(name)]
         if not alike:
             return ""
