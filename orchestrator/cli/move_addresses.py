@@ -15,15 +15,18 @@ from orchestrator.cli.shares_before_move import require_shares_to_open_without
 from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.render.addresses import address_lines, addresses_to_json
+from states.machines.addresses import recorded_move
 from states.model.state_enums import Direction
 
 
 def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *, as_json: bool, quiet: bool) -> None:
     """Take the addresses away from a node, or give them back if `emptied` is "". Raises what a run raises."""
     goal = evolve(config.build_goal(Direction.UP), empties=emptied, cluster="")
-    if emptied and config.share:
+    if config.share:
         before = anyio.run(connect_and_look_at_nodes, config)
-        require_shares_to_open_without(config, before, emptied, f"move the addresses from {emptied}")
+        returning = recorded_move(before).node
+        giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
+        require_shares_to_open_without(config, before, giver, f"move addresses from {giver}")
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         _, facts, sent = run_to_goal(config, goal, journal, screen, waits=False)
     if as_json:

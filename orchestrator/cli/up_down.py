@@ -239,8 +239,8 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         if only and not degraded and (config.service or config.samba.clustering == "ctdb"):
             before = anyio.run(connect_and_look_at_nodes, config)
-            if why := _why_clients_lose_files(config, before, only):
-                screen.show_message(f"warning: {why}. So clients will miss files once {only} has stopped.")
+            if why := _why_stop_ends_serving(config, before, only):
+                screen.show_message(f"warning: {why}. These files will not be served while {only} is stopped.")
             _move_clients_off_node(config, only, before, journal, screen)
         reached, facts, sent = run_to_goal(config, goal, journal, screen)
         if only and goal.arbiter.has_handler and _is_frozen(facts):
@@ -250,7 +250,7 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
     return 0
 
 
-def _why_clients_lose_files(config: Config, facts: ClusterFacts, node: str) -> str:
+def _why_stop_ends_serving(config: Config, facts: ClusterFacts, node: str) -> str:
     """If this node stops. `down` only warns, because its owner may have to switch the node off whatever follows."""
     goal = config.build_goal(Direction.UP)
     hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one

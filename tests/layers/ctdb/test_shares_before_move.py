@@ -7,8 +7,9 @@ import pytest
 from orchestrator.cli import move_addresses, shares_before_move, up_down
 from orchestrator.errors import RefusedError
 from states.health.unserved import refusing_share_problem
+from states.model.address_move import NO_MOVE, AddressMove
 from states.model.state_enums import Layer
-from tests.layers.ctdb.facts_support import TEXT, seen
+from tests.layers.ctdb.facts_support import TEXT, B, seen
 from tests.support.stack_cluster import ONE, OTHER, loaded, with_layer
 
 
@@ -28,11 +29,13 @@ def test_an_update_or_a_restart_leaves_the_node_running_on_which_alone_a_share_o
         up_down.stop_node(config, ONE, seen(config), None, None)
 
 
-def test_no_address_moves_to_such_a_share(config, monkeypatch):
+@pytest.mark.parametrize(("emptied", "moved"), [(ONE, NO_MOVE), ("", AddressMove(OTHER, (B,)))], ids=["from", "back"])
+def test_no_address_moves_to_such_a_share(config, monkeypatch, emptied, moved):
     refuse_on(monkeypatch, OTHER)
-    monkeypatch.setattr(move_addresses, "connect_and_look_at_nodes", mock.AsyncMock(return_value=seen(config)))
+    facts = seen(config, moved=(moved, moved))
+    monkeypatch.setattr(move_addresses, "connect_and_look_at_nodes", mock.AsyncMock(return_value=facts))
     with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
-        move_addresses.move_addresses({}, config, ONE, as_json=False, quiet=True)
+        move_addresses.move_addresses({}, config, emptied, as_json=False, quiet=True)
 
 
 @pytest.mark.parametrize(
@@ -50,4 +53,4 @@ def test_no_address_moves_to_such_a_share(config, monkeypatch):
 def test_down_warns_only_if_clients_are_worse_off_afterwards(config, monkeypatch, refusing, without_samba, why):
     refuse_on(monkeypatch, *refusing)
     facts = with_layer(seen(config), "samba", Layer.DOWN, nodes=without_samba)
-    assert up_down._why_clients_lose_files(config, facts, ONE) == why
+    assert up_down._why_stop_ends_serving(config, facts, ONE) == why
