@@ -41,6 +41,10 @@ from states.model.size_format import format_size
 Options = dict[str, Path | None]
 Result = TypeVar("Result")
 LINE_SECONDS, OTHER_START_SECONDS = 10, 60
+TRIAL_NOT_STARTED = (
+    "warning: --trial has no effect, because a backup is running already.\n"
+    "  To wait for it, and then try a restore: orchestrate backups now --trial"
+)
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 
@@ -63,6 +67,7 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
     async def back_up(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
         if known.job is not None and known.job.runs and known.job.restores:
             raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
+        has_started, last_trial = False, known.record.trial
         if known.job is None or not known.job.runs:
             server = _require_server(remote.config, await look_at_all_nodes(remote))
             holder = new_holder_and_run_id()[0]
@@ -70,17 +75,24 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
             start = partial(start_backup, remote, known, server, holder, screen, wall_clock, trial=trial)
             try:
                 await run_with_busy_notice("opening the repository, and taking a snapshot", start, quiet=as_json)
+                has_started = True
             except LeaseHeldError:  # the supervisor may be starting one, as it does right after the first `up`
                 if not await run_with_busy_notice("waiting for another backup", partial(_has_job_begun, nodes, known)):
                     raise
             known = await nodes.read(known.copies)
+        may_lack_trial = trial and not has_started
         if known.job is not None and known.job.runs:
             if no_wait:
+                if may_lack_trial:
+                    click.echo(add_current_config_flag(TRIAL_NOT_STARTED), err=True)
                 return known
             with job_progress(quiet=as_json) as show:
                 await follow_job(nodes, known.job.node, show)
         known = await nodes.keep(await nodes.read(known.copies))
         _raise_if_failed(known)
+        if may_lack_trial and known.record.trial == last_trial:
+            click.echo("The backup that was running had no trial restore, so another one begins.", err=True)
+            return await back_up(remote, nodes, known)
         return known
 
     known = _run(_read_config_with_backup(obj), back_up)

@@ -12,15 +12,17 @@ from unittest import mock
 
 import anyio
 import pytest
+from attrs import evolve
 from click.testing import CliRunner
 
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.backup.on_node import loader
 from orchestrator.abilities.backup.on_node.job import unit_settings
+from orchestrator.cli import backups as cli
 from orchestrator.cli.backups import stop_backup
 from orchestrator.config.backup import BackupSection
 from orchestrator.transport import CommandExited
-from states.abilities.backup.record import BackupRecord, Job, Stage
+from states.abilities.backup.record import BackupRecord, GoodBackup, GoodTrial, Job, Stage
 
 
 def test_each_module_is_sent_and_has_the_syntax_of_python_3_7():
@@ -55,3 +57,36 @@ def test_a_stop_is_recorded_before_the_job_ends(monkeypatch):
 )
 def test_systemd_leaves_the_job_alone_if_restic_runs_out_of_memory(version, is_set):
     assert ("OOMPolicy=continue" in unit_settings("backup", version)) == is_set
+
+
+@pytest.mark.parametrize(
+    ("words", "has_trial", "starts", "said"),
+    [
+        (["--trial"], False, 1, "another one"),
+        (["--trial"], True, 0, ""),
+        (["--trial", "--no-wait"], False, 0, "--trial has no effect"),
+        ([], False, 0, ""),
+    ],
+)
+def test_a_trial_that_is_asked_for_while_a_backup_runs(monkeypatch, words, has_trial, starts, said):
+    job, trials = Job("n2", True, False, Stage.BACKUP, 0), [has_trial]
+    states = [KnownBackups(BackupRecord(trial=GoodTrial(0, "n2", 7, 1)), {}, job)]
+
+    async def start(*_, trial):
+        trials.append(trial)
+        states.append(evolve(states[-1], job=job))
+
+    async def follow(*_):
+        trial = GoodTrial(1, "n2", 7, 2) if trials[-1] else states[-1].record.trial
+        states.append(KnownBackups(BackupRecord(backup=GoodBackup(1, "n2", 7, 1, 1, 1), trial=trial), {}, None))
+
+    nodes = mock.AsyncMock()
+    nodes.read.side_effect = nodes.keep.side_effect = lambda _: states[-1]
+    for name in ("_read_config_with_backup", "_require_server", "open_log", "ProgressScreen"):
+        monkeypatch.setattr(cli, name, mock.Mock())
+    for name, value in (("start_backup", start), ("follow_job", follow), ("look_at_all_nodes", mock.AsyncMock())):
+        monkeypatch.setattr(cli, name, value)
+    monkeypatch.setattr(cli, "_run", lambda _, work: anyio.run(work, mock.Mock(), nodes, states[0]))
+    ran = CliRunner().invoke(cli.back_up_now, words, obj={"log": None}, catch_exceptions=False)
+    assert trials[1:] == [True] * starts
+    assert (said in ran.stderr) if said else not ran.stderr
