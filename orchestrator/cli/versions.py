@@ -229,16 +229,24 @@ class _Restore:
     deletes: bool
     discards: bool
 
+    def _error_as_typed(self, error: str) -> str:
+        path, _, why = error.rpartition(": ")
+        for place in (self.source, self.target):
+            if path and "/".join((*place.names, "")).startswith(f"{path}/"):
+                return f"{place.as_typed(path)}: {why}"
+        return error
+
     async def _call(
         self, pair: _Pair, at: int, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: bool
     ) -> Any:
-        return await run_on_node(
+        changes = await run_on_node(
             pair.remote.transport,
             pair.serving_node(at),
             "restore the files" if writes else "compare the files",
             "restore",
             progress,
             "correct that, and type the same again. To read how: orchestrate explain versions",
+            self._error_as_typed,
             mount=self.source.mount,
             at=at,
             source=self.source.names,
@@ -247,6 +255,7 @@ class _Restore:
             writes=writes,
             **more,
         )
+        return changes | {"listed": [(kind, self.target.as_typed(path), why) for kind, path, why in changes["listed"]]}
 
     async def plan(self, time: str) -> tuple[_Pair, int, dict[str, Any]]:
         async with _open_pair(self.config) as pair:

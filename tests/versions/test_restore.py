@@ -61,11 +61,12 @@ def office(tmp_path, monkeypatch):
     async def open_pair(_config):
         yield pair
 
-    async def run_on_node(_transport, _node, _what, word, *_, **request):
+    async def run_on_node(_transport, _node, _what, word, _progress=None, _then=None, reword=str, **request):
         try:
             return json.loads(json.dumps(getattr(commands, word)(**json.loads(json.dumps(request)))))
         except (NodeError, OSError) as error:
-            raise StepFailedError(str(error)) from error
+            said = f"{error.filename}: {error.strerror}" if isinstance(error, OSError) else str(error)
+            raise StepFailedError(f"seen: {reword(said)}") from error
 
     async def take_version(*_):
         return found.taken()
@@ -256,3 +257,21 @@ def test_only_the_named_version_is_deleted_when_the_clocks_change(office, berlin
     monkeypatch.setattr(cli, "_delete", delete)
     for at in AUTUMN:
         assert json.loads(typed("delete", format_time(at), "--yes", "--json").output) == {"deleted": {"nas01": [at]}}
+
+
+def test_a_restore_names_files_as_they_are_typed(office):
+    (office.now / "Briefe/Angebot Müller.odt").write_text("second")
+    assert "  office/Briefe/Angebot Müller.odt" in restore("office/Briefe", "--plan").output.splitlines()
+    copied = restore("office/Briefe", "--to", "Office/old", "--plan", "--json")
+    assert [one["path"] for one in json.loads(copied.output)["names"]] == [
+        "Office/old",
+        "Office/old/Angebot Müller.odt",
+    ]
+    for words in (["office/never"], ["office/Briefe", "--to", "office/never/new"]):
+        with pytest.raises(StepFailedError, match="seen: office/never: "):
+            restore(*words, "--plan")
+
+
+def test_a_folder_above_the_share_is_named_by_its_path_on_the_node(office):
+    office.now.parent.rename(office.now.parent.with_name("moved"))
+    assert restore("office", "--plan").output.splitlines()[2:4] == ["  /srv/files/a", "  office"]

@@ -28,9 +28,10 @@ async def run_on_node(
     word: str,
     on_progress: Callable[[dict[str, int]], None] = lambda _: None,
     then: str = "correct that, and type the same again",
+    reword: Callable[[str], str] = str,
     **request: object,
 ) -> Any:
-    """The result. Raises StepFailedError, which says that the node could not `what`."""
+    """The result. Raises StepFailedError, which says that the node could not `what`. `reword` gets the node's error."""
     # only such a command can be streamed. Each of these can be repeated
     command = Command(node, (*places.ON_NODE, word, json.dumps(request)), CommandEffect.READ, LIMIT_SECONDS)
     last: dict[str, Any] = {}
@@ -46,7 +47,7 @@ async def run_on_node(
     if "result" in last:
         return last["result"]
     if "error" in last:
-        raise failure(f"{node} could not {what}", sanitize_text(last["error"]), then)
+        raise failure(f"{node} could not {what}", sanitize_text(reword(last["error"])), then)
     if silence.cancelled_caught:
         seen = f"it has sent nothing for {SILENCE_SECONDS:.0f} s"
     elif isinstance(output.outcome, CommandExited):

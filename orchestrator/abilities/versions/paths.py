@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
-from attrs import frozen
+from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.config.share import HIDDEN_FOLDERS
@@ -19,10 +19,21 @@ TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?")
 
 @frozen
 class PathInMount:
-    """`mount`: the name of a service or a file system. `names`: from its top down."""
+    """`mount`: the name of a service or a file system. `names`: from its top down. `share`: the first name that was
+    typed. It stands for the first `share_depth` names."""
 
     mount: str
     names: tuple[str, ...]
+    share: str = field(default="", eq=False)
+    share_depth: int = field(default=0, eq=False)
+    mount_path: str = field(default="", eq=False)
+
+    def as_typed(self, path: str) -> str:
+        """`path`: from the top of the mount, and above or below this one. A folder above the share gets its whole path."""
+        names = path.split("/") if path else []
+        if len(names) < self.share_depth:
+            return "/".join((self.mount_path, *names))
+        return "/".join((self.share, *names[self.share_depth :]))
 
 
 def parse_path(config: Config, text: str) -> PathInMount:
@@ -43,7 +54,10 @@ def parse_path(config: Config, text: str) -> PathInMount:
     names = (*(name for name in served.path.split("/") if name not in ("", ".")), *rest)
     if ".." in names or (names and names[0] in HIDDEN_FOLDERS):
         raise ConfigError(f"{text!r} leads out of the clients' files")
-    return PathInMount(served.service or served.filesystem, names)
+    mount = served.service or served.filesystem
+    return PathInMount(
+        mount, names, first, len(names) - len(rest), (config.service.get(mount) or config.filesystem[mount]).mount
+    )
 
 
 def format_time(at: float) -> str:
