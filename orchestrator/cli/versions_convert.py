@@ -38,7 +38,8 @@ def volumes_to_convert(
         watch.show_message(f"warning: {error}")
         return []
     obstacles = [(one.node, *why) for one in volumes if (why := why_not_convertible(one))]
-    if volumes and running_resyncs(config.build_goal(Direction.UP), facts):
+    needs_stop = any(not one.pool for one in volumes)  # a pool is extended while its node runs
+    if needs_stop and running_resyncs(config.build_goal(Direction.UP), facts):
         obstacles.append(("", "a resync is running, so neither node can be stopped", "wait for its end"))
     for node, seen, task in obstacles[:1]:
         advice = advise_repair(node, task, CONVERT)
