@@ -167,11 +167,14 @@ class Commands:
 
     @changing_versions()
     def delete(self, versions: list[int] | None) -> list[int]:
-        """None: all. Returns those that were there."""
-        listed = [at for at in self.store.list_snapshots()[0] if versions is None or at in versions]
+        """None: all, and the unfinished snapshots, because the guard may be removed next. Returns those that were there."""
+        there, unfinished = self.store.list_snapshots(spares_take=False)
+        listed = [at for at in there if versions is None or at in versions]
         for at in listed:
             if not self.store.remove(at):
                 self._delete_by_force(at)
+        for name in unfinished if versions is None else ():
+            self.store.remove_snapshot(name)
         places.CHANGED_FILE.touch()
         return listed
 

@@ -6,6 +6,7 @@ import errno
 import fcntl
 import os
 import re
+import struct
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
@@ -23,6 +24,14 @@ from states.abilities.versions.room import PoolUse, parse_pool_status
 HEAD_BYTES = 2 << 20
 UNFINISHED_SECONDS = 900
 MOUNT_OPTIONS = "ro,nosuid,nodev,noexec"
+XFS_SUPERBLOCK = struct.Struct(">100xH74xH")  # sb_versionnum and sb_qflags of xfs_format.h
+XFS_HAS_QUOTAS = 0x40
+XFS_QUOTAS = (
+    # The flag for counting, the flags for enforcing, and the options with and without that. Format 4 has 0x10 for two kinds.
+    (0x01, 0x002, "usrquota", "uqnoenforce"),
+    (0x40, 0x090, "grpquota", "gqnoenforce"),
+    (0x08, 0x210, "prjquota", "pqnoenforce"),
+)
 
 
 class NodeError(Exception):
@@ -187,14 +196,14 @@ class VersionStore:
         with _lvm_lock() as lock:
             return run(*argv, "--config", read_note(places.LVM_SETTINGS_FILE), keep=[lock])
 
-    def list_snapshots(self) -> tuple[list[int], list[str]]:
-        """The versions, active or not, and the snapshots of takes that were cut short."""
+    def list_snapshots(self, *, spares_take: bool = True) -> tuple[list[int], list[str]]:
+        """The versions, active or not, and the unfinished snapshots. `spares_take`: none of those while a take may run."""
         group, _, name = self.volume.partition("/")
         listed = self._lvm("lvs", "--noheadings", "-o", "lv_name", group).split()
         stamps = [one.removeprefix(name + places.INFIX) for one in listed if one.startswith(name + places.INFIX)]
         versions = sorted(at for at in map(places.time_of, stamps) if at is not None)
         taking = places.TAKING_FILE
-        if taking.exists() and abs(time.time() - taking.stat().st_mtime) < UNFINISHED_SECONDS:
+        if spares_take and taking.exists() and abs(time.time() - taking.stat().st_mtime) < UNFINISHED_SECONDS:
             return versions, []
         unfinished = (one for one in stamps if places.time_of(one.removesuffix(places.UNFINISHED)) is not None)
         return versions, [self.volume + places.INFIX + one for one in unfinished if one.endswith(places.UNFINISHED)]
@@ -307,12 +316,25 @@ def _is_open(name: str) -> bool:
     return found is not None and found.open_count > 0
 
 
+def _xfs_quota_options(device: Path) -> list[str]:
+    """Linux refuses to mount an XFS on a read-only device with other quotas than it had."""
+    with device.open("rb") as file:
+        features, flags = XFS_SUPERBLOCK.unpack(file.read(XFS_SUPERBLOCK.size))
+    if not features & XFS_HAS_QUOTAS:
+        return []
+    return [
+        enforced if flags & enforces else counted
+        for counts, enforces, enforced, counted in XFS_QUOTAS
+        if flags & counts
+    ]
+
+
 def _mount(device: Path, folder: Path, at: int) -> None:
     # without these types, blkid finds the metadata of DRBD at the end
     kind = run("blkid", "-p", "-n", "gfs2,xfs,ext4,ext3,ext2", "-o", "value", "-s", "TYPE", str(device)).strip()
     own = {
         "gfs2": f"lockproto=lock_nolock,locktable=version{at}:{folder.parent.name},acl",
-        "xfs": "nouuid,norecovery",
+        "xfs": ",".join(("nouuid", "norecovery", *(_xfs_quota_options(device) if kind == "xfs" else ()))),
     }
     for one in (places.MOUNTS_DIR, folder.parent, folder):
         one.mkdir(exist_ok=True)
