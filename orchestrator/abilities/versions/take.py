@@ -32,7 +32,7 @@ from states.rules.backup import primary_nodes, stayed_in_sync
 
 SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('abilities/versions/take.sh')}"
 TRIM_SECONDS = 6 * 3600.0
-FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "LAST_FILE")
+FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "CHANGING_LOCK_FILE", "LAST_FILE")
 
 
 @frozen
@@ -136,6 +136,9 @@ class _Take:
     def _name(self, node: str) -> str:
         return places.snapshot_name(self.settings.volumes[node], self.at)
 
+    async def _wait_for_lvm(self, node: str) -> None:
+        await self.shells[node].call("take a snapshot", "wait_for_lvm", self.settings.volumes[node])
+
     async def _snapshot(self, node: str) -> None:
         words = self.settings.volumes[node], self._name(node) + places.UNFINISHED
         await self.shells[node].call("take a snapshot", "snapshot", *words)
@@ -146,8 +149,11 @@ class _Take:
         """`why_not`: for each node, "" if it is to get the version."""
         wanted = self.remote.config.wanted_resource_state(versioned_resource(self.remote.config))
         first = next(one.name for one in self.settings.mounts if one.path in mounts)
-        unfinished = [node for node, why in why_not.items() if not why]
-        failed: dict[str, StepFailedError] = {}
+        nodes = tuple(node for node, why in why_not.items() if not why)
+        failed = await _failures_on(nodes, self._wait_for_lvm)
+        unfinished = [node for node in nodes if node not in failed]
+        if not unfinished:
+            raise failed[nodes[0]]
 
         async def snapshot_all() -> None:
             failed.update(await _failures_on(unfinished, self._snapshot))
@@ -163,7 +169,6 @@ class _Take:
             )
             unfinished.remove(node)
 
-        nodes = tuple(unfinished)
         try:
             seconds = await while_frozen(primary, mounts, FREEZE_SECONDS, snapshot_all, WHEN_LESS_BUSY)
             after = await look_again(self.remote, facts)

@@ -17,6 +17,15 @@ end() { thaw >/dev/null; rm -rf "$notes"; }
 # DRBD fills the ends of each range with zeros, which takes room. So only ranges of many chunks are worth it.
 trim() { local where; for where; do fstrim --minimum 4M "$where" || return; done; } # MOUNT...
 
+wait_for_lvm() { # VOLUME: before the freeze, so that clients do not wait for the locks of the guard, or for those of LVM
+	local settings
+	[ -r "$lvm_settings_file" ] && read -r settings <"$lvm_settings_file" || { echo 'its guard has not started yet' >&2; return 1; }
+	flock -w 60 "$changing_lock_file" true # may fail, because a guard that only mounts versions is not in the way
+	flock -w 30 "$lvm_lock_file" true && timeout -k 1 45 lvs --noheadings -o lv_name "${1%/*}" --config "$settings" >/dev/null && return 0
+	echo 'LVM is busy, or cannot read the volume group' >&2
+	return 1
+}
+
 snapshot() { : >"$taking_file" && with_lvm lvcreate -qq --autobackup n --snapshot --permission r --name "${2#*/}" "$1"; } # VOLUME UNFINISHED
 give_up_snapshot() { rm -f "$taking_file" && : >"$changed_file"; } # the guard removes it
 
