@@ -12,11 +12,16 @@ from states.abilities.versions.problems import (
     THIN_POOL_FULL,
     VERSION_KINDS,
     VERSIONS_LOST,
+    GuardReport,
+    missed_version_problems,
     pool_problem,
     unguarded_problem,
     version_problems,
 )
+from states.machines.resource import worst_pair
 from states.model.facts import NodeFacts
+from states.model.goal import RunLedger
+from states.model.problem import Problem
 from states.model.state_enums import Role
 
 
@@ -36,6 +41,14 @@ async def _ask_pools(question: Question) -> Answer:
     return Answer(filter(None, map(pool_problem, pools)), frozenset(question.config.storage_nodes) - answers.keys())
 
 
+def _missed_versions(question: Question, resource: str, reports: list[GuardReport]) -> list[Problem]:
+    uptimes = {one.node: question.facts.node(one.node).uptime for one in reports}
+    if not (found := list(missed_version_problems(reports, question.now, uptimes))):
+        return []
+    pair = worst_pair(question.facts, question.config.wanted_resource_state(resource), RunLedger())
+    return found if pair.is_connected_and_in_sync else []  # a copy that is behind has its own alarm
+
+
 async def _ask_versions(question: Question) -> Answer:
     config, resource = question.config, versioned_resource(question.config)
     if config.versions is None:
@@ -45,6 +58,7 @@ async def _ask_versions(question: Question) -> Answer:
     nodes = (question.facts.node(name) for name, answer in answers.items() if answer.report is None)
     found = [
         *version_problems(resource, reports, question.now, config.versions.every_hours),
+        *_missed_versions(question, resource, reports),
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
         *filter(None, (pool_problem(pool) for answer in answers.values() for pool in answer.pools)),
     ]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import evolve, frozen
 
@@ -20,6 +20,7 @@ NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
 VERSION_KINDS = (WRITES_STOPPED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS)
 
 NEARLY_FULL_PERCENT, FULL_PERCENT = 85, 97
+MISSED_FOR_ALARM = 2
 CONVERT_FLAG = "--convert-volumes"
 CONVERT = (*UP, CONVERT_FLAG)
 
@@ -104,6 +105,25 @@ def version_problems(resource: str, reports: Sequence[GuardReport], now: float, 
     if failed is not None and is_late and stopped is None and all(one.holds_versions for one in reports):
         advice = Advice("to try it now", orchestrate_command("versions", "take"))
         yield Problem(NO_NEW_VERSIONS, resource, _describe_lateness(lasts, now), failed.take_failure, advice)
+
+
+def missed_version_problems(
+    reports: Sequence[GuardReport], now: float, uptimes: Mapping[str, float]
+) -> Iterator[Problem]:
+    """For a pair that is in sync. A take succeeds if one node gets the version, so no guard reports the other one.
+
+    Only versions since a node's boot count, because a node that was off gets the next one by itself."""
+    if any(one.stopped_by or not one.holds_versions for one in reports):
+        return  # no version can be taken, and another alarm says why
+    for one in reports:
+        own = (at for at in (one.last, *one.versions) if at is not None and at <= now)
+        since = max((now - uptimes[one.node], *own))
+        missed = {at for other in reports for at in other.versions if since < at <= now}
+        if len(missed) >= MISSED_FOR_ALARM:
+            what = f"it has missed the last {len(missed)} versions, so a take-over would lack them"
+            seen = f"the first of them was taken {(now - min(missed)) / 60:.0f} min ago"
+            advice = Advice("to take one now, or to see why that fails", orchestrate_command("versions", "take"))
+            yield Problem(NO_NEW_VERSIONS, one.node, what, seen, advice)
 
 
 def _describe_lateness(lasts: Sequence[int], now: float) -> str:
