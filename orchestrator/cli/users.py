@@ -24,12 +24,12 @@ from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.config.share_access import access_of_user, shares_naming
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.file_server.users import operations
 from orchestrator.file_server.users.directory import StoredChange, read_directory
 from orchestrator.file_server.users.user_table import MOST_BYTES, NewUser, parse_user_table
 from orchestrator.file_server.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name
-from states.file_server.users.problems import REPAIR_LIST, describe_changes
+from states.file_server.users.problems import REPAIR_LIST, describe_changes, refuse_parted_lists
 
 Options = dict[str, Path | None]
 
@@ -217,6 +217,8 @@ def repair_users(obj: Options, keep_older: bool, yes: bool, as_json: bool) -> in
     if seen.newer is None:
         nothing = "Nothing to do: no node has a newer list of users."
         return report(nothing, {"changes": [], "locked_out": seen.locked_out}, [], as_json)
+    if not keep_older and (refused := refuse_parted_lists(seen.pair, seen.newer)):
+        raise RefusedError(refused)
     changes = describe_changes(seen.pair, seen.newer)
     click.echo("\n  ".join(("Since the list on the replicated disk:", *(changes or ["no user changed"]))), err=True)
     if not yes:

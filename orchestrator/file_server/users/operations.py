@@ -123,7 +123,8 @@ async def repair_list(nodes: AccountNodes, seen: Directory, *, keeps_older: bool
     newer = seen.newer or seen.pair
     call = AccountCall(("withdraw_passwords_of_list",), as_whole_file(newer.render()), limit=MANY_ACCOUNTS_SECONDS)
     await _call_server(nodes, seen, "withdraw the old passwords", call)
-    wanted = evolve(seen.pair, withdrawn=newer.withdrawn) if keeps_older else newer
+    withdrawn = dict(sorted([*seen.pair.withdrawn.items(), *newer.withdrawn.items()]))  # the later time holds
+    wanted = evolve(seen.pair if keeps_older else newer, withdrawn=withdrawn)
     if (stored := await replace_list(nodes, seen, wanted)) is None:
         raise LeaseHeldError("another command has changed the users meanwhile\n  Type the same again")
     return stored

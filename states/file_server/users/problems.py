@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from states.file_server.users.accounts import Accounts
+from states.file_server.users.accounts import Accounts, RemovedAccount
+from states.model.goal import Refused
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_repair, orchestrate_command
 
@@ -60,7 +61,7 @@ def account_problems(found: AccountDifferences) -> list[Problem]:
         problems.append(Problem(ACCOUNT_CONFLICT, found.node, what, seen, _advise_renumbering(found)))
     if found.went_back:
         what = f"the pair's users and passwords went back in time, so {found.node} keeps its newer list of users"
-        seen = "the list on the replicated disk is older, as after the restore of a backup"
+        seen = "the list on the replicated disk is older, as after the restore of a backup, or a split brain"
         problems.append(Problem(ACCOUNTS_WENT_BACK, found.node, what, seen, REPAIR_LIST))
     elif found.pending or found.error:
         what = f"the accounts of {found.node} differ from the pair's users and groups"
@@ -93,6 +94,27 @@ def describe_changes(older: Accounts, newer: Accounts) -> list[str]:
         if older.withdrawn.get(name.lower()) != newer.withdrawn.get(name.lower()):
             lines.append(f"{name} got a new password")
     return sorted(lines)
+
+
+def refuse_parted_lists(older: Accounts, newer: Accounts) -> Refused | None:
+    """A list forgets no account and no removal. If the newer one lacks some, then each list was changed on its own, and
+    both may have given away the same numbers."""
+    lacking = {f"the removal of {one.name}" for one in older.removed if one not in newer.removed}
+    for kind in ("user", "group"):
+        known = newer.numbers(kind)
+        lacking.update(
+            name
+            for name, number in older.numbers(kind).items()
+            if known.get(name) != number and RemovedAccount(kind, name, number) not in newer.removed
+        )
+    if not lacking:
+        return None
+    seen = f"both lists were changed, as in a split brain. The newer one lacks: {_shorten(sorted(lacking))}"
+    advice = Advice(
+        "to keep the list on the replicated disk, and see which changes you have to repeat",
+        orchestrate_command("user", "repair", "--keep-older"),
+    )
+    return Refused("one-number-one-account", "bring the newer list of users back", seen, advice)
 
 
 def untrusted_folder_problem(node: str, path: str) -> Problem:
