@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import getpass
 import json
+import socket
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -16,7 +17,11 @@ import click
 from attrs import asdict, evolve, frozen
 
 from orchestrator.abilities.recovery.archive import free_bytes
-from orchestrator.abilities.recovery.archive_room import ArchiveRoom, refuse_if_archives_do_not_fit
+from orchestrator.abilities.recovery.archive_room import (
+    ArchiveRoom,
+    refuse_if_archives_do_not_fit,
+    refuse_if_mount_hides_archives,
+)
 from orchestrator.abilities.recovery.assess import assess_chosen_pair, assess_resources
 from orchestrator.abilities.recovery.assessment_json import assessment_as_json
 from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
@@ -252,8 +257,11 @@ def _refuse_without_room(
     *,
     quiet: bool,
 ) -> None:
-    """Raises RefusedError if the archives of recoveries that have not begun may not fit."""
+    """Raises RefusedError if the archives of recoveries that have not begun may not fit, or if a mount would hide
+    them."""
     victims = {one.resource: one.victim for one in consents}
+    if not saving.waived and (host := socket.gethostname()) in config.node:
+        refuse_if_mount_hides_archives(saving.folder, config.mounts, facts.node(host), victims.values())
     new = [one for one in found if one.resource in victims and one.agreed is None]
 
     def rooms(files: dict[str, FileReport]) -> list[ArchiveRoom]:

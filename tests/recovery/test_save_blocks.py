@@ -20,6 +20,8 @@ from states.watch.resync_progress import ResyncProgress
 from tests.recovery.archive_support import cut
 from tests.support.two_nodes import PROC, SURVIVOR, VICTIM, Here, two_nodes
 
+LEFT_BY_FREEZE = {"flush-r0.lock", "flush-r0.said", "freeze.lock"}
+
 
 @pytest.fixture
 def here(tmp_path: Path) -> Here:
@@ -212,7 +214,7 @@ def test_it_stands_still_while_the_bitmap_is_written_and_no_longer(here: Here, t
     here.save(tmp_path / "r0", evolve(here.request, mount="/srv/x"))
     done = [line for line in here.calls(SURVIVOR) if "iptables" not in line and line != "--version"]
     assert done == ["fsfreeze -f /srv/x", "connect r0", "disconnect r0", "fsfreeze -u /srv/x", "-- --force dump-md r0"]
-    assert {path.name for path in (here.folder / SURVIVOR / "run").iterdir()} == {"flush-r0.lock", "flush-r0.said"}
+    assert {path.name for path in (here.folder / SURVIVOR / "run").iterdir()} == LEFT_BY_FREEZE
 
 
 def test_one_that_cannot_be_frozen_is_not_flushed(here: Here, tmp_path: Path) -> None:
@@ -234,7 +236,7 @@ def test_a_freeze_that_comes_after_everybody_gave_up_thaws_itself(here: Here, tm
     slow.unlink()
     assert subprocess.run(["flock", "-w", "30", str(run / "flush-r0.lock"), "true"]).returncode == 0, "it has ended"
     assert [line for line in here.calls(SURVIVOR) if "fsfreeze" in line] == ["fsfreeze -f /srv/x", "fsfreeze -u /srv/x"]
-    assert {path.name for path in run.iterdir()} == {"flush-r0.lock", "flush-r0.said"}
+    assert {path.name for path in run.iterdir()} == LEFT_BY_FREEZE
     assert here.save(tmp_path / "r0", evolve(here.request, mount="/srv/x")).survivor.extents == here.torn.theirs
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from attrs import evolve, frozen
@@ -11,9 +12,10 @@ from orchestrator.abilities.recovery.file_changes import FileReport
 from orchestrator.abilities.recovery.save_request import LARGE_DISK_BYTES
 from orchestrator.errors import RefusedError
 from states.abilities.recovery.assessment import SplitBrainAssessment
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused
 from states.model.size_format import format_size
+from states.model.state_enums import Layer
 
 
 @frozen
@@ -83,6 +85,19 @@ class ArchiveRoom:
         more = ", and room for the changed files" if self.files is None and self.own else ""
         ways = "".join(f"; with {options} {format_size(size / 1024)}" for options, size in self.smaller_ways())
         return f"up to {format_size(self.needed_bytes / 1024)}{why}{more}{ways}"
+
+
+def refuse_if_mount_hides_archives(
+    folder: Path, mounts: Mapping[str, str], own_node: NodeFacts, victims: Collection[str]
+) -> None:
+    """For a command that is typed on a node. Raises RefusedError if the folder lies in a file system that is not
+    mounted there during the save. `mounts`: as `Config.mounts`."""
+    for name, mount in mounts.items():
+        stays_mounted = own_node.name not in victims and own_node.layer(f"mount {name}").state is Layer.UP
+        if not stays_mounted and folder.resolve().is_relative_to(Path(mount).resolve()):
+            seen = f"{folder} lies in {mount}, which is not mounted on {own_node.name} during the save"
+            advice = f"name a folder outside {mount} with `--archive FOLDER`"
+            raise RefusedError(Refused("save-before-discard", "save the victim's changes", seen, advice))
 
 
 def refuse_if_archives_do_not_fit(rooms: list[ArchiveRoom], folder: Path) -> None:

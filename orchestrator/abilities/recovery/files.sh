@@ -12,6 +12,8 @@ names() { # RESOURCE. Into $name and $room
 	name=orchestrate-view-$1 room=$ROOM/view-$1 # a folder of its own, that goes with its view
 }
 
+make_room() { mkdir -p "$room" && chmod 700 "$room"; } # it gets names and blocks of everybody's files
+
 # Sets $job to the number of that session.
 detached() { # SECONDS COMMAND...: in a session of its own, where `jobs` are known; HUNG if it does nothing for so long
 	local limit="$1" idle before now code; shift
@@ -129,7 +131,7 @@ walk() { # RESOURCE KEY WHERE SECONDS (see `detached`): every name below a mount
 		printf 'hung\n' # an earlier walk still does: another one would only hang beside it
 		return
 	fi
-	mkdir -p "$room" && detached "$4" walk_here "$2" "$3"
+	make_room && detached "$4" walk_here "$2" "$3"
 	code=$?
 	[ $code != $HUNG ] || printf '%s\n' "$job" >"$room.hangs"
 	ended $code || return 0
@@ -145,7 +147,7 @@ walk() { # RESOURCE KEY WHERE SECONDS (see `detached`): every name below a mount
 open_disk() { # RESOURCE DISK SKIPPED: read-only, from byte SKIPPED on: without its first block nobody takes it for a disk of LVM's
 	local loop
 	names "$1"
-	mkdir -p "$room" || return
+	make_room || return
 	[ -d /sys/module/loop ] || modprobe loop # without udev nobody loads it for losetup
 	if ! loop=$(losetup --show -f -r -o "$3" --direct-io=on "$2" 2>/dev/null); then
 		blockdev --flushbufs "$2" # what is read through the page cache must not be older than what DRBD wrote
@@ -204,7 +206,7 @@ below() { # PREFIX: mount points that begin with it
 close() { # RESOURCE DISK: take down a view, whole or what was left of one
 	local where part dm there
 	names "$1"
-	mkdir -p "$room"
+	make_room
 	for where in $(below "$room/mnt/"); do
 		detached 30 umount "$where"
 		ended $? || return

@@ -141,6 +141,7 @@ flush() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH PORT FAMILY MOUNT ADDRESS: 
 	connection_now "$1" "$2"
 	if [ $link = Down ]; then own "$1" "$2" "$3" "$4" "$5" "$6"; return; fi
 	release "$1" "$2" || return # what a flush that was killed left behind, if its timer was killed too
+	[ -z "$9" ] || wait_for_other_freeze || return
 	[ $link = StandAlone ] || connection_now "$1" "$2"
 	case $link in StandAlone|WFConnection|Connecting) ;; *) not_so "$1 is $link here: $seen"; return 76 ;; esac # the victim is Down: nobody is there
 	same "$4" && leased "$5" "$6" || return
@@ -159,6 +160,7 @@ $timer $$" </dev/null >/dev/null 2>&1 & # keeps our lock as long as it lives
 		$adm disconnect "$1$other" || return
 	fi
 	release "$1" "$2" || return # clients do not wait while a large bitmap is read: it only gains bits
+	exec 8>&-
 	dump -- --force || return
 	connection_now "$1" "$2"
 	after=$oos
@@ -168,6 +170,11 @@ $timer $$" </dev/null >/dev/null 2>&1 & # keeps our lock as long as it lives
 	versions
 	# 8.3 writes its bitmap when it is demoted, and not when it disconnects (drbd_main.c, after_state_ch)
 	if [ $old$role = yesPrimary ]; then printf 'unwritten\n'; else printf 'flushed %s %s\n' "$before" "$after"; fi
+}
+
+wait_for_other_freeze() { # of a version or a backup: the lock is that of freeze.sh. The timer and the freezer inherit it
+	mkdir -p $RUN && exec 8>"$RUN/freeze.lock" || return
+	flock -w 120 8 || { printf 'an earlier freeze has not ended\n'; return 75; }
 }
 
 write_bitmap() { # NAME MINOR: identifiers do not change by it (seen, 8.4.11); they are compared afterwards
