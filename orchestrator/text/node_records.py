@@ -80,5 +80,6 @@ RECORD_PATHS = {
     "NFS_MONITORED_DIR": f"{RUN}/nfs-monitored",  # /CLIENT: statd's records of those that the kernel has not forgotten
     "DRILL_FILE": f"{STATE}/drill/last",  # the result of the last drill
     "SENT_ALARMS_FILE": f"{STATE}/sent-alarms",  # what the leading supervisor has sent; until `on_nodes` ends
+    "INSTALLING_FILE": f"{STATE}/installing",  # a line of packages, a line of new units; until dpkg has finished them
     "UPLOAD_FILE": f"{STATE}/upload",  # an archive; until a step unpacks it
 }

@@ -25,9 +25,9 @@ def install(tmp_path):
     (tmp_path / "apt-get").write_text(APT_GET)
     (tmp_path / "apt-get").chmod(0o755)
     (tmp_path / "smbd.service").touch()
-    script = f"""{read_scripts("abilities/preparation/steps.sh")}
-        have() {{ [ "$1" = apt-get ]; }}
-        START_POLICY=./policy UNIT_FOLDER=.
+    script = f"""{read_scripts("abilities/preparation/look.sh", "abilities/preparation/steps.sh")}
+        have() {{ [ "$1" = apt-get ]; }}; dpkg() {{ :; }}
+        START_POLICY=./policy UNIT_FOLDER=. INSTALLING_FILE=./installing
         run_package_manager 'corosync smbd' corosync"""
 
     def installed(code=0):

@@ -127,9 +127,10 @@ def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
     here, disk = parse_os_release(said.get("os") or ""), config.prepare.disks.get(node, "")
     about = parse_description(disk, said) if said.get(f"about {disk}") is not None else None
     missing = [*missing_programs(said.get("packages") or ""), *re.findall(r"lacks (\S+)", said.get("python") or "")]
+    packages = {_package(here, one) for one in missing} if here is not None else set()
     return ServerFacts(
         node,
-        tuple(sorted({_package(here, one) for one in missing} - {""})) if here is not None else (),
+        tuple(sorted({*packages, *(said.get("broken-off") or "").split()} - {""})),
         said.get("sudo") or "",
         _volume(config, node),
         int(said.get("volume-kib") or 0),

@@ -35,9 +35,14 @@ is_unfinished() { [ "$(group_on_disk "$1")" = "$2 $UNFINISHED" ]; } # DISK GROUP
 kib_of_device() { echo $(($(blockdev --getsz "$1" 2>/dev/null || echo 0) / 2)); }
 sudo_asks() { [ -n "${SUDO_USER:-}" ] && ! runuser -u "$SUDO_USER" -- sudo -k -n sh -c : >/dev/null 2>&1; }
 
+# A program is there as soon as its package is unpacked. An installation that somebody else began is left to them.
+is_broken_off() { [ -s "$INSTALLING_FILE" ] && [ -n "$(dpkg --audit)" ]; }
+
 look_preparation() { # PROGRAMS ON-NODES SUDO-USER DISK GROUP VOLUME
 	look_node
 	look_stack "$1" ''
+	say broken-off
+	if [ -n "$1" ] && is_broken_off; then head -n 1 "$INSTALLING_FILE"; fi
 	say python
 	[ "$2" = no ] || find_python || printf '%s\n' "$python_lacks"
 	say sudo
