@@ -35,7 +35,7 @@ stop_and_demote() { # NAME MINOR SERVES, for each resource
 
 # The other node has the only good copy and shuts down, which cannot be refused. A GFS2 that loses its device withdraws, and hangs until the next boot.
 stop_without_data() { # NAME MINOR SERVES, for each resource
-	trap 'rm -f $LEAVING_FILE' EXIT
+	trap '[ "$(systemctl is-system-running)" = stopping ] || rm -f $LEAVING_FILE' EXIT # a UPS shuts both nodes down
 	: >$LEAVING_FILE # so that the supervisor starts nothing again
 	which_generation
 	stop_and_demote "$@"
@@ -43,7 +43,8 @@ stop_without_data() { # NAME MINOR SERVES, for each resource
 is_not_used_by_peer() { # NAME MINOR: the other node is no Primary, or has all the data on its own disks
 	link_now "$1" "$2"
 	case $seen in *ro:*/Primary* | *connection:Connected*role:Primary*) ;; *) return 0 ;; esac
-	! $adm dstate "$1" | grep -qv '/UpToDate$'
+	if [ "$generation" = 9 ]; then ! printf '%s\n' "$seen" | grep ' peer-disk:' | grep -qv ' peer-disk:UpToDate' # `dstate` also names a tie-breaker
+	else ! $adm dstate "$1" | grep -qv '/UpToDate$'; fi
 }
 
 announce_reboot() { # to the other nodes, so that no alarm is raised. Clients are still served meanwhile. 1: none was told

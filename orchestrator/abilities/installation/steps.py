@@ -13,8 +13,6 @@ from states.abilities.installation import steps as kinds
 from states.abilities.installation.facts import logins_digest
 from states.model.facts import NodeFacts
 
-"""Some 10 MB, also over a slow line."""
-
 
 def owner_words(config: Config) -> str:
     """What a node keeps of the cluster.toml that something is installed for."""
