@@ -12,6 +12,7 @@ import json
 from attrs import NOTHING, Factory, fields, has
 
 from orchestrator.config.sections import Config, ResourceSection
+from orchestrator.config.supervise import UNREAD_PREFIX
 
 MACHINE_LOCAL_KEYS = {
     "Config": {"ssh", "path", "given", "ssh_given", "found", "resource"},
@@ -26,18 +27,28 @@ MACHINE_LOCAL_KEYS = {
 
 def config_digest(config: Config) -> str:
     """16 hexadecimal digits. They stay the same when the nodes' own definitions have completed the configuration."""
+    return hashlib.sha256(_meaning(config, secrets=False).encode()).hexdigest()[:16]
+
+
+def digest_with_secrets(config: Config) -> str:
+    """The same with the values of the secrets, so only root may read it. "" if a secret cannot be read here."""
+    meaning = _meaning(config, secrets=True)
+    return "" if f'"{UNREAD_PREFIX}' in meaning else hashlib.sha256(meaning.encode()).hexdigest()[:16]
+
+
+def _meaning(config: Config, *, secrets: bool) -> str:
     resources = {
-        name: _explicit_resource_keys(section, config.given.get(name, frozenset()))
+        name: _explicit_resource_keys(section, config.given.get(name, frozenset()), secrets)
         for name, section in config.resource.items()
     }
-    meaning = [_to_json_without_defaults(config), config.node_names, resources]
-    return hashlib.sha256(json.dumps(meaning, sort_keys=True, default=str).encode()).hexdigest()[:16]
+    meaning = [_to_json_without_defaults(config, secrets), config.node_names, resources]
+    return json.dumps(meaning, sort_keys=True, default=str)
 
 
-def _explicit_resource_keys(section: ResourceSection, given: frozenset[str]) -> dict[str, object]:
+def _explicit_resource_keys(section: ResourceSection, given: frozenset[str], secrets: bool) -> dict[str, object]:
     """The keys that the file has for a resource. The others may have come from the nodes."""
     found = {
-        one.name: _to_json_without_defaults(getattr(section, one.name)) if one.repr else True
+        one.name: _to_json_without_defaults(getattr(section, one.name), secrets) if one.repr or secrets else True
         for one in fields(ResourceSection)
         if one.name in given
     }
@@ -49,12 +60,12 @@ def _explicit_resource_keys(section: ResourceSection, given: frozenset[str]) -> 
     return found
 
 
-def _to_json_without_defaults(value: object) -> object:
+def _to_json_without_defaults(value: object, secrets: bool) -> object:
     """A section as JSON has it, without defaults, so that a version with more keys comes to the same digest."""
     if isinstance(value, dict):
-        return {key: _to_json_without_defaults(one) for key, one in value.items()}
+        return {key: _to_json_without_defaults(one, secrets) for key, one in value.items()}
     if isinstance(value, tuple | list):
-        return [_to_json_without_defaults(one) for one in value]
+        return [_to_json_without_defaults(one, secrets) for one in value]
     if isinstance(value, set | frozenset):
         return sorted(map(str, value))
     kind = type(value)
@@ -64,7 +75,7 @@ def _to_json_without_defaults(value: object) -> object:
     for one in fields(kind):
         given = getattr(value, one.name)
         if one.name not in MACHINE_LOCAL_KEYS.get(kind.__name__, ()) and given != _field_default_value(one.default):
-            found[one.name] = _to_json_without_defaults(given) if one.repr else True
+            found[one.name] = _to_json_without_defaults(given, secrets) if one.repr or secrets else True
     return {key: one for key, one in found.items() if one != {}}
 
 

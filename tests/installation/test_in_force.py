@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import json
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+
 import anyio
 import pytest
 
@@ -14,8 +19,11 @@ from orchestrator.abilities.installation.in_force import (
 )
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
+from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_FOLDER
 from orchestrator.errors import ConfigError
+from orchestrator.text.redact import HIDDEN
+from orchestrator.transport import CommandExited
 from tests.installation.settings_support import SERVICE, written
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
@@ -69,3 +77,57 @@ def test_the_fetched_file_gives_the_nodes_the_same_files_and_overwrites_none(pai
     (path.parent / "bin/tell").write_text("mine")
     with pytest.raises(ConfigError, match="bin/tell exists"):
         anyio.run(fetch_config, pair, found, path)
+
+
+class Folders:
+    """A folder stands for each node, which is quicker than a container."""
+
+    def __init__(self, top):
+        self.top = top
+        self.containers = {node: SimpleNamespace(write=partial(self.write, node)) for node in NODES}
+
+    def write(self, node, name, text):
+        path = self.top / node / Path(name).relative_to(NODE_FOLDER)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+    async def run(self, command):
+        argv = [word.replace(str(NODE_FOLDER), str(self.top / command.host)) for word in command.argv]
+        done = await anyio.run_process(argv, check=False)
+        return CommandExited(done.returncode, done.stdout, done.stderr)
+
+
+BACKUP = '[backup]\nrepository = "rest:https://nas:hush1@old.example.org/a"\npassword = "hush2"\n'
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "key"),
+    [
+        ("old.example", "new.example", "[backup] repository"),
+        ("hush2", "hush3", "[backup] password"),
+        ("192.0.2.21", "192.0.2.22", '[node."fs1.example.org".fence] options'),
+    ],
+)
+def test_a_colleagues_change_of_a_secret_is_not_undone(tmp_path, old, new, key):
+    pair = Folders(tmp_path)
+    own, colleagues = (written(tmp_path / name, SERVICE + BACKUP) for name in ("own", "colleague"))
+    apply(pair, own)
+    colleagues.path.write_text(colleagues.path.read_text().replace(old, new))
+    assert refuse_undoing(load(colleagues.path), anyio.run(read_file_in_force, own, pair)) is not None
+    found = apply(pair, load(colleagues.path))
+    assert str(colleagues.path) in refuse_undoing(own, found).evidence
+    assert describe_difference(own, found) == [f"{sign} {key} = {HIDDEN}" for sign in "-+"]
+
+
+def test_a_secret_that_is_unknown_on_either_side_refuses_nothing(tmp_path):
+    pair = Folders(tmp_path)
+    own, copy = (written(tmp_path / name, SERVICE) for name in ("own", "copy"))
+    record = json.dumps({"number": 1, "digest": config_digest(own), "by": "an earlier release", "at": 1})
+    for node in NODES:
+        pair.containers[node].write(f"{NODE_FOLDER}/cluster.toml", settings_files(own)[0].content.decode())
+        pair.containers[node].write(f"{NODE_FOLDER}/applied", record)
+    assert refuse_undoing(copy, anyio.run(read_file_in_force, copy, pair)) is None
+    found = apply(pair, own)
+    assert (found.applied.by, bool(found.applied.with_secrets)) == ("an earlier release", True)
+    copy.path.write_text(copy.path.read_text().replace('"https://example.org/hook"', '{file = "missing"}'))
+    assert refuse_undoing(load(copy.path), found) is None

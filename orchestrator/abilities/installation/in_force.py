@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from datetime import datetime
 
 import anyio
-from attrs import asdict, frozen
+from attrs import asdict, evolve, frozen
 
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import Config
-from orchestrator.config.digest import config_digest
+from orchestrator.config.digest import config_digest, digest_with_secrets
 from orchestrator.config.mask_secrets import line_with_secrets_masked
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.config.without_secrets import COMMAND_KEYS
@@ -31,17 +31,24 @@ SECOND_NODE_SECONDS = 5.0
 READ = f"[ -r {NODE_CONFIG} ] && {{ grep -s . {NODE_FOLDER}/applied || echo; }} && cat {NODE_CONFIG}"
 WRITE = f"""cd {NODE_FOLDER} || exit; grep -qsF "$1" applied ||
 {{ printf '%s\\n' "$2" >applied.new && sync applied.new && mv applied.new applied && sync .; }}"""
-"""Arguments: DIGEST RECORD."""
+"""Arguments: DIGEST-WITH-SECRETS RECORD."""
 
 
 @frozen
 class Applied:
-    """`number`: counts the changes, because clocks may differ. `by`: USER@HOST:PATH. `at`: seconds since the epoch."""
+    """`number`: counts the changes, because clocks may differ. `by`: USER@HOST:PATH. `at`: seconds since the epoch.
+    `with_secrets`: see `digest_with_secrets`; "" in the record of an earlier release."""
 
     number: int = 0
     digest: str = ""
     by: str = ""
     at: float = 0.0
+    with_secrets: str = ""
+
+    def is_of(self, config: Config) -> bool:
+        """That file has the same settings, and the same secrets as far as both are known."""
+        secrets = {self.with_secrets, digest_with_secrets(config)} - {""}
+        return self.digest == config_digest(config) and len(secrets) < 2
 
 
 @frozen
@@ -73,7 +80,8 @@ async def read_file_in_force(config: Config, transport: Transport) -> FileInForc
 def _parse_applied(record: str) -> Applied:
     try:
         found = json.loads(record)
-        return Applied(int(found["number"]), str(found["digest"]), sanitize_text(found["by"]), float(found["at"]))
+        applied = Applied(int(found["number"]), str(found["digest"]), sanitize_text(found["by"]), float(found["at"]))
+        return evolve(applied, with_secrets=str(found.get("with_secrets", "")))
     except (ValueError, TypeError, KeyError):  # the next `up` writes it anew
         return Applied()
 
@@ -89,9 +97,9 @@ def author_of(config: Config) -> str:
 
 async def record_author(config: Config, transport: Transport, node: str, before: FileInForce | None, now: float) -> str:
     """Note on the node that has this file who has applied it. Returns why that has failed, or ""."""
-    last, digest = before.applied if before else Applied(), config_digest(config)
-    applied = last if last.digest == digest else Applied(last.number + 1, digest, author_of(config), now)
-    words = (digest, json.dumps(asdict(applied)))
+    last, with_secrets = before.applied if before else Applied(), digest_with_secrets(config)
+    applied = last if last.is_of(config) else Applied(last.number + 1, config_digest(config), author_of(config), now)
+    words = (with_secrets, json.dumps(asdict(evolve(applied, with_secrets=with_secrets))))
     outcome = await transport.run(Command(node, ("sh", "-c", WRITE, "sh", *words), CommandEffect.IDEMPOTENT))
     return "" if isinstance(outcome, CommandExited) and not outcome.code else str(outcome)
 
@@ -100,7 +108,7 @@ def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
     """If somebody else has applied the file in force, and this one means something else."""
     last = found.applied
     edited_in_place = config.path == NODE_CONFIG and found.node == socket.gethostname()
-    if edited_in_place or last.digest in ("", config_digest(config)) or last.by == author_of(config):
+    if edited_in_place or not last.digest or last.is_of(config) or last.by == author_of(config):
         return None
     when = datetime.fromtimestamp(last.at).astimezone()
     keep = f"to keep that one, fetch it with `orchestrate -c FILE init {found.node}`"
