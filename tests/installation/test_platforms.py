@@ -19,10 +19,11 @@ from orchestrator.abilities.installation.steps import program_archive
 from orchestrator.abilities.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.installation.facts import NodePlatform
+from states.abilities.installation.problems import installation_alarms
 from states.abilities.installation.steps import COPY_PROGRAM
 from states.planning.plan import build_plan
 from tests.installation.settings_support import SERVICE, written
-from tests.states.on_nodes_support import GOAL, OTHER, SERVING, bare, changed, installed, repaired, with_tickets
+from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, bare, changed, installed, repaired, with_tickets
 
 
 def seen(config, lines):
@@ -98,3 +99,12 @@ def test_the_authorities_of_a_distribution_are_copied(tmp_path, monkeypatch):
     (tmp_path / "system.crt").unlink()
     code = "import requests.certs; print(open(requests.certs.where()).read())"
     assert subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True) == "authorities\n"
+
+
+@pytest.mark.parametrize(("other", "alarms"), [("program new", []), ("program old", ["settings-differ"]), ("", [])])
+def test_a_node_that_has_missed_an_upgrade_is_named(tmp_path, other, alarms):
+    """Two releases write the same settings for the same cluster.toml. A node has no digest while it gets the program."""
+    config = written(tmp_path, SERVICE)
+    facts = changed(SERVING, ONE, installation=seen(config, "program new\nsettings same\nruns"))
+    facts = changed(facts, OTHER, installation=seen(config, f"{other}\nsettings same\nruns"))
+    assert [one.code for one in installation_alarms(GOAL, facts, frozenset())] == alarms

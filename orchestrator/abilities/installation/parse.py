@@ -70,7 +70,7 @@ def installation_facts(sections: OutputSections, expected: ExpectedInstallation 
         _reboot_note(said.get("peer-reboots", "").split()),
     )
     found = _add_platform_and_losses(found, said, expected) if on_nodes else found
-    found = evolve(found, settings_digest=said.get("settings", ""))
+    found = evolve(found, settings_digest=said.get("settings", ""), program_digest=said.get("program", ""))
     # the program of an earlier release makes none
     if config.supervise.rehearses and stores and ("rehearsal" in said or found.program is Installed.SAME):
         found = evolve(found, rehearsal=parse_record(said.get("rehearsal", ""), sections.ended))

@@ -76,6 +76,7 @@ class Installation:
     python_gone: str = ""  # the interpreter that the program was installed for
     settings_digest: str = ""  # of the cluster.toml that its supervisor has
     rehearsal: Rehearsal | None = None  # None if its supervisor makes none
+    program_digest: str = ""  # of the program that it has
 
 
 def logins_digest(logins: Iterable[NodeLogin]) -> str:

@@ -17,9 +17,13 @@ SETTINGS_DIFFER = ProblemKind("settings-differ", Severity.WARNING)
 
 
 def why_settings_differ(facts: ClusterFacts) -> str:
-    """A node was away during an `up`, and would serve as cluster.toml said before."""
-    digests = {node.installation.settings_digest for node in facts.nodes if node.installation} - {""}
-    return "the nodes have different versions of cluster.toml" if len(digests) > 1 else ""
+    """A node was away during an `up`, and would serve with the earlier cluster.toml or program."""
+    found = [node.installation for node in facts.nodes if node.installation]
+    if len({one.settings_digest for one in found} - {""}) > 1:
+        return "the nodes have different versions of cluster.toml"
+    if len({one.program_digest for one in found} - {""}) > 1:
+        return "the nodes have different versions of `orchestrate`"
+    return ""
 
 
 def installation_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
