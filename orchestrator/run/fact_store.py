@@ -120,6 +120,10 @@ class FactStore:
         ):
             self.record_node(seen)
 
+    def forget_order_of_looks(self, name: str) -> None:
+        """The next look at this node counts, whatever its uptime."""
+        self._began.pop(name, None)
+
     def _is_look_superseded(self, answer: NodeReply) -> bool:
         """Another lane's look at this node began later and was here first: it saw what this one's steps did, and
         more."""

@@ -15,6 +15,7 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import Fault
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.follow.node_follower import NO_HOLDER
+from states.model.per_volume_facts import map_volumes
 from states.model.state_enums import Layer, Node, Resource
 from tests.sim.observer_support import Watched, watching
 
@@ -220,3 +221,31 @@ def test_streams_that_break_again_and_again_lose_nothing(seed: int) -> None:
             group.cancel_scope.cancel()
 
     assert not play(seed, live).unknown()
+
+
+def test_the_newest_look_counts_despite_late_counters_and_an_uptime_that_goes_back() -> None:
+    """A virtual machine that is reverted to a snapshot with its memory keeps its boot id."""
+
+    async def act(scene: Scene, watched: Watched) -> None:
+        remote = watched.observer.remote
+        look = remote.look_at_node
+
+        async def count_late(facts):
+            watched.observer.request_look(ONE)
+            await anyio.sleep(3)
+            return facts.with_side("r0", map_volumes(facts.side("r0"), lambda one: one.changed(out_of_sync=4096)))
+
+        async def look_at_reverted(node: str):
+            reply = await look(node)
+            return evolve(reply, began=reply.began - 86400)
+
+        remote.fetch_resync_counters = count_late
+        await watched.observer._fetch_counters(ONE)
+        await anyio.sleep(1)
+        assert watched.state("r0") is Resource.DUAL_PRIMARY
+        remote.look_at_node = look_at_reverted
+        scene.stack.services.end(0, "smbd")
+        await anyio.sleep(5)
+        assert watched.state(f"samba on {ONE}") is Layer.DOWN
+
+    watching(act)

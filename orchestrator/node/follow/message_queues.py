@@ -27,9 +27,10 @@ class ObserverLookReturned:
 
 @define
 class CountersReturned:
-    """The answer to a request for counters."""
+    """The answer to a request for counters. `follows`: `seen_at` of the node's facts when it was made."""
 
     facts: NodeFacts
+    follows: float
 
 
 Message = FollowerMessage | UnparsedDrbdLine | ObserverLookReturned | CountersReturned

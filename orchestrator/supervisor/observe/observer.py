@@ -377,8 +377,7 @@ class Observer:
         if isinstance(message, ObserverLookReturned):
             self._handle_look(message)
         elif isinstance(message, CountersReturned):
-            self._drbd_events.apply_counters(message.facts)
-            self._counted_at = anyio.current_time()
+            self._handle_counters(message)
         elif isinstance(message, StreamBroken):
             self._handle_stream_break(message)
         else:
@@ -405,10 +404,17 @@ class Observer:
             else:
                 self._handle_drbd_event(message)
 
+    def _handle_counters(self, message: CountersReturned) -> None:
+        if self.facts.node(message.facts.name).seen_at == message.follows:  # else a look or an event may be newer
+            self._drbd_events.apply_counters(message.facts)
+        self._counted_at = anyio.current_time()
+
     def _handle_look(self, message: ObserverLookReturned) -> None:
         name = message.answer.facts.name
         self.counts[counter_names.LOOKS] += 1
         before = self.facts.node(name)
+        # our looks never overlap, and the uptime goes back if a virtual machine is reverted with its memory
+        self._store.forget_order_of_looks(name)
         self._store.record_look(message.answer, message.asked_at)
         self._looked.add(name)
         self._ahead.keep(message.answer)
@@ -576,7 +582,8 @@ class Observer:
         self._queues.put_answer(ObserverLookReturned(await self.remote.look_at_node(node), asked))
 
     async def _fetch_counters(self, node: str) -> None:
-        self._queues.put_answer(CountersReturned(await self.remote.fetch_resync_counters(self.facts.node(node))))
+        before = self.facts.node(node)
+        self._queues.put_answer(CountersReturned(await self.remote.fetch_resync_counters(before), before.seen_at))
         self._reading_counters.discard(node)
 
     def current_snapshot(self) -> ClusterSnapshot:
