@@ -8,7 +8,9 @@ from ipaddress import ip_interface
 from orchestrator.config import Config
 from states.health.serving_summary import list_names
 from states.machines.addresses import address_holders, recorded_move
+from states.model.address_move import ADDRESSES_LAYER
 from states.model.facts import ClusterFacts
+from states.model.state_enums import Layer
 
 
 def _holder_of_each_address(config: Config, facts: ClusterFacts) -> dict[str, str | None]:
@@ -27,7 +29,13 @@ def address_lines(config: Config, facts: ClusterFacts) -> Iterator[str]:
     """Where the addresses are, and how to undo a move."""
     holders = _holder_of_each_address(config, facts)
     nodes = (node for node in config.storage_nodes if node in holders.values())
-    if each := [f"{node} has {list_names(one for one in holders if holders[one] == node)}." for node in nodes]:
+    each = [f"{node} has {list_names(one for one in holders if holders[one] == node)}." for node in nodes]
+    states = {facts.node(node).layer(ADDRESSES_LAYER).state for node in config.storage_nodes}
+    unheld = " or ".join(one for one in holders if holders[one] is None)
+    if unheld and (each or Layer.UP in states):  # otherwise the layer's own state says it
+        is_known = Layer.UNKNOWN not in states
+        each.append(f"No node has {unheld}." if is_known else f"It is not known which node has {unheld}.")
+    if each:
         yield " ".join(each)
     if moved := describe_move(config, facts):
         yield moved

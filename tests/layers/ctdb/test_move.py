@@ -51,6 +51,13 @@ def test_a_node_is_emptied_after_both_have_the_record_and_gets_back_what_it_had(
     assert addresses_to_json(config, facts) == {"addresses": {A: ONE, B: OTHER}, "moved_from": None}
 
 
+def test_an_address_that_no_node_has_is_named(config):
+    one_is_lost = seen(config, ((A,), ()))
+    assert list(address_lines(config, one_is_lost)) == [f"{ONE} has {A}. No node has {B}."]
+    assert list(address_lines(config, seen(config, ((), ())))) == [f"No node has {A} or {B}."]
+    assert list(address_lines(config, away(one_is_lost))) == [f"{ONE} has {A}. It is not known which node has {B}."]
+
+
 def test_emptying_the_other_node_does_not_make_the_addresses_its_own(config):
     _, facts = planned(config, seen(config, ((), (A, B)), (MOVED, MOVED)), empties=OTHER)
     assert recorded_move(facts) == AddressMove(OTHER, (B,))
