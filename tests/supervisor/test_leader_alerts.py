@@ -141,3 +141,22 @@ def test_alerts_are_sent_after_all_if_nobody_hands_over(play, followed):
         await anyio.sleep(HAND_OVER_SECONDS + 2)
 
     assert play(act).phases == ["raised"]
+
+
+def test_a_new_leader_waits_for_the_list_of_busy_nodes(play):
+    async def act(pair, group):
+        old, new = pair.supervisor("old"), pair.supervisor("new")
+        old.on_snapshot(snapshot(OFF))
+        with anyio.move_on_after(10):
+            await old.run()
+
+        async def run_late(command):
+            await anyio.sleep_until(18)
+            return await pair.run(command)
+
+        new.shared.transport = SimpleNamespace(run=run_late)
+        group.start_soon(new.run)
+        new.on_snapshot(snapshot(OFF))
+        await anyio.sleep(100)
+
+    assert play(act).phases == ["raised"]

@@ -25,6 +25,8 @@ LAST_STORE_SECONDS = 5.0
 """For the last list to reach every node. One node is enough for the next leader."""
 HAND_OVER_SECONDS = 30.0
 """For which a new leader waits for the old one's last list. That one may have died just then."""
+BUSY_NODES_SECONDS = 15.0
+"""For which a new leader waits for the first list, while a node can be reached."""
 POLL_SECONDS = 0.5
 
 
@@ -90,9 +92,13 @@ class LeaderAlerts:
         with anyio.move_on_after(LOCK_SECONDS):
             await self._leads.wait()
         until = anyio.current_time() + (HAND_OVER_SECONDS if self.replaces_leader else 0.0)
+        until_first = anyio.current_time() + BUSY_NODES_SECONDS
         while True:
             nodes = self._snapshot.facts.nodes if self._snapshot is not None else ()
-            await self.shared.fetch(frozenset(node.name for node in nodes if not node.reachable))
-            if anyio.current_time() >= until or was_handed_over(self.shared.file):
+            silent = frozenset(node.name for node in nodes if not node.reachable)
+            await self.shared.fetch(silent)
+            now = anyio.current_time()
+            has_list = self.shared.has_read_a_node or silent.issuperset(self.shared.nodes) or now >= until_first
+            if has_list and (now >= until or was_handed_over(self.shared.file)):
                 return
             await anyio.sleep(POLL_SECONDS)  # a node announces no change of this file

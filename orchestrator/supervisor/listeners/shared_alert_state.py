@@ -33,27 +33,25 @@ class SharedAlertState:
     log: Any
     _number: int = 0
     _content: bytes = b""
-    _stored: dict[str, int] = field(factory=dict)
+    _in_file: bytes = b""
+    """As last seen. It differs from `_content` if a newer list came too late, or could not be written."""
+    _has_changed: bool = False
+    """Our sender has written the file, so no list on a node is newer."""
+    _on_nodes: dict[str, tuple[int, bytes]] = field(factory=dict)
+    """Number and content, for each node that has answered."""
     _news: anyio.Event = field(factory=anyio.Event)
+
+    @property
+    def has_read_a_node(self) -> bool:
+        """If not, our file may be from an earlier turn."""
+        return bool(self._on_nodes)
 
     async def fetch(self, silent: frozenset[str]) -> None:
         """Replace our file by the newest one on a node that answers."""
-        found: dict[str, tuple[int, bytes]] = {}
-
-        async def read(node: str) -> None:
-            outcome = await self.transport.run(Command(node, ("cat", ON_NODE), CommandEffect.READ, FETCH_SECONDS))
-            head, _, content = (
-                outcome.stdout.partition(b"\n") if isinstance(outcome, CommandExited) else (b"", b"", b"")
-            )
-            if head.isdigit() and len(head) < 19:
-                found[node] = int(head), content
-
         with anyio.move_on_after(FETCH_SECONDS):
             async with anyio.create_task_group() as group:
                 for node in sorted(set(self.nodes) - silent):
-                    group.start_soon(read, node)
-        self._stored = {node: number for node, (number, _) in found.items()}
-        self._number, self._content = max((self._number, self._content), *found.values(), (0, b""))
+                    group.start_soon(self._read, node)
         try:
             if self._content:
                 write_atomically(self.file, self._content)
@@ -62,14 +60,20 @@ class SharedAlertState:
 
     def note_change(self) -> None:
         """Our file may have been written."""
-        content = self.file.read_bytes() if self.file.is_file() else self._content
-        if content != self._content:
+        content = self._read_file()
+        if content != self._in_file:
+            self._in_file, self._has_changed = content, True
             self._number, self._content = self._number + 1, content
             self._announce()
 
     async def keep_nodes_current(self) -> None:
-        """Copy our file and each change of it to the nodes, until this is cancelled."""
-        self.note_change()
+        """Copy each change of our file to the nodes, until this is cancelled. The file as it is now is copied only if
+        no node has a list."""
+        if self._has_changed:  # we are started again after an error
+            self.note_change()
+        self._in_file = self._read_file()
+        if self._in_file and not self._content:
+            self._number, self._content = 1, self._in_file
         async with anyio.create_task_group() as group:
             for node in self.nodes:
                 group.start_soon(self._keep_node_current, node)
@@ -79,25 +83,47 @@ class SharedAlertState:
         while not all(self._is_current(node) for node in self.nodes):
             await self._news.wait()
 
+    def _read_file(self) -> bytes:
+        return self.file.read_bytes() if self.file.is_file() else self._in_file
+
+    async def _read(self, node: str) -> bool:
+        """Returns whether the node has answered."""
+        outcome = await self.transport.run(Command(node, ("cat", ON_NODE), CommandEffect.READ, FETCH_SECONDS))
+        if not isinstance(outcome, CommandExited) or outcome.code not in (0, 1):  # 1: it has no list
+            return False
+        head, _, content = outcome.stdout.partition(b"\n")
+        found = self._on_nodes[node] = (int(head), content) if head.isdigit() and len(head) < 19 else (0, b"")
+        if self._has_changed:
+            self._number = max(self._number, found[0] + 1)
+        else:
+            self._number, self._content = max((self._number, self._content), found)
+        self._announce()
+        return True
+
+    async def _store(self, node: str) -> bool:
+        """Returns whether the node has taken our list."""
+        ours = self._number, self._content
+        command = Command(node, ("sh", "-c", STORE), CommandEffect.IDEMPOTENT, stdin=b"%d\n%s" % ours)
+        outcome = await self.transport.run(command)
+        if not isinstance(outcome, CommandExited) or outcome.code != 0:
+            return False
+        self._on_nodes[node] = ours
+        self._announce()
+        return True
+
     async def _keep_node_current(self, node: str) -> None:
+        """A node's list is read before it is replaced, because it may be newer than ours."""
         while True:
             while self._is_current(node):
                 await self._news.wait()
             number = self._number
-            stdin = b"%d\n%s" % (number, self._content)
-            outcome = await self.transport.run(
-                Command(node, ("sh", "-c", STORE), CommandEffect.IDEMPOTENT, stdin=stdin)
-            )
-            if isinstance(outcome, CommandExited) and outcome.code == 0:
-                self._stored[node] = number
-                self._announce()
-                continue
-            with anyio.move_on_after(RETRY_SECONDS):
-                while self._number == number:
-                    await self._news.wait()
+            if not await (self._store(node) if node in self._on_nodes else self._read(node)):
+                with anyio.move_on_after(RETRY_SECONDS):
+                    while self._number == number:
+                        await self._news.wait()
 
     def _is_current(self, node: str) -> bool:
-        return self._stored.get(node, 0) == self._number
+        return self._on_nodes.get(node) == (self._number, self._content)
 
     def _announce(self) -> None:
         self._news.set()
