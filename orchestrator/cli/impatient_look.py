@@ -12,7 +12,7 @@ from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_cl
 from orchestrator.config import Config
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.probes.all_probes import ask_probes
+from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import Transport
@@ -28,7 +28,7 @@ KNOWN_OFF_SECONDS = 3.0
 """For which a node that its peer has on record as off is waited for, because it may have been switched on again. A busy
 node needs longer, so the end of this time does not show that it is off."""
 PROBES_SHARE = 0.5
-"""Of the limit for a look. Probes that take longer are left out, so that a plugin still has its result in time."""
+"""Of the limit for a look. The probes get so long, or all that the look has left of its limit."""
 SKEW_SECONDS = 0.1
 """Healthy nodes answer within this time of each other, so nothing is shown before."""
 SILENCE_SECONDS = 1.0
@@ -38,11 +38,12 @@ SILENCE_SECONDS = 1.0
 @define(eq=False)
 class ImpatientLook:
     """One look at a cluster. `limit`: seconds after which a node without an answer is given up as late.
-    `read_facts` also fills `probed`."""
+    `read_facts` also fills `probed`, and `unanswered` as in `Probed`."""
 
     config: Config
     limit: float = math.inf
     probed: tuple[Problem, ...] = field(default=(), init=False)
+    unanswered: tuple[str, ...] = field(default=(), init=False)
     answers: dict[str, NodeFacts] = field(factory=dict, init=False)
     _began: float = field(factory=anyio.current_time, init=False)
     _answered: anyio.Event = field(factory=anyio.Event, init=False)
@@ -57,7 +58,9 @@ class ImpatientLook:
         return facts_with_refusing_shares(facts, self.probed)
 
     async def _ask_probes(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
-        self.probed = await ask_probes(Question(remote, facts, wall_clock()), PROBES_SHARE * self.limit)
+        seconds = max(PROBES_SHARE * self.limit, self._began + self.limit - anyio.current_time())
+        found = await collect_answers(Question(remote, facts, wall_clock()), seconds)
+        self.probed, self.unanswered = found.problems, found.unanswered
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.cli.common import complete_config_from_nodes
 from orchestrator.cli.impatient_look import ImpatientLook
@@ -59,7 +60,11 @@ async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterF
         config = await complete_config_from_nodes(written)
         look = ImpatientLook(config, FIRST_LOOK_SHARE * seconds)
         seen[config.path] = await look.read_facts()
-        return row_from_facts(config, seen[config.path], probed=look.probed)
+        row = row_from_facts(config, seen[config.path], probed=look.probed)
+        if look.unanswered and row.health.level is HealthLevel.OK:
+            why = f"not checked, because a node did not answer: {', '.join(look.unanswered)}"
+            return evolve(row, health=evolve(row.health, level=HealthLevel.UNKNOWN, summary=why))
+        return row
 
     with anyio.move_on_after(seconds):
         await overview.ask_all(make_row)

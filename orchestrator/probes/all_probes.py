@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from importlib import import_module
 
 import anyio
-from attrs import evolve
+from attrs import evolve, frozen
 
 from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.abilities.symptoms.read import find_symptoms
@@ -24,6 +24,7 @@ from orchestrator.node.resync_readings import measure_resync_limits, running_res
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from states.abilities.preparation.plan import preparation_problems
 from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
+from states.abilities.symptoms.problems import QUIET_SECONDS, is_explained_by_maintenance
 from states.abilities.verify.record import VerifyRecord
 from states.abilities.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
 from states.abilities.verify.schedule import VERIFY_OVERDUE, VerifySchedule, verify_overdue_alarm
@@ -47,7 +48,9 @@ from states.watch.resync_limit import RESYNC_SLOW
 async def _ask_symptoms(question: Question) -> Answer:
     """A lost node keeps its own alarms, but not those of a resource, because the other node may go on without it."""
     config, facts = question.config, question.facts
-    found = await find_symptoms(question.remote, facts, question.now, notes=question.thorough)
+    # a share that is open would be in the way of somebody who unmounts it
+    spared = [node.name for node in facts.nodes if node.maintenance and question.may_repair]
+    found = await find_symptoms(question.remote, facts, question.now, notes=question.thorough, spared=spared)
     unheard = set(question.running) - found.answered
     unseen = set(config.storage_nodes) - set(question.reachable) - facts.nodes_fenced
 
@@ -59,7 +62,7 @@ async def _ask_symptoms(question: Question) -> Answer:
         is_described = any(alarm.about == f"share {name} on {alarm.where}" for name in config.share)
         return is_described and alarm.subject.node in found.shares_untried | unseen
 
-    return Answer(question.keep_raised(found.problems, is_unchecked))
+    return Answer(question.keep_raised(found.problems, is_unchecked), unheard=frozenset(unheard))
 
 
 async def _ask_preparation(question: Question) -> Answer:
@@ -92,7 +95,7 @@ async def _ask_accounts(question: Question) -> Answer:
         return not reads_mount if needs_mount else alarm.about in failed
 
     problems = (problem for one in found for problem in account_problems(one))
-    return Answer(question.keep_raised(problems, is_unchecked), silent)
+    return Answer(question.keep_raised(problems, is_unchecked), silent, silent if found else frozenset())
 
 
 async def _ask_verifies(question: Question) -> Answer:
@@ -149,12 +152,16 @@ PROBES: tuple[Probe, ...] = (
         _ask_symptoms,
         AlarmRule(
             SYMPTOM_KINDS,
-            lambda config, facts: _is_watched(config, facts) and not _is_in_maintenance(facts),
+            lambda config, facts: (
+                _is_watched(config, facts) and not all(facts.node(name).maintenance for name in config.storage_nodes)
+            ),
             every_seconds=120,
             must_last_seconds=20,
             first_after_seconds=120,
             while_raised_seconds=20,
             only_at_rest=True,
+            quiet_seconds=QUIET_SECONDS,
+            excuses=lambda config, facts, one: is_explained_by_maintenance(config.storage_nodes, facts, one),
         ),
     ),
     Probe("preparation", _ask_preparation),
@@ -198,10 +205,24 @@ PROBES: tuple[Probe, ...] = (
 )
 
 
+@frozen
+class Probed:
+    """`unanswered`: the probes that may have missed an alarm, because they have no answer of a node that runs."""
+
+    problems: tuple[Problem, ...]
+    unanswered: tuple[str, ...]
+
+
 async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Problem, ...]:
+    """The problems of `collect_answers`."""
+    return (await collect_answers(question, limit)).problems
+
+
+async def collect_answers(question: Question, limit: float = math.inf) -> Probed:
     """Ask once, all at the same time, and the slow ones only for a thorough question. `limit`: seconds after which a
     probe is left out."""
-    answers = {probe.name: Answer() for probe in PROBES}
+    asked, running = [probe for probe in PROBES if question.thorough or not probe.slow], frozenset(question.running)
+    answers = {probe.name: Answer(unheard=running) for probe in asked}
     failed: list[OrchestrateError] = []
 
     async def ask(probe: Probe) -> None:
@@ -212,15 +233,19 @@ async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Probl
 
     with anyio.move_on_after(limit):
         async with anyio.create_task_group() as group:
-            for probe in PROBES:
-                if question.thorough or not probe.slow:
-                    group.start_soon(ask, probe)
+            for probe in asked:
+                group.start_soon(ask, probe)
     if failed:
         raise failed[0]
-    return tuple(one for answer in answers.values() for one in answer.problems)
+    alarming = (one.name for one in asked if one.alarm and one.alarm.applies(question.config, question.facts))
+    return Probed(
+        tuple(one for answer in answers.values() for one in answer.problems),
+        tuple(name for name in alarming if answers[name].unheard & running),
+    )
 
 
 def alarms_among(probed: Iterable[Problem], config: Config, facts: ClusterFacts) -> tuple[Problem, ...]:
     """Those problems of probes for which a supervisor raises an alarm if they last."""
     rules, found = (probe.alarm for probe in PROBES if probe.alarm is not None), tuple(probed)
-    return tuple(one for rule in rules if rule.applies(config, facts) for one in rule.select(found))
+    applying = (rule for rule in rules if rule.applies(config, facts))
+    return tuple(one for rule in applying for one in rule.without_excused(found, config, facts))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 from attrs import Factory, field, frozen
 
@@ -56,10 +56,12 @@ def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
 
 @frozen
 class Answer:
-    """`silent`: nodes or resources of which the probe has learnt nothing."""
+    """`silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same, without the nodes
+    that had nothing to say."""
 
     problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
     silent: frozenset[str] = frozenset()
+    unheard: frozenset[str] = Factory(lambda self: self.silent, takes_self=True)
 
 
 @frozen
@@ -81,6 +83,14 @@ class AlarmRule:
     """Not asked while a command or a repair is at work."""
     gives_way: bool = False
     """The probe may hold the lease. It is cancelled when a node is lost, because a take-over would wait for that."""
+    quiet_seconds: Mapping[str, float] = Factory(dict)
+    """See LastingProblems."""
+    excuses: Callable[[Config, ClusterFacts, Problem], bool] = lambda *_: False
+    """Such a problem is no alarm."""
+
+    def without_excused(self, problems: Iterable[Problem], config: Config, facts: ClusterFacts) -> tuple[Problem, ...]:
+        """Those of its kinds that are alarms with these facts."""
+        return tuple(one for one in self.select(problems) if not self.excuses(config, facts, one))
 
     def select(self, problems: Iterable[Problem]) -> tuple[Problem, ...]:
         """Those of its kinds. A stored alarm has kept only the code of its kind."""

@@ -24,13 +24,15 @@ LIMIT_SECONDS = 15.0
 @define(eq=False)
 class ViewerProbes:
     """Asks as `status` does, while `is_viewed`. `show` gets each snapshot with the probes' alarms added. `clock`:
-    seconds since the epoch. `complete`: show nothing before the probes have answered."""
+    seconds since the epoch. `complete`: show nothing before the probes have answered. `report_failure`: gets
+    the error of a probe, which otherwise ends `run`."""
 
     remote: NodeScriptRunner
     clock: Callable[[], float]
     show: Callable[[ClusterSnapshot], None]
     is_viewed: Callable[[], bool] = lambda: True
     complete: bool = False
+    report_failure: Callable[[Exception], None] | None = None
     _probed: tuple[Problem, ...] = ()
     _asked_at: float = -math.inf
     _snapshot: ClusterSnapshot | None = None
@@ -51,12 +53,19 @@ class ViewerProbes:
             is_critical = any(one.severity is Severity.CRITICAL for one in self._probed)
             pause = CRITICAL_ASK_SECONDS if is_critical else ASK_SECONDS
             if anyio.current_time() >= self._asked_at + pause and self.is_viewed():
-                self._probed = await ask_probes(
-                    Question(self.remote, self._snapshot.facts, self.clock()), LIMIT_SECONDS
-                )
+                self._probed = await self._ask(self._snapshot)
                 self._asked_at = anyio.current_time()
                 self.on_snapshot(self._snapshot)
             elif anyio.current_time() >= self._asked_at + ASK_SECONDS and self._probed:
                 self._probed = ()
                 self.on_snapshot(self._snapshot)
             await anyio.sleep(VIEWER_SECONDS)
+
+    async def _ask(self, snapshot: ClusterSnapshot) -> tuple[Problem, ...]:
+        try:
+            return await ask_probes(Question(self.remote, snapshot.facts, self.clock()), LIMIT_SECONDS)
+        except Exception as error:
+            if self.report_failure is None:
+                raise
+            self.report_failure(error)
+            return ()

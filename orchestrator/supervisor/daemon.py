@@ -355,7 +355,8 @@ class SupervisorDaemon:
         history = StandbyHistory(config, transport, self.clock, self.log.bind(cluster=config.cluster.name), self.host)
         self._board.histories[config.cluster.name] = history.recent
         show = MetricsListener(self._board, config).on_snapshot
-        probes = ViewerProbes(remote, self.clock, show, lambda: self._board.open_pages > 0)
+        report = partial(listener_failure_logger(self.log, config.cluster.name), "a probe for the page has failed")
+        probes = ViewerProbes(remote, self.clock, show, lambda: self._board.open_pages > 0, report_failure=report)
         async with anyio.create_task_group() as group:
             group.start_soon(probes.run)
             turn = await LeadWaiter(remote, self.host, self.clock, probes.on_snapshot, history).wait_for_turn()

@@ -46,11 +46,14 @@ TAKE_OVER_SECONDS = 60.0
 @define(eq=False)
 class LastingProblems:
     """The alarms of one probe. A problem becomes an alarm when every answer for `must_last_seconds` had it, and the
-    alarm ends with the first answer that lacks it. `alarms`: at first those of an earlier supervisor."""
+    alarm ends with the first answer that lacks it. `alarms`: at first those of an earlier supervisor. `quiet_seconds`:
+    by the code of a problem that comes and goes, for how long the answers have to lack it."""
 
     must_last_seconds: float
     alarms: tuple[Problem, ...] = ()
+    quiet_seconds: Mapping[str, float] = Factory(dict)
     _first_seen: dict[tuple[str, str], float] = Factory(dict)
+    _gone_since: dict[str, float] = Factory(dict)
 
     @property
     def has_unconfirmed(self) -> bool:
@@ -64,7 +67,12 @@ class LastingProblems:
         seen = {(one.key, one.cause): one for one in worst.values()}
         self._first_seen = {name: self._first_seen.get(name, now) for name in seen}
         raised = {one.key: one for one in self.alarms}
-        standing = {key: one for key, one in raised.items() if one.about in silent}
+        self._gone_since = {key: self._gone_since.get(key, now) for key in raised if key not in worst}
+        standing = {
+            key: one
+            for key, one in raised.items()
+            if one.about in silent or now < self._gone_since.get(key, now) + self.quiet_seconds.get(one.code, 0.0)
+        }
         for name, one in seen.items():
             before = raised.get(one.key)
             if now >= self._first_seen[name] + self.must_last_seconds or (before and before.cause == one.cause):

@@ -9,7 +9,7 @@ from states.abilities.symptoms.problems import ALARM_KINDS
 
 ROOT = Path(__file__).parents[2]
 ONLY_FOR_CHECK = re.compile(
-    r"cli/check|probes/|_findings|boot_|client_access|corosync_token|fence_handler_limits|drift/|symptoms/|comparison/|domain/"
+    r"cli/check|probes/(?!probe_alarms)|_findings|boot_|client_access|corosync_token|fence_handler_limits|drift/|symptoms/|comparison/|domain/"
     r"|connections/|shares/|discovery/|preparation/"
 )
 WEAK_SET_UPS = {

@@ -13,7 +13,7 @@ from orchestrator.probes import all_probes, viewer
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.probes.probe_alarms import ProbeAlarms
-from states.abilities.symptoms.problems import PACKETS_LOST, STEP_FAILED
+from states.abilities.symptoms.problems import DIGEST_FAILED, STEP_FAILED
 from states.health.next_kernel import NEXT_KERNEL
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.model.facts import NodeFacts
@@ -25,7 +25,7 @@ from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_limit import LimitKind, ResyncLimit
 from tests.supervisor.monitoring_docs_support import ROOT
 
-LOST, FAILED = Problem(PACKETS_LOST, "r0", "lost"), Problem(STEP_FAILED, ONE, "failed")
+DAMAGED, FAILED = Problem(DIGEST_FAILED, "r0", "damaged"), Problem(STEP_FAILED, ONE, "failed")
 KERNEL = Problem(NEXT_KERNEL, OTHER, "no DRBD")
 SETTING, NETWORK, HUNG = LimitKind.SETTING, LimitKind.NETWORK, LimitKind.HUNG_DISK
 BY_NAME = {one.name: one for one in PROBES}
@@ -40,7 +40,7 @@ def snapshot_of(situation, **changes):
 def listener_of(name, ask, standing=()):
     rule = BY_NAME[name].alarm
     lasting = LastingProblems(rule.must_last_seconds, rule.select(standing))
-    return ProbeAlarms(REMOTE.config, ask, rule, lambda facts: Question(REMOTE, facts, 0.0), lasting)
+    return ProbeAlarms(name, REMOTE.config, ask, rule, lambda facts: Question(REMOTE, facts, 0.0), lasting)
 
 
 def questions(name, answers, snapshot=None, standing=()):
@@ -62,8 +62,15 @@ def questions(name, answers, snapshot=None, standing=()):
 
 
 def test_a_problem_is_an_alarm_when_it_has_lasted_and_until_it_is_gone():
-    answers = map(Answer, ([LOST], [], [LOST, FAILED], [LOST, FAILED], []))
-    assert questions("symptoms", answers)[:6] == [(120, []), (140, []), (260, []), (280, []), (300, [LOST]), (420, [])]
+    answers = map(Answer, ([DAMAGED], [], [DAMAGED, FAILED], [DAMAGED, FAILED], []))
+    assert questions("symptoms", answers)[:6] == [
+        (120, []),
+        (140, []),
+        (260, []),
+        (280, []),
+        (300, [DAMAGED]),
+        (420, []),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -88,7 +95,7 @@ def test_symptoms_are_not_asked_for_while_a_command_is_at_work():
 def test_the_alarm_of_an_earlier_supervisor_stays_until_its_node_answers_without_it():
     stored = alarm_from_record(alarm_to_record(KERNEL))
     answers = (Answer(silent=frozenset({OTHER})), Answer([KERNEL]), Answer())
-    asked = questions("next kernel", answers, standing=(stored, LOST))
+    asked = questions("next kernel", answers, standing=(stored, DAMAGED))
     assert [raised for _, raised in asked[:4]] == [[stored], [stored], [KERNEL], []]
 
 
@@ -199,15 +206,15 @@ def test_a_supervisor_that_stands_by_asks_only_while_its_page_is_open(monkeypatc
         probes = viewer.ViewerProbes(REMOTE, lambda: 0.0, shown.append, lambda: bool(pages))
         async with anyio.create_task_group() as group:
             group.start_soon(probes.run)
-            probes.on_snapshot(evolve(snapshot_of("there"), alarms=(LOST,)))
+            probes.on_snapshot(evolve(snapshot_of("there"), alarms=(DAMAGED,)))
             await sleep(600)
             assert not asked
             pages.append("open")
             await sleep(5)
-            assert shown[-1].alarms == (LOST, KERNEL)
+            assert shown[-1].alarms == (DAMAGED, KERNEL)
             pages.clear()
             await sleep(600)
-            assert (len(asked), shown[-1].alarms) == (1, (LOST,))
+            assert (len(asked), shown[-1].alarms) == (1, (DAMAGED,))
             group.cancel_scope.cancel()
 
     monkeypatch.setattr(viewer, "ask_probes", ask_probes)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 import anyio
 from attrs import evolve, frozen
@@ -21,9 +21,9 @@ from states.abilities.symptoms.facts import BreakCause, FileSystemErrors, NodeSy
 from states.abilities.symptoms.problems import HOUR_SECONDS, STUCK_RESENDS, symptom_problems
 from states.abilities.verify.record import parse_verify_record
 from states.health.unserved import SHARES_UNTRIED
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem, Severity, worst_first
-from states.model.state_enums import Direction
+from states.model.state_enums import Direction, Node
 
 SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(on,[^,]*,(\d+)\))?", re.MULTILINE)
 """Own port, peer's address, peer's port, resends. A peer that reads nothing has the timer `persist` instead."""
@@ -40,8 +40,11 @@ class FoundSymptoms:
     shares_untried: frozenset[str]
 
 
-async def find_symptoms(remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool) -> FoundSymptoms:
-    """`now`: seconds since the epoch. `notes`: also those, which takes longer."""
+async def find_symptoms(
+    remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool, spared: Collection[str] = ()
+) -> FoundSymptoms:
+    """`now`: seconds since the epoch. `notes`: also those, which takes longer. `spared`: nodes whose shares are not
+    tried."""
     names = [name for name in remote.config.storage_nodes if facts.node(name).reachable]
     seen: dict[str, NodeSymptoms] = {}
     trials: dict[str, list[Problem] | None] = {}
@@ -51,7 +54,10 @@ async def find_symptoms(remote: NodeScriptRunner, facts: ClusterFacts, now: floa
         seen[node] = await read_node_symptoms(remote, node, peers, thorough=notes)
 
     async def try_shares() -> None:
-        trials.update(await try_shares_on_nodes(remote.config, remote.transport, facts, thorough=notes))
+        tried = facts
+        for name in spared:
+            tried = tried.with_node(NodeFacts(name, Node.UNREACHABLE))
+        trials.update(await try_shares_on_nodes(remote.config, remote.transport, tried, thorough=notes))
 
     async with anyio.create_task_group() as group:
         group.start_soon(try_shares)

@@ -37,13 +37,17 @@ async def find_waiting_writes(
     for writer, name, number in busy:
         if any(not one.disk for _, one in found) or facts.node(writer).side(name).suspended:
             continue
+        device = f"drbd{remote.config.resource_placement(name, writer).volume_by_number(number).minor}"
+        first = await ask_node(remote.transport, writer, [("show_if_writes_wait", "1", device)])
+        if first.get("waits") is None:  # asking DRBD always takes STALL_SECONDS, and a plugin has little time
+            continue
         async with anyio.create_task_group() as group:
             for node in (one for one in remote.config.storage_nodes if facts.node(one).reachable):
                 volume = remote.config.resource_placement(name, node).volume_by_number(number)
                 group.start_soon(measure, node, name, volume.disk, volume.disk)
                 group.start_soon(ask_drbd, node, name, number, volume.disk)
                 if node == writer:
-                    group.start_soon(measure, node, name, f"drbd{volume.minor}", "")
+                    group.start_soon(measure, node, name, device, "")
     return found
 
 

@@ -10,7 +10,7 @@ from states.abilities.symptoms.failed_step import task_if_disk_has_failed
 from states.health.unserved import SHARE_REFUSES
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
-from states.model.problem import Problem, ProblemKind, Severity, SideOf, worst_first
+from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
 from states.model.remedy import (
     CHECK,
     UP,
@@ -53,6 +53,8 @@ FREQUENT_BREAKS = 3
 """In one day. Fewer are explained by a power cut, or by work on the network."""
 STUCK_RESENDS = 4
 """TCP has then tried one packet for 3 s or more. A link that is only full does not lose the same packet so often."""
+QUIET_SECONDS = dict.fromkeys((PACKETS_LOST.code, LARGE_PACKETS_LOST.code), 300.0)
+"""After which these alarms end. A bad link shows only while DRBD is connected, and one packet is stuck."""
 
 
 def symptom_problems(
@@ -78,6 +80,17 @@ def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem])
         blocking = (STEP_FAILED,)
     causes = [one for one in serious if one.kind.comes_first]
     return next((one.advice for one in causes or serious if one.kind in blocking or one.kind.comes_first), planned)
+
+
+def is_explained_by_maintenance(storage_nodes: Sequence[str], facts: ClusterFacts, problem: Problem) -> bool:
+    """Work on one node explains its own symptoms and those of the link, but not what happens to the clients of the
+    other node. A stored alarm has kept only the code of its kind."""
+    kept = {name for name in storage_nodes if facts.node(name).maintenance}
+    if isinstance(problem.subject, LayerOnNode | SideOf):
+        return problem.subject.node in kept
+    if kept and problem.code == WRITES_WAIT.code:
+        return all(facts.node(name).side(problem.about).role is not Role.PRIMARY for name in set(storage_nodes) - kept)
+    return bool(kept) and problem.code != ADDRESS_TAKEN.code
 
 
 def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:
