@@ -23,6 +23,7 @@ SECONDS_OF_UNIT = {
     "milliseconds": Fraction(1, 1000),
     "0.1 s": Fraction(1, 10),
     "seconds": Fraction(1),
+    "hours": Fraction(3600),
     "days": Fraction(86400),
 }
 

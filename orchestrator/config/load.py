@@ -25,6 +25,7 @@ from orchestrator.config.tolerated_mistakes import (
 )
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
+from orchestrator.config.validate_exports import export_warnings
 from orchestrator.config.validate_shares import share_warnings
 from orchestrator.config.validate_versions import apply_versions_defaults
 
@@ -96,6 +97,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
             [
                 *unexpanded_variable_warnings(config),
                 *share_warnings(config),
+                *export_warnings(config),
                 *([] if mistakes else missing_fencing_warnings(config)),
             ],
             places,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 import typing
+from datetime import date, time
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +30,9 @@ from orchestrator.config.section_introspection import (
     section_key_types,
 )
 from orchestrator.config.sections import IDENTIFYING_KEYS, Config, VolumeSection
+from orchestrator.config.share import ShareSection
 from orchestrator.config.supervise import AlertsSection
+from orchestrator.config.validate_shares import KEY_OF_OPTION, option_id, option_with_spaces
 from orchestrator.text.did_you_mean import closest_name, name_similarity
 from orchestrator.text.durations import parse_duration
 
@@ -136,7 +139,7 @@ class SectionBuilder:
                     (*at, key), 'unknown key. Say who has access with read = ["..."] and write = ["..."]'
                 )
             elif typing.get_origin(known.get("options")) is dict:
-                self.record_mistake((*at, key), f'unknown key. Did you mean options = {{{key} = "..."}}?')
+                self.record_mistake((*at, key), f"unknown key. {_advice_for_option(kind, key)}")
             else:
                 self.record_mistake(
                     (*at, key), f"unknown {_word_for_section_or_key(kind)}; known here: {', '.join(known)}"
@@ -156,7 +159,7 @@ class SectionBuilder:
                 self.record_mistake((*at, name), f"a number was expected as its name, such as [{heading}.1]")
                 value = {key: one for key, one in value.items() if key != name}
         else:
-            value = self._rejoin_dotted_names(value, at)
+            value = self._rejoin_dotted_names(kind, value, at)
         return {name: self.build_section(kind, one, (*at, name)) for name, one in value.items()}
 
     def _guess_missing_section_names(
@@ -185,13 +188,14 @@ class SectionBuilder:
             self.places.add_key_alias(at, (*at, name))
         return found
 
-    def _rejoin_dotted_names(self, tables: dict[str, Any], at: Key) -> dict[str, Any]:
+    def _rejoin_dotted_names(self, kind: type[AttrsInstance], tables: dict[str, Any], at: Key) -> dict[str, Any]:
         """Names with dots but without quotes, put together. TOML reads [node.fs1.example.com] as nested tables."""
         found = {}
         for name, table in tables.items():
             rest = (
                 _path_to_table_with_key(table, IDENTIFYING_KEYS[at[0]]) if IDENTIFYING_KEYS[at[0]] not in table else ()
             )
+            rest = rest or (_path_to_served_folder(kind, table) if at[0] in ("share", "export") else ())
             for part in rest:
                 table = table[part]  # noqa: PLW2901 - one step further in
             whole = ".".join((name, *rest))
@@ -331,6 +335,27 @@ def _path_to_table_with_key(table: dict[str, Any], key: str) -> Key:
     return ()
 
 
+def _path_to_served_folder(kind: type[AttrsInstance], table: dict[str, Any]) -> Key:
+    """The same for a share or an export, which need not have any one key."""
+    known, path = section_key_types(kind), list[str]()
+    while len(table) == 1:
+        ((name, inner),) = table.items()
+        if not isinstance(inner, dict) or name in known or closest_name(name, ["options"]):
+            break
+        path.append(name)
+        table = inner
+    return tuple(path)
+
+
+def _advice_for_option(kind: type[AttrsInstance], key: str) -> str:
+    """Samba would ignore `valid_users`, and so let every user in."""
+    option = option_with_spaces(key) if kind is ShareSection else key
+    if kind is ShareSection and option_id(option) in KEY_OF_OPTION:
+        return f"Say this with {KEY_OF_OPTION[option_id(option)]}"
+    written = option if re.fullmatch(r"[A-Za-z0-9_-]+", option) else f'"{option}"'
+    return f'Did you mean options = {{{written} = "..."}}?'
+
+
 def _lines_without_comments(text: str) -> list[str]:
     return [line.strip() for line in text.split("\n") if line.strip() and not line.lstrip().startswith("#")]
 
@@ -362,9 +387,10 @@ def _may_hold_secret(at: Key) -> bool:
 
 def _describe_found_value(value: Any, at: Key) -> str:
     kind = {bool: "a boolean", int: "a number", float: "a number", str: "text", list: "a list", dict: "a table"}.get(
-        type(value), "a date"
+        type(value), "a time" if isinstance(value, time) else "a date"
     )
-    return f", found {kind}" if _may_hold_secret(at) or isinstance(value, list | dict) else f", found {kind}: {value!r}"
+    shown = value.isoformat() if isinstance(value, date | time) else repr(value)
+    return f", found {kind}" if _may_hold_secret(at) or isinstance(value, list | dict) else f", found {kind}: {shown}"
 
 
 def _duration_as_number(section: type[AttrsInstance], key: str, value: Any) -> Any:

@@ -56,6 +56,8 @@ def _secret_keys_and_values(config: Config) -> Iterator[tuple[str, str]]:
             at = f"node.{name}.fence.device.{label}" if label else f"node.{name}.fence"
             yield from ((f"{at}.options.{key}", value) for key, value in device.options.items())
     yield from ((f"resource.{name}.shared_secret", section.shared_secret) for name, section in config.resource.items())
+    yield from (("backup.repository", config.backup.repository), ("backup.password", config.backup.password))
+    yield from ((f"backup.environment.{name}", value) for name, value in config.backup.environment.items())
     alerts = config.supervise.alerts
     yield from (("supervise.alerts.webhook", alerts.webhook), ("supervise.alerts.heartbeat", alerts.heartbeat))
     yield from (("supervise.alerts.apprise", url) for url in alerts.apprise)

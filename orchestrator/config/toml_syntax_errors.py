@@ -28,6 +28,7 @@ MOST_LINES = 50
 ITEM = re.compile(r"([\[,=]\s*)([^\s\"'\[\]{},=][^,\]}=\"']*?)(?=\s*[,\]}])")
 """A value without quotes, in a list or a table."""
 QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"
+BACKSLASH = "a \\ between \" begins a special character. For text with a \\, use '"
 FOREIGN_COMMENT = re.compile(r"(.*?\S)\s+(?://|;)\s*\S.*")
 """A line with a comment behind it, as other languages write it."""
 NAMED = re.compile(r"(\w+)[\s:]+([\"']?)([\w-]+)\2")
@@ -224,6 +225,7 @@ def _candidate_value_corrections(value: str, types: frozenset[Any]) -> Iterator[
         for closed in (ended, f"{ended}]", f"{ended}}}"):
             yield "a closing bracket was expected", closed
             yield "text needs quotes", ITEM.sub(_quote_item_if_text, closed)
+        yield BACKSLASH, re.sub(r'"([^"]*)"', _in_single_quotes_if_backslash, ended)
         return
     words = re.fullmatch(r"[^\s,\"'\[\]{}]+(\s*,\s*[^\s,\"'\[\]{}]+)+", ended)
     if words and types & {tuple[str, ...], list[str]}:
@@ -231,10 +233,15 @@ def _candidate_value_corrections(value: str, types: frozenset[Any]) -> Iterator[
     if re.fullmatch(r'"[^"]*"(\s*,\s*"[^"]*")+', ended):
         yield "several values need [ ]", f"[{ended}]"
     if "\\" in value and "'" not in value:
-        yield "a \\ between \" begins a special character. For text with a \\, use '", f"'{ended.strip(chr(34))}'"
+        yield BACKSLASH, f"'{ended.strip(chr(34))}'"
     if ended[0] in QUOTES or ended[-1] in QUOTES:
         yield 'a quote is missing, or is no plain "', f'"{ended.strip(QUOTES)}"'
     yield "text needs quotes", f'"{ended}"'
+
+
+def _in_single_quotes_if_backslash(found: re.Match[str]) -> str:
+    """A backslash that is doubled already stays one."""
+    return "'{}'".format(found[1].replace("\\\\", "\\")) if "\\" in found[1] else found[0]
 
 
 def _quote_item_if_text(found: re.Match[str]) -> str:

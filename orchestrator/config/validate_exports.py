@@ -36,6 +36,14 @@ def export_problems(config: Config) -> Iterator[str]:
     yield from _clashes(config)
 
 
+def export_warnings(config: Config) -> Iterator[str]:
+    """exportfs skips a name that it cannot resolve, and still succeeds."""
+    for name, export in config.export.items():
+        for key, clients in (("read", export.read), ("write", export.write)):
+            for client in (one for one in clients if re.fullmatch(r"([0-9]+\.){3}[^.]*[A-Za-z][^.]*", one)):
+                yield f'export.{name}.{key}: {client!r} is read as a host name. Write a network like "192.0.2.0/24"'
+
+
 def _server_problems(config: Config, export: ExportSection) -> Iterator[str]:
     if export.service and export.service != config.nfs_service:
         yield f"service: {config.nfs_service} has exports already, and a node runs only one NFS server"

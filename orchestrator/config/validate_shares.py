@@ -38,6 +38,11 @@ def option_id(option: str) -> str:
     return option.lower().replace(" ", "")
 
 
+def option_with_spaces(option: str) -> str:
+    """Only the options of modules, which have a colon, can have `_` or `-`."""
+    return option if ":" in option else re.sub("[_-]", " ", option)
+
+
 def share_problems(config: Config) -> Iterator[str]:
     """What is wrong in these sections, each as `key: what was expected`."""
     spelt: dict[str, str] = {}
@@ -69,6 +74,8 @@ def share_warnings(config: Config) -> Iterator[str]:
     for name, share in config.share.items():
         if not unicodedata.is_normalized("NFC", name):
             yield f"share.{name}: an accent in this name is a character of its own, so clients do not find it. Type it anew"
+        for key in (one for one in share.options if option_with_spaces(one) != one):
+            yield f'share.{name}.options.{key!r}: Samba ignores an option of this name. Write "{option_with_spaces(key)}"'
         if not share.is_managed and (found := re.search(r"%[A-Za-z](?=\w)", share.path)):
             yield f"share.{name}.path: Samba may read {found[0]} as a variable, because of the '%' (percent sign)"
 
@@ -82,6 +89,13 @@ def why_no_share_name(name: str, *, managed: bool = False) -> str:
     if unfit := describe_unfit_character(name, NOT_IN_SHARE_NAMES):
         return f"which cannot have {unfit}"
     return "" if 0 < len(name) <= MOST_NAME_CHARACTERS else f"of 1 to {MOST_NAME_CHARACTERS} characters"
+
+
+def why_no_new_share(name: str) -> str:
+    """For a share whose folder has the same name. "" if it can have this one."""
+    if unfit := why_no_share_name(name, managed=True):
+        return f"the name of a share was expected, {unfit}"
+    return next(_path_problems(ShareSection(path=name, write=[EVERY_USER])), "").removeprefix("path: ")
 
 
 def _path_problems(share: ShareSection) -> Iterator[str]:
@@ -104,7 +118,8 @@ def _name_problems(key: str, names: Iterable[str]) -> Iterator[str]:
         if name == EVERY_USER:
             yield from ["admins: no ACL would hold anybody back. Name a user or a group"] * (key == "admins")
         elif unfit := describe_unfit_character(bare, NOT_IN_USER_NAMES):
-            yield f"{key}: the name of a user or group cannot have {unfit}, found {name!r}"
+            hint = ". For text with a \\, use ' in place of \"" if re.search(r"[\b\t\n\f\r]", name) else ""
+            yield f"{key}: the name of a user or group cannot have {unfit}, found {name!r}{hint}"
         elif not bare or bare[0] in "@+&-" or bare.endswith("\\"):
             yield f'{key}: "USER", "@GROUP" or "*" was expected, found {name!r}'
 
