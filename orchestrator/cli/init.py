@@ -21,7 +21,7 @@ from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
 from orchestrator.cli.init_from_sheet import write_rebuilt_pair
-from orchestrator.cli.init_new_pair import NewPairOptions, write_new_pair
+from orchestrator.cli.init_new_pair import NewPairOptions, require_usable_options, write_new_pair
 from orchestrator.cli.passwords import password_option
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
@@ -85,13 +85,10 @@ def init(
     from orchestrator.render import print_cluster_state
 
     path = obj["config"] or Path("cluster.toml")
-    if path.exists():
-        raise ConfigError(
-            f"{path} exists already, and stays as it is.\n"
-            f"  To write another file: orchestrate -c FILE init {' '.join(nodes)}"
-        )
+    _require_new_file(path, nodes)
     if backup and sheet is None:
         raise click.UsageError("--backup works only with --from-sheet")
+    require_usable_options(NewPairOptions(**answered))
     access = None if sheet is None else read_sheet(sheet)
     try:
         config, answers, left = run_with_notice_on_terminal("looking at the servers", partial(discover_cluster, nodes))
@@ -143,6 +140,14 @@ def init(
         click.echo("The file server stands in the file as comments. To use them: orchestrate explain adopting")
     click.echo(add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
     return 0
+
+
+def _require_new_file(path: Path, nodes: tuple[str, ...]) -> None:
+    if path.exists():
+        raise ConfigError(
+            f"{path} exists already, and stays as it is.\n"
+            f"  To write another file: orchestrate -c FILE init {' '.join(nodes)}"
+        )
 
 
 def _report_new_pair(path: Path, remarks: list[str], *, is_unchanged: bool, as_json: bool) -> None:

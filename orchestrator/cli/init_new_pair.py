@@ -37,6 +37,8 @@ from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
 from orchestrator.cli.passwords import read_password
 from orchestrator.config import load
+from orchestrator.config.validate import why_no_cluster_name
+from orchestrator.config.validate_shares import why_no_new_share
 from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import ConfigError, UserDeclinedError
@@ -81,6 +83,16 @@ class NewPairOptions:
     name: str | None = None
     share: str | None = None
     alerts: str | None = None
+
+
+def require_usable_options(given: NewPairOptions) -> None:
+    """Those that can be judged without the servers, so that no answer is typed in vain. Raises ConfigError."""
+    if given.name and (why := why_no_cluster_name(given.name, has_filesystem=bool(given.both_serve))):
+        raise ConfigError(f"the pair cannot be called {given.name}: {why}\n  Type the same with another --name")
+    if given.share and (why := why_no_new_share(given.share)):
+        raise ConfigError(f"--share: {why}\n  Type the same with another name")
+    if given.alerts:
+        init_alerts.alerts_table(given.alerts)
 
 
 def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
@@ -141,6 +153,7 @@ def ask_about_pair(
         raise ConfigError(f"the copy needs an IPv4 network that both servers are in, not {candidates[0]}")
     disks = _choose_disks(servers, given.disk)
     both_serve = _choose_layout(given)
+    require_usable_options(evolve(given, both_serve=both_serve))
     addresses = _choose_addresses(servers, networks, given.address, both_serve=both_serve)
     pair = NewPair(
         servers,

@@ -93,13 +93,8 @@ def find_config_problems(config: Config) -> list[str]:
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
         found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)
-    if config.filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", config.cluster.name):
-        found.append("cluster.name: with a file system, at most 32 letters a to z, digits, _ and - were expected")
-    elif not NAME.fullmatch(config.cluster.name):
-        found.append(
-            f"cluster.name: letters a to z, digits, _ . - were expected (it names the journal's folder), "
-            f"found {config.cluster.name!r}"
-        )
+    if unfit := why_no_cluster_name(config.cluster.name, has_filesystem=bool(config.filesystem)):
+        found.append(f"cluster.name: {unfit}")
     found += supervise_problems(config.supervise, config.node_names, tuple(config.resource))
     found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
@@ -117,6 +112,15 @@ def find_config_problems(config: Config) -> list[str]:
             0, f"resource: at most {MOST_RESOURCES} [resource.NAME] were expected, found {len(config.resource)}"
         )
     return found
+
+
+def why_no_cluster_name(name: str, *, has_filesystem: bool) -> str:
+    """Empty if a cluster can have this name."""
+    if has_filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", name):
+        return "with a file system, at most 32 letters a to z, digits, _ and - were expected"
+    if not NAME.fullmatch(name):
+        return f"letters a to z, digits, _ . - were expected (it names the journal's folder), found {name!r}"
+    return ""
 
 
 def _unknown_layer_problems(config: Config) -> list[str]:
