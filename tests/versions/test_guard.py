@@ -149,3 +149,16 @@ def test_a_version_of_the_future_on_one_node_does_not_hide_that_of_this_hour(mon
     reports = [report(last=NOW + 60), report(OTHER, last=NOW + 9 * HOUR)]
     assert taken_at(monkeypatch, reports, if_due=True) is None
     assert taken_at(monkeypatch, reports) == NOW + 61
+
+
+def test_a_slip_in_the_owners_exports_does_not_keep_writes_stopped(store, monkeypatch):
+    writers.EXPORT_TABLE.write_text("/files/a\t*(ro)\n")
+    monkeypatch.setattr(writers, "mount_points", lambda: {"/files"})
+    monkeypatch.setattr(writers, "reload_shares", Mock())
+    slips = 'exportfs: /etc/exports:2: unknown keyword "x" exportfs: Failed to stat /gone: No such file or directory'
+    writers.run.side_effect = NodeError(slips)
+    writers.let_writes_go_on(["/files"])
+    writers.run.side_effect = NodeError(f"{slips} exportfs: could not open /var/lib/nfs/.etab.lock for locking")
+    with pytest.raises(NodeError):
+        writers.let_writes_go_on(["/files"])
+    assert writers.reload_shares.call_count == 2

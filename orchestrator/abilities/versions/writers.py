@@ -12,12 +12,21 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.abilities.versions import places
-from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape
+from orchestrator.abilities.versions.store import (
+    NodeError,
+    mount_points,
+    read_note,
+    replace_file,
+    run,
+    sync_paths,
+    unescape,
+)
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 READ_ONLY = "read only = yes\nwrite list =\n"
 EXPORT_TABLE = Path("/var/lib/nfs/etab")
 WRITABLE_EXPORT = re.compile(r"^(\S+)\t(\S+)\(((?:\S*,)?rw(?:,\S*)?)\)$", re.MULTILINE)
+OWNERS_SLIP = re.compile(r"/etc/exports(?!\.d/orchestrate\.)|Failed to (stat|resolve) |No (options|host name) ")
 
 
 def stopped_by() -> str:
@@ -94,6 +103,18 @@ def let_writes_go_on(mounts: Sequence[str]) -> None:
     places.STOP_WANTED_FILE.unlink(missing_ok=True)
     places.STOPPED_FILE.unlink(missing_ok=True)
     sync_paths(places.STOPPED_FILE.parent)
-    if _serves(mounts) and read_note(EXPORT_TABLE):
+    try:
+        if _serves(mounts) and read_note(EXPORT_TABLE):
+            _reload_exports()
+    finally:
+        reload_shares(mounts)
+
+
+def _reload_exports() -> None:
+    """exportfs fails for a slip in the owner's files, but exports all else, and `check` names that slip."""
+    try:
         run("exportfs", "-r")
-    reload_shares(mounts)
+    except NodeError as error:
+        before, *complaints = str(error).split("exportfs: ")
+        if before or not all(map(OWNERS_SLIP.match, complaints)):
+            raise

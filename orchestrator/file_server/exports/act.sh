@@ -25,6 +25,16 @@ reload_exports() { # clients keep their connections and locks, unless the server
 		return
 	fi
 	[ "$followed" = - ] || serves_for "$followed" || { systemctl daemon-reload && service restart nfs-server; } || return
-	timeout -k 1 30 exportfs -r
+	local complaints code=0
+	complaints=$(timeout -k 1 30 exportfs -r 2>&1) || code=$?
+	[ -z "$complaints" ] || printf '%s\n' "$complaints" >&2
+	[ "$code" != 1 ] || ! are_owners_slips "$complaints" || return 0
+	return "$code"
+}
+# TEXT: exportfs fails for a slip in the owner's files, but exports all else, and `check` names that slip. If one of our folders is
+# missing, `make_export_folder` has failed. A second line for one of our exports is no such slip, because it wins over ours.
+are_owners_slips() {
+	case $1 in '' | */orchestrate.exports:*) return 1 ;; esac
+	! printf '%s\n' "$1" | grep -qvE '^( |$)|^exportfs: (/etc/exports|Failed to (stat|resolve) |No (options|host name) )'
 }
 serves_for() { local served_for; nfsd_runs && [ -r $NFS_SETTINGS_FILE ] && read -r _ served_for <$NFS_SETTINGS_FILE && [ "$served_for" = "$1" ]; } # ADDRESS

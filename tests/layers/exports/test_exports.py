@@ -166,3 +166,16 @@ def test_a_stop_that_hangs_is_named_and_keeps_addresses_away_until_it_ends(node,
     sed -i 's/ .*/ -60/' $NFS_STOPPING_FILE; ask
     echo >/run/end; wait; ask"""
     assert node.run("sh", stdin=script).stdout.split() == ["0", "1", "==nfs-hangs", "0"]
+
+
+def test_a_slip_in_the_owners_exports_fails_the_step_only_if_it_harms_ours(node, tmp_path):
+    config = loaded(tmp_path, SERVICE + BACKUP)
+    for own, code in (
+        ("/srv/gone *(ro)\n/srv pc.invalid\n/srv/files *(nonsense)\n", 0),
+        ("/srv/gone *(ro)\n/srv/files/backup 10.99.0.0/24(ro)\n", 1),
+    ):
+        node.write("/etc/exports", own)
+        assert apply(node, config).returncode == code
+        assert (("/srv/files/backup", "10.99.0.0/24", "rw") in exported(node)) == (code == 0)
+    node.run("echo '/srv/gone *(ro)' >/etc/exports; mount -o bind,ro /var/lib/nfs /var/lib/nfs", check=True)
+    assert apply(node, config).returncode == 1
