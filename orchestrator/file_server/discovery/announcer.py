@@ -32,9 +32,10 @@ SCRIPT += read_scripts("file_server/discovery/calls.sh")
 
 async def install_announcers(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
     """Changes nothing on a node that has it as cluster.toml says. Without `announce`, it is removed."""
-    if not config.share:
+    mounts = [mount for mount in config.mounts.values() if mount]
+    if not mounts:
         return []
-    call: Call = ("remove_announcer",)
+    call: Call = ("remove_announcer",) if config.share else ("remove_announcer_of", *mounts)
     if config.samba.announce:
         words = (word for pair in files.announcer_files(config).items() for word in pair)
         call = ("install_announcer", files.announcer_unit(config), *words)

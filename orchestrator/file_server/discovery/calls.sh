@@ -35,6 +35,14 @@ remove_announcer() {
 	[ ! -e "$unit_path" ] || systemctl -q disable --now "$unit" || return
 	rm -f "$unit_path" && systemctl -q unmask $replaced && rm -rf "$folder"
 }
+remove_announcer_of() { # MOUNT...: another cluster.toml may describe the shares of these nodes
+	local line mount
+	[ -e "$unit_path" ] || return 0
+	line=$(grep '^ExecStart=' "$unit_path")
+	for mount; do
+		case "$line " in *" $mount "*) remove_announcer; return ;; esac
+	done
+}
 
 look_announcer() { # UNIT-TEXT: prints what is wrong
 	has_unit "$1" || { printf '%s is missing or older\n' "$unit_path"; return; }
