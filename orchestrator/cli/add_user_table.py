@@ -26,6 +26,9 @@ from states.file_server.users.accounts import Accounts
 
 DISTINCT_LETTERS = "abcdefghkmnpqrstuvwxyz23456789"
 """None can be taken for another one."""
+MAY_BE_STORED = """\
+These passwords may be stored already, and are shown only now. Keep them, and
+type the same again. Each one holds unless that command shows a new one:"""
 
 
 def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bool, as_json: bool) -> int:
@@ -43,9 +46,14 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
             click.echo(line, err=True)
         confirm_or_abort(f"Add {len(new)} users{f', and make passwords for {len(made)} of them' if made else ''}?")
     users = [evolve(one, password=made.get(one.name, one.password)) for one in users]
-    stored = run_on_accounts(
-        config, "Adding the users", lambda nodes: operations.add_users(nodes, seen, users, wall_clock())
-    )
+    try:
+        stored = run_on_accounts(
+            config, "Adding the users", lambda nodes: operations.add_users(nodes, seen, users, wall_clock())
+        )
+    except BaseException:  # also Ctrl-C. The node may have stored the passwords, and a repetition would keep them
+        if made:
+            click.echo("\n".join((MAY_BE_STORED, *(f"{name}\t{word}" for name, word in made.items()))), err=True)
+        raise
     former, new = len(users) - len(new), [name for name in new if name not in stored.without_password]
     made = {name: made[name] for name in new if name in made and not stored.before.has_password(name)}
     lines = [f"Added {len(new)} users."]

@@ -9,8 +9,10 @@ import pytest
 from click.testing import CliRunner
 
 from orchestrator.cli import add_user_table, users
+from orchestrator.config import load
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.file_server.users.node_calls import AccountNodes
+from orchestrator.file_server.users.user_table import parse_user_table
 from orchestrator.transport import CommandExited
 from states.file_server.users.accounts import Accounts
 from tests.users.pair_support import CLUSTER
@@ -147,3 +149,20 @@ def test_user_shares_warns_of_a_disabled_user_and_of_a_spelling_that_samba_does_
     assert '"@old"' in warning
     office.flags["anna"] = "DU"
     assert "cannot log in" in office.type("user shares anna")["warnings"][0]
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt(), StepFailedError("the connection broke")])
+def test_random_passwords_are_shown_if_an_interruption_leaves_them_stored(office, monkeypatch, capsys, error):
+    def interrupt(config, what, work):
+        done = anyio.run(work, AccountNodes(config, None))
+        if "bob" in office.flags:
+            raise error
+        return done
+
+    monkeypatch.setattr(add_user_table, "run_on_accounts", interrupt)
+    monkeypatch.setattr(add_user_table, "_make_password", lambda: "random")
+    table = parse_user_table(b"user,password\nanna,\nbob,\ncarl,chosen\n", "users.csv")
+    with pytest.raises(type(error)):
+        add_user_table.add_table(load(office.path), table, (), yes=True, as_json=True)
+    said = capsys.readouterr()
+    assert (said.out, [line for line in said.err.splitlines() if "\t" in line]) == ("", ["bob\trandom"])
