@@ -153,3 +153,14 @@ def test_with_described_shares_only_the_owners_settings_are_compared(pair, tmp_p
     assert pair.codes() == []
     pair.b.run("echo 'hosts deny = ALL' >>/etc/samba/smb.conf")
     assert pair.codes() == ["samba-settings-differ"]
+
+
+def test_early_confirmation_is_found_behind_links_and_bind_mounts(pair):
+    pair.on_both("ln -s /srv/files/a '/srv/a link'; ln -s /tmp /srv/own; mkdir /srv/bound")
+    pair.a.run("mkdir /srv/files/a && mount --bind /srv/files/a /srv/bound", check=True)
+    paths = {"link": '"/srv/a link"', "own": "/srv/own", "bound": "/srv/bound/"}
+    shares = "".join(f"[{name}]\npath = {path}\nread only = no\n" for name, path in paths.items())
+    pair.on_both("cat >/etc/samba/smb.conf", shares)
+    assert sorted(one.what.split()[2] for one in pair.problems()) == ["bound", "link"]
+    pair.on_both("cat >/etc/exports", "".join(f"{path} *(rw,async)\n" for path in paths.values()))
+    assert pair.codes("nfs-server") == ["writes-confirmed-early"] * 2

@@ -35,6 +35,14 @@ is_replicated() { # REAL-PATH: below a replicated mount, or bound from one
 		[ "$mount" != "${mounted:-}" ] || [ "$(stat -c %d -- "$1" 2>/dev/null)" != "$(stat -L -c %d -- "$mount")" ] || printf yes
 	done)" ]
 }
+# PART: which of the folders on stdin are replicated, behind links and bind mounts. One of them may be on a mount that hangs.
+# shellcheck disable=SC2016 # the script is for another shell
+look_replicated_folders() {
+	local path real
+	say replicated-folders "$1"
+	timeout -k 1 3 sh -c 'while IFS= read -r path; do printf "%s\n" "$path" "$(readlink -m -- "$path")"; done' |
+		while IFS= read -r path && IFS= read -r real; do ! is_replicated "$real" || printf '%s\n' "$path"; done
+}
 
 look_exports() {
 	look_place exports /etc/exports /etc/exports.d /etc/exports.d/*.exports
@@ -42,6 +50,7 @@ look_exports() {
 	for file in /etc/exports /etc/exports.d/*.exports; do
 		case $file in */orchestrate*.exports) ;; *) [ ! -r "$file" ] || copy "$file" ;; esac
 	done
+	sed -nE 's,^\s*("(/[^"]*)"|(/\S*)).*,\2\3,p' /etc/exports /etc/exports.d/*.exports 2>/dev/null | look_replicated_folders exports
 }
 
 look_samba_setup() { # SMB_CONF
@@ -55,6 +64,7 @@ look_samba_setup() { # SMB_CONF
 	*'[global]'*) say samba; printf '%s\n[global]\n\tnetbios name = %s\n' "$shown" "$(samba_setting 'netbios name')" ;;
 	*) [ "$settings_are_own" = 0 ] || { say unread testparm; timeout -k 1 10 testparm -s "$conf" 2>&1; }; all_settings='' ;;
 	esac
+	printf '%s\n' "$shown" | sed -nE 's,^\s*path = "*(/.*[^"])"*$,\1,p' | look_replicated_folders shares
 }
 
 look_owners_samba_setup() ( # SMB_CONF, without our files: they give the node that serves some settings of its own

@@ -29,6 +29,7 @@ def parse_node_setup(node: str, sections: OutputSections) -> NodeSetup:
     owners = re.findall(r"^([0-9]+) ([0-9]+)$", sections.get("owners") or "", re.MULTILINE)
     places = _sections_of_kind(sections, "place").items()
     unread = _sections_of_kind(sections, "unread").items()
+    folders = _sections_of_kind(sections, "replicated-folders").values()
     return NodeSetup(
         node,
         _accounts(sections, "passwd"),
@@ -40,6 +41,7 @@ def parse_node_setup(node: str, sections: OutputSections) -> NodeSetup:
         None if exports is None else parse_exports(exports),
         {part: Place(text.partition(" ")[2], text.startswith("replicated ")) for part, text in places},
         tuple(f"{tool}: {' '.join(said.splitlines()[-2:]) or 'no answer'}" for tool, said in unread),
+        frozenset(path.rstrip("/") for text in folders for path in text.splitlines()),
     )
 
 

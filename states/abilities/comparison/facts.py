@@ -56,6 +56,8 @@ class NodeSetup:
     """Of "settings", "passwords", "secrets", "state" and "exports"."""
     unread: tuple[str, ...] = ()
     """Why a part is missing."""
+    replicated_folders: frozenset[str] = frozenset()
+    """The paths of shares and exports that lead to the replicated disk, also through a link or a bind mount."""
 
     def is_replicated(self, part: str) -> bool:
         """`part`: a key of `places`."""
@@ -92,7 +94,8 @@ class Comparison:
 
     def is_on_mounts(self, path: str) -> bool:
         """True for a folder on the replicated disk."""
-        return any(f"{path}/".startswith(f"{mount}/") for mount in self.mounts)
+        leads_there = any(path.rstrip("/") in one.replicated_folders for one in self.both)
+        return leads_there or any(f"{path}/".startswith(f"{mount}/") for mount in self.mounts)
 
     def contrast(self, of_model: object, of_other: object) -> str:
         """Two values as evidence."""
