@@ -234,6 +234,25 @@ def test_an_alarm_keeps_its_severity_and_a_resync_hides_no_critical_one(copies, 
     assert {one.kind for one in told(*watch("x", NOW, (0, WELL), (100, alarmed), (900, WELL))).incidents} == kinds
 
 
+@pytest.mark.parametrize(("raised", "own"), [(105, []), (115, []), (5000, [IncidentKind.CRITICAL])])
+def test_a_node_that_stays_off_after_an_outage_hides_no_later_critical_alarm(raised, own):
+    alarm = {"alarms": ("clients can only read",), "severities": ("critical",)}
+    story = {0: WELL, 100: LOST, 110: ALONE, raised: (LOST if raised < 110 else ALONE) | alarm}
+    history = told(*watch("x", NOW, *sorted(story.items())))
+    assert [one.kind for one in history.incidents] == [IncidentKind.OUTAGE, *own]
+
+
+def test_an_alarm_that_counts_hours_is_one_incident_and_one_event():
+    def hourly(base):
+        words = "no version was taken for {} hours"
+        return [(1000 * hours, base | {"alarms": (words.format(hours),)}) for hours in (3, 4, 5)]
+
+    (incident,) = told(*watch("x", NOW, (0, WELL), *hourly(WELL), (6000, WELL))).incidents
+    assert (incident.start, incident.end, incident.alarm) == (3000, 6000, "no version was taken for 5 hours")
+    (incident,) = told(*watch("x", NOW, (0, WELL), (100, ALONE), *hourly(ALONE))).incidents
+    assert [one.at for one in incident_events(incident) if "version" in one.words] == [3000]
+
+
 def test_a_split_brain_says_who_chose():
     records = watch("x", NOW, (0, WELL), (100, WELL | {"copies": CopiesState.DIFFER}), (700, WELL))
     (incident,) = told(*records, Deed(650.0, DeedKind.CONSENT, "root@desk", "b", "r0")).incidents

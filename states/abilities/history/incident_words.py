@@ -13,7 +13,7 @@ from attrs import frozen
 
 from states.abilities.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
 from states.abilities.history.periods import Period, Service
-from states.abilities.history.records import Condition, Deed, DeedKind
+from states.abilities.history.records import Condition, Deed, DeedKind, alarm_without_age
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
 from states.model.problem import Severity
@@ -116,12 +116,17 @@ def describe_cause(incident: Incident) -> str:
     if incident.copies_differed and noticed > began:  # the wait for the peer was the lesser trouble
         return SPLIT
     old = incident.before.condition.alarms if incident.before and incident.before.condition else ()
-    alarms = [alarm for at, one in seen if at <= began + CAUSE_SECONDS for alarm in one.alarms if alarm not in old]
+    alarms = [alarm for at, one in seen if at <= began + CAUSE_SECONDS for alarm in _new_alarms(old, one)]
     if first.why or alarms:
         return first.why or f"{alarms[0]}."
     if first.idle and first.copies is CopiesState.EQUAL:
         return f"{list_names(first.idle)} did not serve."
     return SPLIT if incident.copies_differed else "The replication was interrupted."
+
+
+def _new_alarms(old: Iterable[str], new: Condition) -> list[str]:
+    known = set(map(alarm_without_age, old))
+    return [one for one in new.alarms if alarm_without_age(one) not in known]
 
 
 def describe_clients(incident: Incident) -> str:
@@ -279,7 +284,7 @@ def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
     arrived = (one.partition(" ") for one in new.addresses if one not in old.addresses and old.watch)
     yield from (f"{node} has {address} now." for address, _, node in arrived)
     yield from (f"{name} loses its disk." for name in new.diskless if name not in old.diskless)
-    for alarm in (one for one in new.alarms if one not in old.alarms):
+    for alarm in _new_alarms(old.alarms, new):
         yield f"{'Critical alarm' if new.severity_of(alarm) is Severity.CRITICAL else 'Alarm'}: {alarm}."
     words = {
         CopiesState.DIFFER: "The copies have different data.",

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Collection, Iterator
 from enum import Enum
-from itertools import groupby
+from itertools import chain, groupby
 
 from attrs import evolve, frozen
 
 from states.abilities.history.drills import with_drills
 from states.abilities.history.pauses import with_pauses
 from states.abilities.history.periods import BRIDGE_SECONDS, Period, Service, periods_from_records
-from states.abilities.history.records import Deed, DeedKind, HistoryRecord
+from states.abilities.history.records import Deed, DeedKind, HistoryRecord, alarm_without_age
 from states.health.data_safety import CopiesState
 from states.model.problem import Severity
 
@@ -38,7 +38,7 @@ class IncidentKind(Enum):
     NOTICE = "notice"
 
 
-MILD_TROUBLES = frozenset({IncidentKind.PLANNED, IncidentKind.NO_SPARE})
+GRAVE_TROUBLES = frozenset({IncidentKind.OUTAGE, IncidentKind.COPIES_DIFFER, IncidentKind.UNKNOWN})
 
 
 @frozen
@@ -197,26 +197,29 @@ def _troubles(periods: list[Period]) -> Iterator[Incident]:
 
 def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[Incident]:
     """Alarms that began outside of all trouble. One that stands for weeks must not swallow what happens meanwhile. A
-    critical one is also told beside a trouble that is milder."""
-    watched = [one for one in periods if one.condition is not None]
-    spans: dict[str, list[list[float]]] = {}
-    for before, one in zip([None, *watched], watched, strict=False):
-        for alarm in one.condition.alarms if one.condition is not None else ():
-            known = spans.setdefault(alarm, [])
-            stood = before is not None and before.condition is not None and alarm in before.condition.alarms
-            if known and (stood or one.start - known[-1][1] <= BRIDGE_SECONDS):
-                known[-1][1] = one.end
-            else:
-                known.append([one.start, one.end])
-    starts = [one.start for one in watched]
-    for alarm, known in spans.items():
-        for start, end in known:
-            during = watched[bisect_left(starts, start) : bisect_left(starts, end)]
-            recorded = (one.condition.severity_of(alarm) for one in during if one.condition is not None)
-            severity = max(filter(None, recorded), key=lambda one: one.rank, default=Severity.NOTICE)
-            kinds = {one.kind for one in troubles if one.start - CALM_SECONDS <= start < one.end}
-            if not (kinds - MILD_TROUBLES if severity is Severity.CRITICAL else kinds):
-                yield Incident(start, end, end == periods[-1].end, alarm=alarm, severity=severity)
+    critical one is also told beside a trouble that is milder by then. Each alarm is told in its last words."""
+    watched = [(one, one.condition) for one in periods if one.condition is not None]
+    spans: dict[str, list[Incident]] = {}
+    standing: set[str] = set()
+    for period, condition in watched:
+        for alarm in condition.alarms:
+            known = spans.setdefault(key := alarm_without_age(alarm), [])
+            start, severity = period.start, condition.severity_of(alarm) or Severity.NOTICE
+            if known and (key in standing or start - known[-1].end <= BRIDGE_SECONDS):
+                earlier = known.pop()
+                start, severity = earlier.start, max(severity, earlier.severity, key=lambda one: one.rank)
+            known.append(Incident(start, period.end, period.end == periods[-1].end, alarm=alarm, severity=severity))
+        standing = set(map(alarm_without_age, condition.alarms))
+    for found in chain.from_iterable(spans.values()):
+        around = (one for one in troubles if one.start - CALM_SECONDS <= found.start < one.end)
+        if not any(found.severity is not Severity.CRITICAL or _is_grave_near(one, found.start) for one in around):
+            yield found
+
+
+def _is_grave_near(trouble: Incident, at: float) -> bool:
+    """The incident of a short outage lasts until the lost node is back, which can take days."""
+    near = tuple(one for one in trouble.periods if one.start - CALM_SECONDS <= at < one.end + BRIDGE_SECONDS)
+    return evolve(trouble, periods=near).kind in GRAVE_TROUBLES
 
 
 def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[Deed]) -> list[Incident]:

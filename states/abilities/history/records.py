@@ -5,6 +5,7 @@ A record never changes, and is the same wherever it is kept. So the records of s
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Any
@@ -25,6 +26,12 @@ SIGN_ON_NODE_SECONDS = 2.0
 WRITES_WAITED = "Writes waited until DRBD gave up its silent peer."
 _WAIT_IN_OLD_RECORDS = "Writes waited until DRBD gave up its silent peer."
 """The `why` of a condition that was stored before there was `writes_waited`. It stays if WRITES_WAITED is reworded."""
+_TIME_SPAN = re.compile(r"(?<![\w./:-])\d+(?:\.\d+)? (?:s|min|h|hours?|d|days?)\b(?: \d+ (?:s|min|h)\b)?")
+
+
+def alarm_without_age(alarm: str) -> str:
+    """The same for the sentences of one alarm that counts hours or days."""
+    return _TIME_SPAN.sub("some time", alarm)
 
 
 class Served(Enum):
