@@ -19,12 +19,13 @@ from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
 from orchestrator.render.addresses import describe_move
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
+from orchestrator.supervisor.observe.condition_tracker import moving_addresses
 from orchestrator.text.wrap_text import split_prose_and_commands
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.topology_json import nodes_to_json, resources_to_json
 from states.abilities.history.incident_words import KIND_WORDS
 from states.abilities.history.incidents import History, IncidentKind
-from states.abilities.history.records import Served
+from states.abilities.history.records import Condition, Served
 from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
@@ -35,7 +36,7 @@ from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.machines.addresses import recorded_move
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
-from states.watch.cluster_condition import whether_served
+from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.outage_outlook import outage_outlook
 from states.watch.state_colours import health_colour_of_state
@@ -102,7 +103,7 @@ def cluster_list_row(
     files, data = snapshot.health.serving, snapshot.health.data
     worst = max(snapshot.alarms, key=lambda one: one.severity.rank, default=None)
     percent = min((int(one.percent) for _, one in snapshot.progress), default=None)
-    words = files.summary if worst is None or worst.severity is Severity.NOTICE else worst.what
+    words = _served_words(shown) if worst is None or worst.severity is Severity.NOTICE else worst.what
     words = next((one.what for one in snapshot.alarms if one.is_outage), words)
     return {
         "name": name,
@@ -115,9 +116,22 @@ def cluster_list_row(
     }
 
 
-def trouble_kind(snapshot: ClusterSnapshot) -> IncidentKind | None:
+def _condition(shown: PublishedSnapshot) -> Condition:
+    """As the history records it."""
+    return condition_of(shown.snapshot, command=False, addresses=moving_addresses(shown.config))
+
+
+def _served_words(shown: PublishedSnapshot) -> str:
+    """Clients without a server come first. The summary names them only if a check of their address has failed."""
+    summary = shown.snapshot.health.serving.summary
+    waiting = (f"Clients of {one} are not served." for one in _condition(shown).unserved)
+    return " ".join((*(one for one in waiting if one not in summary), summary))
+
+
+def trouble_kind(shown: PublishedSnapshot) -> IncidentKind | None:
     """What is wrong now, in the words of the history; None if clients are served and the next fault is survived."""
-    served, copies = whether_served(snapshot)[0], snapshot.health.data.copies
+    snapshot, condition = shown.snapshot, _condition(shown)
+    served, copies = condition.served, condition.copies
     alarmed = any(one.kind is NOT_SERVED for one in snapshot.alarms)
     if served not in (Served.YES, Served.UNKNOWN):
         wanted = snapshot.maintenance or who_is_changing_cluster(snapshot) == "command"
@@ -126,14 +140,14 @@ def trouble_kind(snapshot: ClusterSnapshot) -> IncidentKind | None:
         return IncidentKind.COPIES_DIFFER
     if served is Served.UNKNOWN:
         return IncidentKind.UNKNOWN
-    whole = copies is CopiesState.EQUAL and all(node.reachable for node in snapshot.facts.nodes)
+    whole = copies is CopiesState.EQUAL and not condition.lost and not condition.idle
     return None if whole else IncidentKind.NO_SPARE
 
 
 def _trouble_json(shown: PublishedSnapshot) -> Document:
     """`trouble_since`: from the history, so it is older than this supervisor. `last_outage`: when the last one that is
     over began."""
-    kind = trouble_kind(shown.snapshot)
+    kind = trouble_kind(shown)
     history = shown.recent.history(shown.snapshot.at) if shown.recent is not None else None
     incidents, outages = (history.incidents, history.outages) if history is not None else ((), [])
     now = next((one for one in incidents if one.ongoing and one.periods), None)
@@ -181,7 +195,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
     files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
     outlook = None
-    if trouble_kind(snapshot) is IncidentKind.OUTAGE:
+    if trouble_kind(shown) is IncidentKind.OUTAGE:
         forecaster = evolve(build_forecaster(shown.config, snapshot.facts), digest=None)
         command_runs = who_is_changing_cluster(snapshot) == "command"
         outlook = asdict(outage_outlook(snapshot, forecaster, command_runs=command_runs))
@@ -196,7 +210,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         "device": describe_deciding_device(snapshot.goal, snapshot.facts),
         "need": urgency_level(snapshot),
         "served": files.answer.value,
-        "served_words": files.summary,
+        "served_words": _served_words(shown),
         "served_since": min(since, default=None),
         "began": shown.times.began,
         "copies": data.copies.value,

@@ -69,6 +69,7 @@ def _node_to_json(shown: PublishedSnapshot, node: NodeFacts) -> Document:
         "off": node.name in snapshot.facts.nodes_known_off,
         "loser_keeps_power": snapshot.goal.arbiter.shuts_out,
         "seen": node.reachable,
+        "silent_since": dict(snapshot.silent).get(node.name) if node.reachable else None,
         "followed": node.name in snapshot.followed,
         "maintenance": mark or ("in maintenance" if node.name in snapshot.maintenance else ""),
         "load": round(load.averages[0], 1) if load else None,
@@ -208,7 +209,9 @@ def _link_to_json(
     pair = resource_data_safety(
         snapshot.facts, wanted if len(names) == 2 else evolve(wanted, nodes=(names[ends[0]], names[ends[1]]))
     )
-    seen = one if one.configured is not None else other
+    # a node that has just died is still connected by its last look
+    is_outdated = one.connected and other.configured and not other.connected
+    seen = one if one.configured is not None and not is_outdated else other
     to = None
     if pair.copies is CopiesState.DIFFER:
         sign = "differ"
@@ -221,7 +224,7 @@ def _link_to_json(
             CopiesState.EQUAL: "equal",
             CopiesState.ONE: "one",
             CopiesState.APART: "trying",
-        }.get(pair.copies, "none")
+        }.get(pair.copies, "none" if seen.connected else "trying")
     else:
         sign = "trying" if one.trying and other.trying else "apart"
     return {

@@ -12,7 +12,14 @@ from attrs import evolve, frozen
 
 from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.health.service_status import ServiceStatus, service_statuses, why_unseen_node_may_not_serve
-from states.health.usability import FROZEN, Obstacle, is_given_up_by_frozen_peer, obstacle_in_drbd, obstacle_in_layers
+from states.health.usability import (
+    FROZEN,
+    Obstacle,
+    is_fenced_since_its_look,
+    is_given_up_by_frozen_peer,
+    obstacle_in_drbd,
+    obstacle_in_layers,
+)
 from states.machines.resource import classify_pair, worst_pair
 from states.model.clients_network import nodes_cut_off
 from states.model.facts import ClusterFacts, NodeFacts
@@ -264,6 +271,8 @@ def _usability(
     if not node.reachable:
         usable = False if node.name in facts.nodes_fenced else None
         return UsabilityOnNode(part, node.name, usable, why_unseen_node_may_not_serve(facts, node.name), away=True)
+    if obstacle is None and is_fenced_since_its_look(facts, node, resource):
+        return UsabilityOnNode(part, node.name, False, facts.describe_off(), away=True)
     if obstacle := obstacle or (FROZEN if is_given_up_by_frozen_peer(facts, node, resource) else None):
         return UsabilityOnNode(part, node.name, False if obstacle.certain else None, obstacle.why)
     return UsabilityOnNode(part, node.name, True)

@@ -77,3 +77,11 @@ def is_given_up_by_frozen_peer(facts: ClusterFacts, node: NodeFacts, resource: s
         if peer is not node and peer.name not in node.off
         for side in (peer.side(resource),)
     )
+
+
+def is_fenced_since_its_look(facts: ClusterFacts, node: NodeFacts, resource: str) -> bool:
+    """Its facts still say that it is connected, but the other node has lost that connection and has switched it off."""
+    return node.side(resource).connected and any(
+        node.name in peer.off and peer.side(resource).role is Role.PRIMARY and not peer.side(resource).connected
+        for peer in facts.nodes
+    )

@@ -77,7 +77,9 @@ def whether_served(snapshot: ClusterSnapshot) -> tuple[Served, tuple[str, ...], 
     if found.answer is ServingState.YES or (found.nodes and not found.services):
         return Served.YES, found.nodes, ""
     if not found.services and found.answer is not ServingState.PARTLY and (frozen := _frozen_nodes(snapshot)):
-        return Served.NO, (), f"IO is frozen on {' and '.join(frozen)}."
+        silent = [name for name, _ in snapshot.silent if name in found.obstacles]
+        cause = f"{list_names(silent)} stopped answering, and " if silent else ""
+        return Served.NO, (), f"{cause}IO is frozen on {' and '.join(frozen)}."
     dark = [node.name for node in facts.nodes if not node.reachable and node.name not in facts.nodes_fenced]
     if found.answer is ServingState.NO or any(one.runs is False for one in found.services):
         served = Served.PARTLY if found.answer is ServingState.PARTLY else Served.NO

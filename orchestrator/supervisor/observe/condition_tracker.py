@@ -34,6 +34,11 @@ def link_timeout_seconds(config: Config) -> float:
     return tenths / 10 + PING_INTERVAL_SECONDS / 2
 
 
+def moving_addresses(config: Config) -> tuple[str, ...]:
+    """Those that move between the nodes where both serve."""
+    return tuple(str(ip_interface(one).ip) for one in config.samba.addresses)
+
+
 @frozen
 class Recovery:
     """The last end of an outage: the condition before it, and when a look first showed that clients were served."""
@@ -91,7 +96,7 @@ class ConditionTracker:
         due = last is None or now - last.at >= REPEAT_SECONDS
         if not due and not _may_condition_differ(before, snapshot):
             return []
-        addresses = tuple(str(ip_interface(one).ip) for one in self.config.samba.addresses)
+        addresses = moving_addresses(self.config)
         new = evolve(condition_of(snapshot, command=_is_command_at_work(snapshot), addresses=addresses), at=now)
         if new.served is Served.LOST:
             new = evolve(new, waited_until=_when_silent_node_was_given_up(snapshot))
