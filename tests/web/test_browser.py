@@ -15,11 +15,13 @@ from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
+from states.abilities.versions.problems import WRITES_STOPPED
 from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
 from states.model.facts import ClusterFacts
+from states.model.problem import Problem
 from states.model.state_enums import ConnectionState, Layer
 from states.watch.cluster_snapshot import StateTransition
-from tests.states.incidents_support import STOPPED, WELL, watch
+from tests.states.incidents_support import ALONE, LOST, STOPPED, WELL, watch
 from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import ONE, OTHER, facts_of, loaded, off, with_layer, with_side
@@ -334,6 +336,27 @@ def test_a_standby_is_ready_to_take_over(page: Opened, tmp_path: Path) -> None:
     page.until(f"If {ONE} is lost, {OTHER} takes over by itself.")
     standby = page.browser.run("document.querySelectorAll('.node')[1].innerText")
     assert ("Ready to take over" in standby, "parts are up" in standby) == (True, False)
+
+
+def test_the_summary_says_why_a_pair_that_serves_is_red(page: Opened) -> None:
+    page.see(alarms=(Problem(WRITES_STOPPED, "r0", "clients can only read"),))
+    page.until("But clients can only read.")
+
+
+def test_a_silent_node_is_not_said_to_run(page: Opened) -> None:
+    page.see(silent=((ONE, START - 4),))
+    page.until("has not answered for")
+    assert "parts are up" not in page.browser.run("document.querySelector('.node').innerText")
+
+
+def test_the_history_says_what_is_over_and_how_long_it_lasted(page: Opened) -> None:
+    full = WELL | {"alarms": ("it is full",), "severities": ("critical",)}
+    story = {9000: WELL, 8000: full, 7400: WELL, 600: LOST, 590: ALONE}
+    records = watch("x", START, *((START - ago, how) for ago, how in story.items()))
+    page.board.histories["NASCluster"] = RecentHistory(dict.fromkeys(records))
+    page.see()
+    page.until("Clients are served again, but")
+    page.until("It lasted 10\u00a0min.")
 
 
 def test_a_split_brain_has_no_green_tick(page: Opened) -> None:

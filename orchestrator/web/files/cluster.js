@@ -44,6 +44,7 @@ function answers(head, alarms, now) {
   const heals = head.outlook?.must_act === false;
   const split = alarms.some((one) => one.key.startsWith("split-brain:"));
   const words = `${head.trouble === "outage" && head.served === "unknown" ? "No node that can be reached serves. " : ""}${head.served_words}`;
+  const grave = look === "now" && head.served === "yes" && !split && alarms.find((one) => one.severity === "critical");
   const [, first, more] = words.match(/^(.*?[.])(?: (.*))?$/) ?? [null, words];
   return [
     h("p", { class: "name" }, head.name, head.trouble && [h("b", { class: `label is-${head.trouble}` }, head.trouble_label), " "],
@@ -51,6 +52,7 @@ function answers(head, alarms, now) {
     head.outlook && h("p", { class: "outlook" }, prose(head.outlook.words)),
     h("h1", { class: `answer ${look}` }, sign(mark),
       h("span", {}, split ? "Split brain. " : "", prose(first), " ", look === "yes" && !head.trouble ? since(head.served_since, head.began, now) : "")),
+    grave && h("p", { class: "answer grave" }, h("span", {}, prose(`But ${ended(grave.what)}`))),
     more && !heals && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     !(heals && head.copies === "unknown") && h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
@@ -200,5 +202,5 @@ function moved(group) {
   return h("details", {},
     h("summary", {}, h("b", {}, name), " ", h("span", { class: "whole" }, `${move.from} `, h("span", { "aria-label": "to" }, "→"), ` ${move.to}`),
       !many && move.event === null && h("em", {}, "unexpected")),
-    h("p", {}, many ? `${group.map((one) => one.label.split(" on ")[0]).join(", ")}. ` : move.event && `Event: ${move.event.replaceAll("_", " ")}. `, move.evidence));
+    h("p", {}, many && `${group.map((one) => one.label.split(" on ")[0]).join(", ")}. `, move.evidence));
 }

@@ -46,13 +46,17 @@ function timeLine(told, page, tools) {
   ];
 }
 
+/** The incident of an outage goes on until the lost node is back. */
+const notOver = (one, now) => (one.outages.length > 0 && one.outages.every((outage) => outage.end !== null)
+  ? `Clients are served again, but not all is back to normal after ${span(now - one.start)}. ` : `Not over after ${span(now - one.start)}. `);
+
 function incident(one, now) {
   const when = (at) => (day(at) === day(one.start) ? clock(at) : `${day(at)} ${clock(at)}`);
   return h("li", { key: idOf(one), id: idOf(one), tabindex: "-1" },
     h("time", { datetime: new Date(one.start * 1000).toISOString() }, day(one.start) === day(now) ? "Today" : day(one.start), h("small", {}, clock(one.start))),
     h("div", {},
       h("h3", {}, h("b", { class: `label is-${one.kind}` }, one.label), " ", one.cause),
-      h("p", {}, one.end === null && h("b", {}, `Not over after ${span(now - one.start)}. `), one.summary),
+      h("p", {}, one.end === null && h("b", {}, notOver(one, now)), one.summary || (one.end > one.start && `It lasted ${span(one.end - one.start)}.`)),
       one.events.length > 0 && h("details", {}, h("summary", {}, "What happened"),
         h("ol", { class: "events" }, one.events.map((event) => h("li", {}, h("time", {}, when(event.at)), h("span", {}, event.summary)))))));
 }

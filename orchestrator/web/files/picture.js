@@ -19,7 +19,8 @@ export function picture(nodes, resources, page, tools) {
   resources.filter((one) => one.trouble && !told.includes(one.name)).map((one) => h("p", { key: one.name, class: "trouble" }, h("b", {}, one.name), ` ${one.trouble}`))];
 }
 
-const look = (node) => (node.seen ? "seen" : node.off ? "off" : "dark");
+const heard = (node) => node.seen && !node.silent_since;
+const look = (node) => (heard(node) ? "seen" : node.off ? "off" : "dark");
 
 // -- nodes --------------------------------------------------------------------------------------------------------------
 
@@ -27,16 +28,16 @@ const WORDS = { Reachable: "runs", Unreachable: "not reachable", Fencing: "being
 const SHUT_OUT_WORDS = { ...WORDS, Fencing: "not reachable", Fenced: "shut out" };
 
 function machine(node, tools) {
-  const kind = node.seen ? "well" : node.off ? "off" : "bad";
+  const kind = heard(node) ? "well" : node.off ? "off" : "bad";
   return [
     h("h2", {}, h("button", { type: "button", class: "machine", onclick: () => tools.open(node.machine) }, node.name)),
-    h("p", { class: "state" }, sign(kind), h("span", {}, (node.loser_keeps_power ? SHUT_OUT_WORDS : WORDS)[node.state] ?? node.state,
+    h("p", { class: "state" }, sign(kind), node.silent_since ? h("span", {}, `has not answered for ${span(tools.now - node.silent_since)}`) : h("span", {}, (node.loser_keeps_power ? SHUT_OUT_WORDS : WORDS)[node.state] ?? node.state,
       node.since && ` for ${span(tools.now - node.since)}`,
       node.load !== null && h("span", { class: "load" }, `load ${node.load.toFixed(1)} on ${node.cores} ${node.cores === 1 ? "core" : "cores"}`))),
     !node.seen && node.why && h("p", { class: "why" }, node.why),
     node.maintenance && h("p", { class: "why" }, `Maintenance: ${node.maintenance}`),
     node.storage ? service(node, tools) : h("p", { class: "why" }, "Has no copy. It votes."),
-    node.layers.length > 0 && layers(node, tools),
+    node.layers.length > 0 && heard(node) && layers(node, tools),
   ];
 }
 
