@@ -30,7 +30,7 @@ def failed_trials(node: NodeFacts) -> tuple[FailedTrial, ...]:
     silent = node.uptime > FIRST_RESULT_SECONDS if found.age_seconds is None else found.age_seconds > STALE_SECONDS
     if not silent:
         return found.failures
-    said = f"it has reported no rehearsal for more than {STALE_SECONDS} s"
+    said = f"it has reported no result of its trials for more than {STALE_SECONDS} s"
     task = "read `journalctl -u orchestrate-node` and `df / /run`, and type `systemctl restart orchestrate-node`"
     return (*found.failures, FailedTrial("has a supervisor that does not work", said, task))
 
