@@ -156,8 +156,14 @@ def _add_next_step_advice(alarms: tuple[Problem, ...], run: RunState) -> tuple[P
 # -- nodes -------------------------------------------------------------------------------------------------------------
 
 
+def _advise_switching_on(goal: Goal, node: str) -> Advice:
+    words = f"{goal.arbiter.words.bring_back.format(peer=node)}; it is taken back automatically when it has booted"
+    return Advice(first=ManualTask(ManualTaskKind.SWITCH_ON, words, node))
+
+
 def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node: NodeFacts) -> Iterator[Problem]:
     name, words = node.name, goal.arbiter.words
+    goes_on = "the others continue" if len(facts.nodes) > 2 else "the other node continues"
     if node.reachable:
         for one in node.fencing:
             yield Problem(
@@ -168,17 +174,12 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
                 advice_for_pending_fence(goal, facts, name, one.victim),
             )
     elif name in facts.nodes_known_off:
-        task = ManualTask(
-            ManualTaskKind.SWITCH_ON,
-            f"{words.bring_back.format(peer=name)}; it is taken back automatically when it has booted",
-            name,
-        )
         yield Problem(
             NODE_OFF,
             name,
-            f"{name} {facts.describe_off()}, and the others continue without it",
+            f"{name} {facts.describe_off()}, and {goes_on} without it",
             node.why,
-            Advice(first=task),
+            _advise_switching_on(goal, name),
         )
     elif name in nodes_cut_off(facts):
         return  # that has its own alarm, and explains why SSH fails
@@ -205,7 +206,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
         yield Problem(
             NODE_UNREACHABLE,
             name,
-            f"{name} {facts.describe_silence(name)}, and the others continue without it",
+            f"{name} {facts.describe_silence(name)}, and {goes_on} without it",
             node.why,
             Advice(first=task_for_silent_node(facts, name)),
         )
@@ -287,6 +288,9 @@ def _resource_alarms(
     )
     if state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
         remedy = STATUS_ADVICE  # both nodes answer, so there is none to switch on
+    elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1]:
+        off = (name for name in wanted.nodes if name in facts.nodes_known_off)
+        remedy = next((_advise_switching_on(goal, name) for name in off), remedy)  # as that node's own alarm says
     failing = [
         side.node
         for side in pair.sides

@@ -264,6 +264,8 @@ class Step:
         if self.kind.installs or self.kind.plain_name:
             about = "" if self.kind.installs or not self.resource else f" ({self.resource})"
             return f"{self.kind.words}{about} on {self.node}"
+        if self.kind.excludes_peer:  # "fence peer r0 on NODE" would read as if that node were switched off
+            return f"take over {self.resource} on {self.node}"
         if not self.layer:
             to = f" to {self.peer}" if self.peer and self.kind.connects else ""
             return f"{self.kind.words} {self.resource} on {self.node}{to}"

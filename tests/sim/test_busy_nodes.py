@@ -118,7 +118,7 @@ def test_status_does_not_call_a_node_off_that_is_back_and_slow(tmp_path):
         assert anyio.current_time() - began < KNOWN_OFF_SECONDS + 5
         assert (facts.nodes_fenced, facts.nodes_known_off) == ({ONE}, set())
         said = [one.what for one in Assessment(config.build_goal(Direction.UP), facts).problems]
-        assert f"{ONE} did not answer in time, and the others continue without it" in said
+        assert f"{ONE} did not answer in time, and the other node continues without it" in said
         scene.world.machines[0].starved = False
 
     supervised(tmp_path, act)

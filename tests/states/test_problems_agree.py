@@ -152,3 +152,14 @@ def test_to_check_a_pair_that_serves_nobody_is_a_danger_once_it_has_data(name, s
     case = load(HERE / name)
     (found,) = findings_of_check(config_with(plain_goal(case), case.facts), case.facts, ())
     assert (found.code, found.severity) == ("not-served", severity)
+
+
+def test_the_alarms_of_a_node_that_is_off_advise_the_same():
+    compared = 0
+    for situation in situations():
+        found = {one.code: one for one in Assessment(plain_goal(situation), situation.facts).problems}
+        if {"node-off", "degraded"} <= found.keys() and len(situation.facts.nodes) == 2:
+            assert "the other node continues" in found["node-off"].what
+            assert "switch the other node on" not in str(found["degraded"].advice), situation.name
+            compared += found["node-off"].advice == found["degraded"].advice
+    assert compared
