@@ -460,6 +460,21 @@ def _refuse_stop_while_in_use(asked: LayerRuleContext) -> Found:
 
 def why_node_cannot_serve(goal: Goal, facts: ClusterFacts, name: str) -> str:
     """Where both nodes serve: what keeps this one from taking the other one's clients; "" if nothing does."""
+    return why_node_does_not_serve(goal, facts, name) or _why_node_gets_no_locks(goal, facts.node(name))
+
+
+def _why_node_gets_no_locks(goal: Goal, node: NodeFacts) -> str:
+    """Its own clients may go on for a time, but the files of new clients need new locks."""
+    for placed in (one for one in (goal.stack or NO_STACK).layers if one.spec.holds_role and node.name in one.nodes):
+        fact = node.layer(placed.name)
+        runs_with_older_files = placed.spec.renews and fact.state is Layer.FAILED
+        if fact.state is not Layer.UP and not runs_with_older_files:
+            return f"{describe_layer(placed.name, fact.state, node.name)}: {fact.detail}"
+    return ""
+
+
+def why_node_does_not_serve(goal: Goal, facts: ClusterFacts, name: str) -> str:
+    """Where both nodes serve: what clients of this one would notice at once; "" if nothing."""
     node = facts.node(name)
     if not node.reachable or node.leaving:
         return f"{name} {'is shutting down' if node.reachable else facts.describe_absence(name)}"

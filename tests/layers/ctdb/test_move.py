@@ -110,6 +110,21 @@ def test_nothing_is_changed_if_the_other_node_cannot_serve(config, layer):
     assert find_layer_step_violation(facts, step, goal_of(config)).rule == "addresses-to-a-server"
 
 
+@pytest.mark.parametrize(("emptied", "moved"), [(ONE, NO_MOVE), ("", AddressMove(OTHER, (B,)))], ids=["from", "back"])
+@pytest.mark.parametrize(("layer", "state"), [("dlm", Layer.HUNG), ("dlm", Layer.FAILED), ("corosync", Layer.DOWN)])
+def test_no_address_moves_to_a_node_that_gets_no_locks(config, layer, state, emptied, moved):
+    facts = with_layer(seen(config, moved=(moved, moved)), layer, state, nodes=(OTHER,))
+    refused = decide(goal_of(config, empties=emptied), facts, RunLedger())
+    assert (refused.rule, plain_name(layer, OTHER) in refused.evidence) == ("addresses-to-a-server", True)
+
+
+@pytest.mark.parametrize(("layer", "node"), [("corosync", OTHER), ("lvmlockd", OTHER), ("dlm", ONE)])
+def test_a_fault_that_does_not_hurt_the_moved_clients_prevents_no_move(config, layer, node):
+    """A corosync that is Failed only runs with older files."""
+    facts = with_layer(seen(config), layer, Layer.FAILED, nodes=(node,))
+    assert ("take_over", OTHER) in planned(config, facts, empties=ONE)[0]
+
+
 def test_nothing_is_changed_while_a_node_is_away(config):
     assert decide(goal_of(config, empties=ONE), away(seen(config)), RunLedger()).rule == "unknown-is-not-down"
 
