@@ -22,6 +22,7 @@ from orchestrator.abilities.installation.in_force import (
     describe_difference,
     read_file_in_force,
     record_author,
+    refuse_downgrade,
     refuse_undoing,
 )
 from orchestrator.abilities.preparation.run import prepare_servers
@@ -90,7 +91,7 @@ from states.planning.plan import build_plan
 from states.planning.unfinished_work_summary import describe_unfinished_work
 from states.planning.version_hand_over import hand_over_goals, without_conflicting_layers
 from states.rules.mixed_versions import refuse_unequal_installations, version_conflicts
-from states.rules.stack_layers import why_node_cannot_serve
+from states.rules.stack_layers import why_node_cannot_serve, why_node_does_not_serve
 from states.rules.stale_copy import RISK_FLAG
 from states.rules.stale_copy import RULE as UNSURE
 
@@ -109,7 +110,9 @@ MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate statu
     is_flag=True,
     help="With --degraded: serve from a node that cannot know whether the other one wrote later, and do not ask.",
 )
-@click.option(REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace a cluster.toml that somebody else applied.")
+@click.option(
+    REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace somebody else's cluster.toml, or a newer release."
+)
 @click.option(CONVERT_FLAG, is_flag=True, help="For [versions]: put the volumes into thin pools, and do not ask.")
 @click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
@@ -255,8 +258,8 @@ def _why_stop_ends_serving(config: Config, facts: ClusterFacts, node: str) -> st
     goal = config.build_goal(Direction.UP)
     hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one
     if not config.service and node in config.storage_nodes and not hands_over:
-        why = {one: why_node_cannot_serve(goal, facts, one) for one in config.storage_nodes}
-        if not why.pop(node) and all(why.values()):
+        why = {one: why_node_cannot_serve(goal, facts, one) for one in config.storage_nodes if one != node}
+        if not why_node_does_not_serve(goal, facts, node) and all(why.values()):
             return "; ".join(why.values())
     return broken.what if (broken := share_broken_by_leaving(config, facts, node)) else ""
 
@@ -432,8 +435,12 @@ async def _reach_goal(
 
 
 async def _require_own_config(remote: NodeScriptRunner, goal: Goal, screen: ProgressScreen) -> FileInForce | None:
-    """Raises RefusedError if this run would undo what somebody else has applied."""
+    """Raises RefusedError if this run would undo what somebody else has applied, or an upgrade."""
     found = await read_file_in_force(remote.config, remote.transport) if goal.on_nodes and installs(goal) else None
+    if found is not None and (downgrade := refuse_downgrade(found)):
+        if not goal.replaces_config:
+            raise RefusedError(downgrade)
+        screen.show_message(f"warning: {downgrade.evidence}. It is replaced with this older one.")
     if found is not None and not goal.replaces_config and (refused := refuse_undoing(remote.config, found)):
         for line in ("This would change on the pair:", *describe_difference(remote.config, found)):
             screen.show_message(line)

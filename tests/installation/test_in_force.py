@@ -9,7 +9,10 @@ from types import SimpleNamespace
 
 import anyio
 import pytest
+from attrs import evolve
 
+import orchestrator
+from orchestrator import __version__
 from orchestrator.abilities.installation.fetch import fetch_config
 from orchestrator.abilities.installation.in_force import (
     describe_difference,
@@ -18,12 +21,15 @@ from orchestrator.abilities.installation.in_force import (
     refuse_undoing,
 )
 from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.cli import up_down
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_FOLDER
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.redact import HIDDEN
 from orchestrator.transport import CommandExited
+from states.model.state_enums import Direction
 from tests.installation.settings_support import SERVICE, written
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
@@ -92,7 +98,8 @@ class Folders:
         path.write_text(text)
 
     async def run(self, command):
-        argv = [word.replace(str(NODE_FOLDER), str(self.top / command.host)) for word in command.argv]
+        own = str(self.top / command.host)
+        argv = [word.replace(str(NODE_FOLDER), own).replace("/usr/local/lib/orchestrate", own) for word in command.argv]
         done = await anyio.run_process(argv, check=False)
         return CommandExited(done.returncode, done.stdout, done.stderr)
 
@@ -131,3 +138,41 @@ def test_a_secret_that_is_unknown_on_either_side_refuses_nothing(tmp_path):
     assert (found.applied.by, bool(found.applied.with_secrets)) == ("an earlier release", True)
     copy.path.write_text(copy.path.read_text().replace('"https://example.org/hook"', '{file = "missing"}'))
     assert refuse_undoing(load(copy.path), found) is None
+
+
+def install_release(pair, node, release):
+    """With the launcher's line as `copy_program` writes it. A version that is no longer in use may stay for a while."""
+    folder = pair.top / node / "version.used"
+    (line,) = (one for one in read_scripts("abilities/installation/steps.sh").splitlines() if "export PYTHONP" in one)
+    pair.write(node, NODE_FOLDER / "orchestrate", f"#!/bin/sh\n{line.strip().replace('$folder', str(folder))}\n")
+    source = Path(orchestrator.__file__).read_text()
+    for name, number in (("version.used", release), ("version.left", "99.0.0")):
+        pair.write(node, NODE_FOLDER / name / "orchestrator/__init__.py", source.replace(__version__, number))
+
+
+def begin_up(pair, config, **wishes):
+    """The messages before the first step."""
+    said, goal = [], evolve(config.build_goal(Direction.UP), **wishes)
+    remote = SimpleNamespace(config=config, transport=pair)
+    anyio.run(up_down._require_own_config, remote, goal, SimpleNamespace(show_message=said.append))
+    return said
+
+
+@pytest.mark.parametrize("node", NODES)
+def test_an_earlier_release_replaces_a_later_one_only_if_told_to(tmp_path, node):
+    pair, config = Folders(tmp_path), written(tmp_path / "own", SERVICE)
+    apply(pair, config)
+    for name in NODES:
+        install_release(pair, name, "10.0.0" if name == node else __version__)
+    with pytest.raises(RefusedError, match=f"{node} has orchestrate 10.0.0"):
+        begin_up(pair, config)
+    (warning,) = begin_up(pair, config, replaces_config=True)
+    assert "10.0.0" in warning
+
+
+@pytest.mark.parametrize("release", ["0.2.10", __version__, "unknown"])
+def test_any_other_release_is_replaced_without_a_word(tmp_path, release):
+    pair, config = Folders(tmp_path), written(tmp_path / "own", SERVICE)
+    apply(pair, config)
+    install_release(pair, NODES[0], release)
+    assert begin_up(pair, config) == []

@@ -5,13 +5,15 @@ from __future__ import annotations
 import difflib
 import getpass
 import json
+import re
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import datetime
 
 import anyio
-from attrs import asdict, evolve, frozen
+from attrs import Factory, asdict, evolve, frozen
 
+from orchestrator import __version__
 from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest, digest_with_secrets
@@ -23,12 +25,17 @@ from orchestrator.text.redact import HIDDEN
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited, Transport
 from states.model.goal import Refused
-from states.model.remedy import APPLY_CONFIG, Advice, ManualTask, ManualTaskKind
+from states.model.remedy import APPLY_CONFIG, UP, Advice, ManualTask, ManualTaskKind
 
 REPLACE_FLAG = "--replace-config"
 SECOND_NODE_SECONDS = 5.0
 """After the first answer. A lost node must not hold up an `up --degraded`."""
-READ = f"[ -r {NODE_CONFIG} ] && {{ grep -s . {NODE_FOLDER}/applied || echo; }} && cat {NODE_CONFIG}"
+READ = f"""[ -r {NODE_CONFIG} ] || exit
+folder=$(grep -s '^export PYTHONPATH=' /usr/local/lib/orchestrate/orchestrate)
+grep -s '^__version__ = ' "${{folder#*=}}/orchestrator/__init__.py" || echo
+grep -s . {NODE_FOLDER}/applied || echo
+cat {NODE_CONFIG}"""
+"""Prints a line with the release of the node's program, one with the record, and then the file."""
 WRITE = f"""cd {NODE_FOLDER} || exit; grep -qsF "$1" applied ||
 {{ printf '%s\\n' "$2" >applied.new && sync applied.new && mv applied.new applied && sync .; }}"""
 """Arguments: DIGEST-WITH-SECRETS RECORD."""
@@ -53,28 +60,34 @@ class Applied:
 
 @frozen
 class FileInForce:
-    """The cluster.toml of one node. `applied` is empty if an earlier release has put it there."""
+    """The cluster.toml of one node. `applied` is empty if an earlier release has put it there. `releases`: of the
+    program on each node that has answered."""
 
     node: str
     text: str
     applied: Applied
+    releases: Mapping[str, str] = Factory(dict)
 
 
 async def read_file_in_force(config: Config, transport: Transport) -> FileInForce | None:
     """The newest one; of two equal ones, that of this machine. None if no node that answers has one."""
     found: list[FileInForce] = []
+    releases: dict[str, str] = {}
 
     async def ask(node: str) -> None:
         outcome = await transport.run(Command(node, ("sh", "-c", READ)))
         if isinstance(outcome, CommandExited):
             group.cancel_scope.deadline = anyio.current_time() + SECOND_NODE_SECONDS
-            record, _, text = outcome.stdout.decode(errors="replace").partition("\n")
+            release, _, rest = outcome.stdout.decode(errors="replace").partition("\n")
+            record, _, text = rest.partition("\n")
+            releases[node] = sanitize_text(release.partition("=")[2].strip(' "'))
             found.extend([] if outcome.code else [FileInForce(node, text, _parse_applied(record))])
 
     async with anyio.create_task_group() as group:
         for node in config.storage_nodes:
             group.start_soon(ask, node)
-    return max(found, key=lambda one: (one.applied.number, one.node == socket.gethostname(), one.node), default=None)
+    newest = max(found, key=lambda one: (one.applied.number, one.node == socket.gethostname(), one.node), default=None)
+    return None if newest is None else evolve(newest, releases=releases)
 
 
 def _parse_applied(record: str) -> Applied:
@@ -118,6 +131,25 @@ def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
         f"the pair has another cluster.toml, which {last.by} applied on {when:%Y-%m-%d at %H:%M}",
         Advice("to replace it", (*APPLY_CONFIG, REPLACE_FLAG), first=ManualTask(ManualTaskKind.DECIDE, keep)),
     )
+
+
+def refuse_downgrade(found: FileInForce) -> Refused | None:
+    """If a node has a later release than this one. Two commits of one release cannot be told apart."""
+    node = max(sorted(found.releases), key=lambda name: _numbers_of(found.releases[name]))
+    if _numbers_of(later := found.releases[node]) <= _numbers_of(__version__):
+        return None
+    keep = f"to keep that one, type the command on {node}, or install {later} on this machine"
+    return Refused(
+        "other-cluster-toml",
+        f"install orchestrate {__version__} on the nodes",
+        f"{node} has orchestrate {later}, which is newer",
+        Advice("to go back to the older one", (*UP, REPLACE_FLAG), first=ManualTask(ManualTaskKind.DECIDE, keep)),
+    )
+
+
+def _numbers_of(release: str) -> tuple[int, ...]:
+    found = re.match(r"[0-9]+(\.[0-9]+)*", release)
+    return tuple(map(int, found[0].split("."))) if found else ()
 
 
 def describe_difference(config: Config, found: FileInForce) -> list[str]:

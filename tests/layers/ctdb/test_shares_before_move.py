@@ -54,3 +54,10 @@ def test_down_warns_only_if_clients_are_worse_off_afterwards(config, monkeypatch
     refuse_on(monkeypatch, *refusing)
     facts = with_layer(seen(config), "samba", Layer.DOWN, nodes=without_samba)
     assert up_down._why_stop_ends_serving(config, facts, ONE) == why
+
+
+def test_down_warns_if_the_other_node_gets_no_locks_and_also_if_this_one_gets_none(config, monkeypatch):
+    refuse_on(monkeypatch)
+    facts = with_layer(seen(config), "dlm", Layer.HUNG, nodes=(OTHER,))
+    assert OTHER in up_down._why_stop_ends_serving(config, facts, ONE)
+    assert ONE in up_down._why_stop_ends_serving(config, with_layer(facts, "samba", Layer.DOWN, nodes=(ONE,)), OTHER)
