@@ -13,7 +13,6 @@ from attrs import evolve, frozen
 from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.health.service_status import ServiceStatus, service_statuses, why_unseen_node_may_not_serve
 from states.health.usability import (
-    FROZEN,
     Obstacle,
     is_fenced_since_its_look,
     is_given_up_by_frozen_peer,
@@ -273,6 +272,8 @@ def _usability(
         return UsabilityOnNode(part, node.name, usable, why_unseen_node_may_not_serve(facts, node.name), away=True)
     if obstacle is None and is_fenced_since_its_look(facts, node, resource):
         return UsabilityOnNode(part, node.name, False, facts.describe_off(), away=True)
-    if obstacle := obstacle or (FROZEN if is_given_up_by_frozen_peer(facts, node, resource) else None):
+    if obstacle is None and is_given_up_by_frozen_peer(facts, node, resource):  # it may be dead, or only cut off
+        return UsabilityOnNode(part, node.name, False, "has stopped answering the other node", away=True)
+    if obstacle:
         return UsabilityOnNode(part, node.name, False if obstacle.certain else None, obstacle.why)
     return UsabilityOnNode(part, node.name, True)

@@ -59,6 +59,11 @@ def test_the_cause_of_a_freeze_names_the_silent_node(config):
     assert why == f"{ONE} stopped answering, and IO is frozen on {OTHER}."
 
 
+def test_the_summary_does_not_say_that_io_is_frozen_on_the_dead_node(config):
+    summary = snapshot(config, just_died(config, suspended=True)).health.serving.summary
+    assert summary == f"No files are served: {ONE} has stopped answering the other node, and IO is frozen on {OTHER}."
+
+
 def test_the_diagram_does_not_show_a_silent_node_as_running_and_connected(config):
     page = cluster_page_sections("nas", shown(config, just_died(config, suspended=True), silent=SILENT))
     (link,) = page["resources"][0]["links"]
