@@ -10,7 +10,7 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import define, field
+from attrs import define, evolve, field
 
 from orchestrator.advice_output import GIVEN_CONFIG_PATH
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -20,6 +20,7 @@ from orchestrator.config import Config, load
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.folder import load_each
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.probes.all_probes import gaps_among
 from orchestrator.probes.health import cluster_health
 from orchestrator.render.overview import ClusterRow, overview_screen, print_overview, worst_first
 from states.health.serving_summary import ServingState
@@ -114,10 +115,12 @@ def exit_code_for_rows(rows: Iterable[ClusterRow]) -> int:
 
 
 def row_from_facts(
-    config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, probed: Iterable[Problem] = ()
+    config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, probed: tuple[Problem, ...] = ()
 ) -> ClusterRow:
     """The row of `status` and `watch`."""
     health = cluster_health(config, facts, probed, ledger)
+    for gap in gaps_among(probed) if health.level is HealthLevel.OK else ():
+        health = evolve(health, summary=f"{gap.what}; {gap.evidence}")
     code = 0 if all(node.reachable for node in facts.nodes) else RefusalKind.UNREACHABLE.value
     return ClusterRow(config.path, config.cluster.name, health, code)
 

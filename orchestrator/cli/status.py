@@ -30,6 +30,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
 from orchestrator.drbd.forecasts import forecasts_to_json
 from orchestrator.node.records import drill_to_json
+from orchestrator.probes.all_probes import gaps_among
 from orchestrator.probes.health import cluster_health
 from orchestrator.render.addresses import addresses_to_json
 from states.abilities.drift.problems import drift_problems
@@ -116,6 +117,7 @@ def print_status(
     from orchestrator.render import (
         make_console,
         print_cluster_state,
+        print_findings,
         print_next_step,
         print_problems_of_status,
         print_wrapped,
@@ -139,6 +141,8 @@ def print_status(
             make_console(sys.stdout), " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items())
         )
     print_problems_of_status(alarms, probed, sys.stdout)
+    if gaps := gaps_among(probed):
+        print_findings(gaps, sys.stdout)
     print_next_step(advice, sys.stdout)
 
 

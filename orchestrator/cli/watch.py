@@ -20,7 +20,7 @@ from orchestrator.cli.status import status_to_json
 from orchestrator.cli.watch_folder import FolderPage, FolderWatch
 from orchestrator.config import Config
 from orchestrator.config.folder import is_folder
-from orchestrator.probes.all_probes import alarms_among
+from orchestrator.probes.all_probes import alarms_among, gaps_among
 from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.render import make_console
 from orchestrator.render.dashboard import render_dashboard, state_change_line
@@ -205,7 +205,7 @@ class JsonLinesDisplay(WatchDisplay):
     def print_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See WatchDisplay."""
         verified = {one.resource: one for one in snapshot.verified}
-        probed = alarms_among(snapshot.alarms, self._config, snapshot.facts)
+        probed = alarms_among(snapshot.alarms, self._config, snapshot.facts) + gaps_among(snapshot.alarms)
         click.echo(json.dumps(status_to_json(self._config, snapshot.facts, verified, probed=probed)))
 
     def print_state_change(self, move: StateTransition) -> None:

@@ -41,7 +41,8 @@ from states.health.unserved import SHARE_REFUSES
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
-from states.model.problem import LayerOnNode, Problem, SideOf
+from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf
+from states.model.remedy import CHECK, Advice
 from states.watch.resync_limit import RESYNC_SLOW
 
 
@@ -205,9 +206,13 @@ PROBES: tuple[Probe, ...] = (
 )
 
 
+NOT_CHECKED = ProblemKind("not-checked", Severity.NOTICE)
+
+
 @frozen
 class Probed:
-    """`unanswered`: the probes that may have missed an alarm, because they have no answer of a node that runs."""
+    """`unanswered`: the probes that may have missed an alarm, because they have no answer of a node that runs.
+    `problems` then has the note NOT_CHECKED, which also names probes without alarms."""
 
     problems: tuple[Problem, ...]
     unanswered: tuple[str, ...]
@@ -237,11 +242,28 @@ async def collect_answers(question: Question, limit: float = math.inf) -> Probed
                 group.start_soon(ask, probe)
     if failed:
         raise failed[0]
-    alarming = (one.name for one in asked if one.alarm and one.alarm.applies(question.config, question.facts))
+    missed = [one for one in asked if answers[one.name].unheard & running]
+    notes = [_not_checked_note(missed)] if missed else []
     return Probed(
-        tuple(one for answer in answers.values() for one in answer.problems),
-        tuple(name for name in alarming if answers[name].unheard & running),
+        (*(one for answer in answers.values() for one in answer.problems), *notes),
+        tuple(one.name for one in missed if one.alarm and one.alarm.applies(question.config, question.facts)),
     )
+
+
+def _not_checked_note(missed: Iterable[Probe]) -> Problem:
+    """It names no node, because a probe that was cut off does not tell which one it has waited for."""
+    return Problem(
+        NOT_CHECKED,
+        "probes",
+        "not everything was checked, because a node did not answer",
+        f"there is no result for: {', '.join(one.name for one in missed)}",
+        Advice("to ask again", CHECK),
+    )
+
+
+def gaps_among(probed: Iterable[Problem]) -> tuple[Problem, ...]:
+    """The note that not everything was checked, if it is there. It is no alarm, but no output may hide it."""
+    return tuple(one for one in probed if one.kind is NOT_CHECKED)
 
 
 def alarms_among(probed: Iterable[Problem], config: Config, facts: ClusterFacts) -> tuple[Problem, ...]:

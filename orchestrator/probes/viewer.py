@@ -9,7 +9,7 @@ import anyio
 from attrs import define, evolve, field
 
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.all_probes import alarms_among, ask_probes
+from orchestrator.probes.all_probes import alarms_among, ask_probes, gaps_among
 from orchestrator.probes.probe import Question
 from states.model.problem import Problem, Severity
 from states.watch.cluster_snapshot import ClusterSnapshot
@@ -23,7 +23,7 @@ LIMIT_SECONDS = 15.0
 
 @define(eq=False)
 class ViewerProbes:
-    """Asks as `status` does, while `is_viewed`. `show` gets each snapshot with the probes' alarms added. `clock`:
+    """Asks as `status` does, while `is_viewed`. `show` gets each snapshot with the probes' alarms and gaps. `clock`:
     seconds since the epoch. `complete`: show nothing before the probes have answered. `report_failure`: gets
     the error of a probe, which otherwise ends `run`."""
 
@@ -44,6 +44,7 @@ class ViewerProbes:
         self._has_snapshot.set()
         if not self.complete or self._asked_at > -math.inf:
             alarms = alarms_among(self._probed, self.remote.config, snapshot.facts) if self._probed else ()
+            alarms += gaps_among(self._probed)
             self.show(evolve(snapshot, alarms=(*snapshot.alarms, *alarms)) if alarms else snapshot)
 
     async def run(self) -> None:

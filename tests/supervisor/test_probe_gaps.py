@@ -1,5 +1,6 @@
 """What a probe could not find out is not taken for good news. The clock is virtual."""
 
+import sys
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
@@ -13,13 +14,16 @@ from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
 from orchestrator.abilities.symptoms import read
 from orchestrator.abilities.symptoms.waiting_writes import find_waiting_writes
-from orchestrator.cli import impatient_look, status_plugin
-from orchestrator.cli.overview import Overview
+from orchestrator.cli import check, impatient_look, status, status_plugin, watch
+from orchestrator.cli.overview import Overview, row_from_facts
 from orchestrator.config.share import ShareSection
+from orchestrator.file_server.shares import trial as share_trial
 from orchestrator.probes import all_probes, probe_alarms, viewer
 from orchestrator.probes.probe import Answer, Question
+from orchestrator.render import print_findings
 from orchestrator.transport import CommandExited
 from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, PACKETS_LOST, WRITES_WAIT
+from states.health.cluster_findings import exit_code_for_findings
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.model.problem import Problem, SideOf
 from states.model.state_enums import Role
@@ -104,6 +108,63 @@ def test_writes_that_complete_do_not_make_the_probe_slow():
     remote = SimpleNamespace(config=CONFIG, transport=SimpleNamespace(run=run))
     on_virtual_clock(0, lambda: find_waiting_writes(remote, CASE.facts, [(ONE, "r0", 0), (OTHER, "r0", 0)]))
     assert not ended
+
+
+# -- status, check and watch -------------------------------------------------------------------------------------------
+
+TIMED_OUT = CommandExited(124, b"", b"")
+
+
+def remote_with(config, outcome):
+    return SimpleNamespace(config=config, transport=SimpleNamespace(run=AsyncMock(return_value=outcome)))
+
+
+@pytest.mark.parametrize("policy", ["repair", "off"])
+@pytest.mark.parametrize("outcome", [NOTHING_FOUND, TIMED_OUT], ids=["answered", "timed out"])
+def test_check_and_status_say_what_a_node_has_not_answered(tmp_path, monkeypatch, capsys, outcome, policy):
+    config = loaded(tmp_path)
+    config, facts = evolve(config, supervise=evolve(config.supervise, policy=policy)), facts_of(config)
+    monkeypatch.setattr(all_probes, "PROBES", [BY_NAME["symptoms"]])
+    probed = anyio.run(all_probes.ask_probes, Question(remote_with(config, outcome), facts, 0.0))
+    found = check.findings_of_check(config, facts, probed)
+    print_findings(found, sys.stdout)
+    of_check = capsys.readouterr().out
+    status.print_status(config, facts, {}, probed=probed)
+    of_json = str(status.status_to_json(config, facts, {}, probed=probed))
+    outputs = (of_check, capsys.readouterr().out, of_json, row_from_facts(config, facts, probed=probed).summary)
+    assert ["not everything was checked" in one for one in outputs] == [outcome is TIMED_OUT] * 4
+    assert (exit_code_for_findings(found), "nothing found" in of_check) == (0, outcome is NOTHING_FOUND)
+
+
+def test_watch_says_so_until_the_probe_has_an_answer(monkeypatch, capsys):
+    shown = []
+
+    async def live():
+        probes = viewer.ViewerProbes(SimpleNamespace(config=CONFIG), lambda: 0.0, shown.append, complete=True)
+        probes.on_snapshot(snapshot())
+        for seconds in (100, 1):
+            monkeypatch.setattr(all_probes, "PROBES", [taking("symptoms", seconds)])
+            with anyio.move_on_after(100):
+                await probes.run()
+
+    on_virtual_clock(0, live)
+    assert [[one.code for one in seen.alarms] for seen in shown] == [["not-checked"], []]
+    watch.JsonLinesDisplay(CONFIG).print_snapshot(shown[0])
+    assert "not everything was checked" in capsys.readouterr().out
+
+
+def test_backups_are_not_checked_if_no_node_tells_its_record(monkeypatch):
+    config = evolve(CONFIG, backup=evolve(CONFIG.backup, repository="/backups"))
+    monkeypatch.setattr(all_probes, "PROBES", [BY_NAME["backups"]])
+    question = Question(remote_with(config, TIMED_OUT), CASE.facts, 0.0)
+    assert anyio.run(all_probes.collect_answers, question).unanswered == ("backups",)
+
+
+def test_check_names_a_trial_of_the_shares_that_has_no_answer(monkeypatch):
+    monkeypatch.setattr(share_trial, "_can_try", lambda _, node: node.name == ONE)
+    transport = remote_with(CONFIG, TIMED_OUT).transport
+    found = anyio.run(share_trial.find_refusing_shares, CONFIG, transport, CASE.facts)
+    assert [(one.code, one.about) for one in found] == [("shares-untried", ONE)]
 
 
 # -- a supervisor ------------------------------------------------------------------------------------------------------

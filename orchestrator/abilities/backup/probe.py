@@ -29,7 +29,7 @@ async def _ask_backups(question: Question) -> Answer:
     names = [name for name in question.reachable if name in config.storage_nodes]
     known = await nodes.read(names)
     if not known.copies:
-        return Answer(silent=frozenset({SUBJECT}))
+        return Answer(silent=frozenset({SUBJECT}), unheard=frozenset(question.running))
     if question.may_repair and known.job is None:
         try:
             known = await _keep_schedule(question, nodes, known)

@@ -58,14 +58,14 @@ async def find_refusing_shares(
 async def try_shares_on_nodes(
     config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool
 ) -> dict[str, list[Problem] | None]:
-    """The same by node. None for a node that has not answered, or on which the trial would hang."""
+    """The same by node. None for a node on which the trial would hang."""
 
-    async def ask(node: str) -> list[Problem] | None:
+    async def ask(node: str) -> list[Problem]:
         serves = serves_shares(config, facts.node(node))
         call = trial_call(config, serves=serves, thorough=thorough)
         limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(config.share)
         said = output_of(await call_node(transport, node, SCRIPT, call, limit=limit))
-        return None if said is None else list(parse_trial(config, node, said, serves=serves))
+        return list(parse_trial(config, node, "==untried" if said is None else said, serves=serves))
 
     nodes = (name for name in config.storage_nodes if config.share and _can_try(config, facts.node(name)))
     hanging = (name for name in config.storage_nodes if config.share and _would_hang(config, facts.node(name)))
