@@ -52,7 +52,7 @@ def nothing_left(cluster: Cluster) -> None:
         words = [
             word
             for word in said.replace("No devices found", "").split()
-            if not re.fullmatch(r"(dump|flush)-.*\.(said|code|gz)", word)
+            if not re.fullmatch(r"(dump|flush)-.*\.(said|code|gz|now|al)", word)
         ]
         assert not words, said
 
@@ -271,7 +271,7 @@ def test_after_a_power_cut_more_is_marked_and_it_is_said(pair: Cluster) -> None:
 def test_our_own_view_of_a_disk_is_not_somebody_who_has_it(torn: Cluster) -> None:
     for option, counts in (("--readonly", False), ("", True)):
         torn.sh(VICTIM, f"echo 0 2048 linear {DISK} 0 | dmsetup create {option} orchestrate-save-r0")
-        torn.up(code=3)  # what has the disk is written down on the node
+        torn.up(code=3 if counts else 4)  # it refuses a disk that is in use; our own view only makes the attach fail
         assert torn.sh(VICTIM, "[ ! -e /var/lib/orchestrate/touched/r0 ]; echo $?") == f"{int(counts)}\n"
         torn.sh(VICTIM, "dmsetup remove orchestrate-save-r0")
 
