@@ -12,7 +12,7 @@ from pathlib import Path
 
 import anyio
 import pytest
-from attrs import define, frozen
+from attrs import define
 
 from fixtures.lab import LabSpec
 from fixtures.lab.config import FILE_SERVER, _fence
@@ -24,6 +24,7 @@ from orchestrator.abilities.recovery.compare_files import (
 from orchestrator.abilities.recovery.dump_md import parse_metadata_dump
 from orchestrator.abilities.recovery.extents import Extents
 from orchestrator.abilities.recovery.file_changes import FileChangeKind, FileReport
+from orchestrator.abilities.recovery.save_request import VictimAndSurvivor
 from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files, save_changed_files
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import load
@@ -113,13 +114,7 @@ DRBD_ONLY = {
 shot."""
 
 
-@frozen
-class Request:
-    """See orchestrator.abilities.recovery.node_disk."""
-
-    resource: str = "r0"
-    victim: str = N2
-    survivor: str = N1
+REQUEST = VictimAndSurvivor("r0", victim=N2, survivor=N1)
 
 
 @define
@@ -175,7 +170,7 @@ class Split(Cluster):
         async def run() -> list[object]:
             async with connect_to_nodes(load(self.config())) as remote:
                 assert isinstance(remote, NodeScriptRunner)
-                return [await call[0](remote, Request(), *call[1:]) for call in calls]  # type: ignore[index]  # (function, arguments)
+                return [await call[0](remote, REQUEST, *call[1:]) for call in calls]  # type: ignore[index]  # (function, arguments)
 
         return anyio.run(run)
 
