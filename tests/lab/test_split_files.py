@@ -78,24 +78,26 @@ EXPECTED = {
     *((name, FileChangeKind.CREATED, N2, "") for name in ("new_v", "tiny_v", "hard_v")),
     ("ren_v2", FileChangeKind.RENAMED, N2, "ren_v"),
     *((f"folder2/{name}", FileChangeKind.RENAMED, N2, f"folder/{name}") for name in ("x1", "x2")),
-    ("del_v", FileChangeKind.DELETED, N2, ""),
     ("base1", FileChangeKind.CHANGED, N1, ""),
     *((name, FileChangeKind.CREATED, N1, "") for name in ("new_s", "tiny_s")),
     ("ren_s2", FileChangeKind.RENAMED, N1, "ren_s"),
-    ("del_s", FileChangeKind.DELETED, N1, ""),
 }
 MOVED = {"folder2/x1", "folder2/x2"}
 """The survivor has them as they are, under another name: they are not saved."""
-INODES = {  # changed in nothing but their inode
+INODES = {  # changed in nothing but their inode, or deleted: ext4 gives that inode to the next new file
     "gfs2": {
         ("ch_v", FileChangeKind.CHANGED, N2, ""),
         ("base4", FileChangeKind.CHANGED, N2, ""),
         ("ch_s", FileChangeKind.CHANGED, N1, ""),
+        ("del_v", FileChangeKind.DELETED, N2, ""),
+        ("del_s", FileChangeKind.DELETED, N1, ""),
     },
     "ext4": {
         ("ch_v", FileChangeKind.DIFFERS, N2, ""),
         ("base4", FileChangeKind.DIFFERS, N2, ""),
         ("ch_s", FileChangeKind.DIFFERS, N1, ""),
+        ("del_v", FileChangeKind.ONLY, N1, ""),
+        ("del_s", FileChangeKind.ONLY, N2, ""),
     },
 }
 NOTHING_OF_OURS = """
@@ -255,5 +257,6 @@ def test_after_a_power_cut_nothing_of_the_victims_is_missing(split: Split) -> No
     } - MOVED <= saved
     assert {"base2", "late_v"} <= saved
     assert len([path for path in saved if path.startswith("many/")]) == 1, "files that nobody changed"
-    assert ("del_s", FileChangeKind.DELETED, N1, "") in files(found)
+    assert ("del_s", FileChangeKind.ONLY, N2, "") in files(found), "its blocks are marked, so it may be new"
+    assert "del_s" in saved
     split.asked((remove_inspection_mounts,))
