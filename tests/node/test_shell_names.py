@@ -9,6 +9,7 @@ from functools import cache
 import pytest
 
 from orchestrator.abilities.recovery import backup, node_commands_for_saving
+from orchestrator.abilities.versions import take
 from orchestrator.arbiters.handler import join_handler
 from orchestrator.node.follow import node_follower
 from orchestrator.node.strip_comments import strip_shell_comments
@@ -43,7 +44,7 @@ CHANGE_A_NODE = [name for name in FILES if not re.search(rf"{ONLY_READ}|{WITHOUT
 """A new script is among these. The handlers have a stricter test."""
 SET_BY_PYTHON = {"token", "patience", "views", "pool_limit", "text", "timer", "names", "lease_seconds", "grace_seconds"}
 SET_BY_PYTHON |= {"tied", "voter", "shares_file_system", "unit_path", "run_folder", "replaced"}
-SET_BY_PYTHON |= {"lvm_lock_file", "lvm_settings_file", "taking_file", "changed_file", "last_file"}
+SET_BY_PYTHON |= {name.lower() for name in take.FILES}
 FUNCTION = re.compile(r"^(\w+)\(\) \{(.*; \}$|(?s:.*?)^\})", re.MULTILINE)
 
 

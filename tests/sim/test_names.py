@@ -83,7 +83,8 @@ def test_a_node_without_power_is_withdrawn_and_comes_back_once_it_serves(tmp_pat
     async def act(scene: Scene, watched: Watched, client: Client) -> None:
         scene.stack.cut(1)
         await client.until(FIRST)
-        assert scene.world.now() - seen_at(watched, NAMES[1]) < 1
+        assert watched.story(f"dlm on {NAMES[0]}") == ["Hung", "Up"]  # it waited for the fencing, which is over
+        assert scene.world.now() - seen_at(watched, f"dlm on {NAMES[0]}") < 1
         await anyio.sleep(60)
         scene.world.power_on(1)
         await anyio.sleep(30)
