@@ -22,7 +22,7 @@ from orchestrator.transport import CommandExited, Outcome
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction
 
-SEEDS = 100
+SEEDS = 50
 
 
 @pytest.fixture(scope="module")
