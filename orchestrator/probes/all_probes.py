@@ -144,8 +144,8 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-ABILITIES_WITH_PROBES: tuple[str, ...] = ("backup", "versions")
-"""Folders of `orchestrator/abilities` whose `probe.py` has `PROBES`."""
+FOLDERS_WITH_PROBES: tuple[str, ...] = ("abilities.backup", "abilities.versions", "file_server.ctdb")
+"""Packages below `orchestrator` whose `probe.py` has `PROBES`."""
 
 PROBES: tuple[Probe, ...] = (
     Probe(
@@ -202,7 +202,7 @@ PROBES: tuple[Probe, ...] = (
         slow=True,
     ),
     Probe("set-up", _ask_set_up, slow=True),
-    *(one for name in ABILITIES_WITH_PROBES for one in import_module(f"orchestrator.abilities.{name}.probe").PROBES),
+    *(one for name in FOLDERS_WITH_PROBES for one in import_module(f"orchestrator.{name}.probe").PROBES),
 )
 
 

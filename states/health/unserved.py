@@ -13,6 +13,7 @@ from states.model.service_checks import PartlyServingLayer, facts_with_unserved
 from states.model.state_enums import Layer
 
 ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True)
+ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL)
 CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
@@ -33,6 +34,21 @@ def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Proble
             "the other node reaches the router or other machines there, and this one does not",
             advise_network_repair(name),
         )
+
+
+def address_on_no_node_problem(address: str, node: str) -> Problem:
+    """`node`: where the owner is to type."""
+    task = (
+        f"on {node}, type `ctdb reloadips all`. If `ctdb ip all` then shows no node for it, "
+        "look for a link that is down in `ctdb ifaces` on both nodes"
+    )
+    return Problem(
+        ADDRESS_ON_NO_NODE,
+        address,
+        f"clients of {address} are not served, because no node has that address",
+        "ctdb is healthy on both nodes, and its file lists the address",
+        advise_repair(node, task, orchestrate_command("status")),
+    )
 
 
 def refusing_share_problem(share: str, node: str, status: str, logged: str, *, serves: bool) -> Problem:

@@ -119,6 +119,20 @@ def test_an_address_that_stays_silent_is_a_critical_alarm(pair):
     pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarm ends", 120)
 
 
+def test_an_address_on_no_node_is_a_critical_alarm_whose_advice_brings_it_back(pair):
+    (address,) = held(pair, N1)
+    for node in (N2, N1):
+        pair.sh(node, f"ctdb delip {address} && ctdb ipreallocate")
+    wait_for_alert(pair, "address-on-no-node", 120)
+    assert unserved(pair) == [address]
+    assert ("address-on-no-node", address, "critical") in alarms(status(pair))
+    print(said := pair.run("status").out)
+    assert "ctdb reloadips all" in " ".join(said.split())
+    pair.sh(N1, "ctdb reloadips all")
+    pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarm ends", 120)
+    assert not unserved(pair)
+
+
 def test_a_share_that_refuses_everybody_is_named(pair):
     module = pair.sh(N2, "ls /usr/lib/*/samba/vfs/fileid.so").strip()
     pair.sh(N2, f"mv {module} /root/module && : >{module}")

@@ -118,6 +118,11 @@ def held_addresses(sections: OutputSections) -> tuple[str, ...]:
     return tuple(address.partition("/")[0] for address in _interface_by_address(sections.get("addresses-held") or ""))
 
 
+def listed_addresses(sections: OutputSections) -> tuple[str, ...]:
+    """The addresses in ctdb's file on this node, without their prefixes."""
+    return tuple(address.partition("/")[0] for address in _interface_by_address(sections.get("addresses-listed") or ""))
+
+
 def recorded_move(sections: OutputSections) -> AddressMove:
     """The node's record of an `orchestrate move`."""
     words = (sections.get("addresses-moved") or "").split()
