@@ -8,20 +8,17 @@ import anyio
 
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.parse import held_addresses, listed_addresses
-from orchestrator.node import look
+from orchestrator.node_call import call_node, output_of
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Transport
 from states.health.unserved import ADDRESS_ON_NO_NODE, address_on_no_node_problem
 from states.machines.addresses import address_holders
 from states.model.address_move import ADDRESSES_LAYER
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
 
-FUNCTIONS = read_scripts("file_server/ctdb/held_addresses.sh", "file_server/ctdb/look_unheld.sh")
+FUNCTIONS = read_scripts("node/look.sh", "file_server/ctdb/held_addresses.sh", "file_server/ctdb/look_unheld.sh")
 PAUSES_SECONDS = (0.0, 2.0, 3.0)
 """Before each reading. An address that moves is on no node for a moment."""
 
@@ -34,12 +31,6 @@ def _unseen_addresses(config: Config, facts: ClusterFacts) -> set[str]:
     return {str(ip_interface(one).ip) for one in config.samba.addresses} - address_holders(facts).keys()
 
 
-async def _read_addresses(transport: Transport, node: str) -> OutputSections:
-    script = f"{look.SCRIPT}\n{FUNCTIONS}\nlook_unheld"
-    outcome = await transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, 20.0))
-    return OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
-
-
 async def _ask(question: Question) -> Answer:
     """Starts nothing on a node if the look has seen every address. One that ctdb does not list yet waits for `up`."""
     missing, nodes = _unseen_addresses(question.config, question.facts), question.config.storage_nodes
@@ -48,7 +39,8 @@ async def _ask(question: Question) -> Answer:
             break
         await anyio.sleep(pause)
         for node in nodes:
-            said = await _read_addresses(question.remote.transport, node)
+            outcome = await call_node(question.remote.transport, node, FUNCTIONS, ("look_unheld",))
+            said = OutputSections.parse(output_of(outcome) or "")
             if not said.whole:
                 return Answer(silent=frozenset(missing), unheard=frozenset({node}))
             missing &= set(listed_addresses(said)) - set(held_addresses(said))
