@@ -13,7 +13,7 @@ from states.model.service_checks import PartlyServingLayer, facts_with_unserved
 from states.model.state_enums import Layer
 
 ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True)
-ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL)
+ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL, comes_first=True)
 CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)

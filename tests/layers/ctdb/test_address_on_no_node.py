@@ -9,6 +9,7 @@ from fixtures.lab.containers import NAMES
 from orchestrator.file_server.ctdb import probe
 from orchestrator.probes.probe import Question
 from orchestrator.transport import CommandExited
+from states.abilities.symptoms.problems import next_step_with_symptoms
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen
 from tests.layers.ctdb.pair_support import Pair, until
 from tests.support.container_transport import ContainerTransport
@@ -59,6 +60,11 @@ def test_an_address_that_the_look_has_not_seen(config, answers, missing):
     facts = seen(config, ((A,), ()))
     assert PROBE.alarm.applies(config, facts)
     assert [one.about for one in ask(config, facts, Answers(*answers)).problems] == missing
+
+
+def test_its_advice_is_the_next_step(config):
+    (found,) = ask(config, seen(config, ((A,), ())), Answers(*[reading([A]), reading()] * 2)).problems
+    assert "ctdb reloadips all" in next_step_with_symptoms(None, [found]).first.words
 
 
 def test_an_answer_that_is_cut_off_neither_raises_nor_clears_the_alarm(config):
