@@ -26,7 +26,8 @@ def commands_under(heading):
 def pair(tmp_path_factory):
     folder = tmp_path_factory.mktemp("two-disks")
     with booted(folder / "lab", LabSpec(disk=120, disks=2)) as lab:
-        made = Cluster(lab, folder, {f'"{DISK}"': '"/dev/pair/r0"'})
+        text = lab.config_path.read_text()
+        made = Cluster(lab, folder, {text[text.index("[resource.r1]") :]: "", f'"{DISK}"': '"/dev/pair/r0"'})
         for node in (N1, N2):
             lab.run(node, "\n".join((ON_ONE_DISK, *commands_under("More room"))), check=True)
         made.resource("primaries = 1", "ping_timeout = 100")
