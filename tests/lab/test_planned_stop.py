@@ -30,6 +30,7 @@ MOUNTS = {
 LONGEST_PAUSE_SECONDS = {"/mnt/cifs50": 15, "/mnt/cifs51": 15, "/mnt/nfs": 35}
 FAULTS = "cd /sys/module/drbd/parameters; echo 100 >fault_rate; echo {} >enable_faults"
 SLOW_RESYNC = "drbdadm disk-options --resync-rate=250K r0 && drbdadm invalidate r0"
+USUAL_RATE = "drbdadm disk-options --resync-rate=400M r0"
 PEER = {N1: N2, N2: N1}
 
 
@@ -157,7 +158,7 @@ def test_poweroff_of_the_target_of_a_resync(server):
     server.begin_long_resync(N2)
     server.pair.lab.run(N2, "poweroff")
     until(lambda: not server.pair.lab.is_on(N2), "the end of the shutdown", 1)
-    server.pair.lab.run(N1, "drbdadm disk-options r0", check=True)  # it has got the slow rate, and would hand it back
+    server.pair.lab.run(N1, USUAL_RATE, check=True)  # it has got the slow rate, and would hand it back
     server.pair.lab.power_on(N2)
     server.await_both_serving()
     server.assert_clients_only_paused("poweroff and return")
