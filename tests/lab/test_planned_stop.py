@@ -129,7 +129,7 @@ def test_a_reboot_of_the_only_good_copy_stops_the_other_node_in_order(server):
     assert all(len(server.addresses(node)) == 1 for node in PEER)
     reboot(server.pair, N1, "reboot")
     assert "withdraw" not in server.pair.sh(N2, "dmesg")
-    server.pair.lab.run(N2, "drbdadm disk-options r0", check=True)
+    server.pair.lab.run(N2, USUAL_RATE, check=True)
     server.await_both_serving()
     server.pauses("no node had the data")
 
