@@ -19,6 +19,8 @@ from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advi
 
 SURVEY_TIMEOUT_SECONDS = 60.0
 """Seconds that a node may take to answer."""
+LATER_ANSWER_SECONDS = 1.0
+"""For which the other nodes are waited for after one has answered, because only a node's own file names its disk."""
 
 
 @define
@@ -32,7 +34,7 @@ class SurveyResults:
 async def survey_nodes(
     transport: Transport, names: tuple[str, ...], enough: Callable[[SurveyResults], bool] = lambda _: False
 ) -> SurveyResults:
-    """Ask all at once, until all have answered or `enough` is satisfied."""
+    """Ask all at once, until all have answered, or a moment after `enough` is satisfied."""
     answers = SurveyResults()
 
     async def survey_one_node(name: str, scope: anyio.CancelScope) -> None:
@@ -45,7 +47,7 @@ async def survey_nodes(
             return
         answers.surveys[name] = survey
         if enough(answers):
-            scope.cancel()
+            scope.deadline = min(scope.deadline, anyio.current_time() + LATER_ANSWER_SECONDS)
 
     async with anyio.create_task_group() as group:
         for name in names:
