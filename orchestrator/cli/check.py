@@ -25,7 +25,7 @@ from orchestrator.render import print_findings, print_supervisor_and_next_step
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, PowerStatus, query_power_status, wrong_agent_advice
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.health.cluster_findings import exit_code_for_findings, with_standing_alarms
-from states.health.unserved import facts_with_refusing_shares
+from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import APPLY_CONFIG, CHECK, UP, Advice, advise_decision, advise_edit
@@ -79,7 +79,7 @@ async def _collect_findings(config: Config, test_fencing: bool) -> tuple[tuple[P
         facts = await look_at_all_nodes(remote, zeros=True)
         tested = await _test_fence_agents(remote, facts) if test_fencing else ()
         probed = await ask_probes(Question(remote, facts, wall_clock(), thorough=True))
-        facts = facts_with_refusing_shares(await add_health_check_results(remote, facts), probed)
+        facts = facts_with_probed_outages(await add_health_check_results(remote, facts), probed)
     return findings_of_check(config, facts, (*tested, *probed)), facts
 
 

@@ -16,7 +16,7 @@ from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import Transport
-from states.health.unserved import facts_with_refusing_shares
+from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 from states.model.state_enums import Node
@@ -55,7 +55,7 @@ class ImpatientLook:
             async with anyio.create_task_group() as group:
                 group.start_soon(self._ask_probes, remote, facts)
                 facts = await add_health_check_results(remote, facts)
-        return facts_with_refusing_shares(facts, self.probed)
+        return facts_with_probed_outages(facts, self.probed)
 
     async def _ask_probes(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
         seconds = max(PROBES_SHARE * self.limit, self._began + self.limit - anyio.current_time())

@@ -78,7 +78,7 @@ from states.abilities.versions.layout import describe_conversion
 from states.abilities.versions.problems import CONVERT_FLAG
 from states.health.resync_summary import describe_life_during_resync, running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
-from states.health.unserved import SHARE_REFUSES, facts_with_refusing_shares
+from states.health.unserved import SHARE_REFUSES, facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
@@ -413,7 +413,7 @@ async def _reach_goal(
                 if not engine.ended_before_resync:
                     facts = await _facts_after_rehearsal(remote, engine.facts, screen) if last else engine.facts
                     taken += tuple(f"{one.what}: {one.evidence}" for one in rehearsal_problems(facts) if last)
-                    return GoalReached(reached.warnings + taken), facts_with_refusing_shares(facts, found), sent
+                    return GoalReached(reached.warnings + taken), facts_with_probed_outages(facts, found), sent
                 facts = await look_at_all_nodes(remote)
                 rest = build_plan(goal, facts, RunLedger(failed=engine.ledger.failed))
                 if patience is ResyncPatience.NONE and rest.refused is not None:

@@ -49,7 +49,7 @@ from states.abilities.repair.limits import RepairAttempt, RepairHistory
 from states.abilities.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
 from states.health.problem_kinds import alarm_from_record
-from states.health.unserved import facts_with_refusing_shares
+from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
@@ -343,7 +343,7 @@ class Supervisor:
         alarms that are being repaired now. `unsettled`: other new alarms wait."""
         probed = tuple(alarm for one in self._alarming for alarm in one.alarms)
         checked = facts_with_failed_checks(snapshot.goal, snapshot.facts, self._checker.lasting_failures)
-        snapshot = evolve(snapshot, facts=facts_with_refusing_shares(checked, probed))
+        snapshot = evolve(snapshot, facts=facts_with_probed_outages(checked, probed))
         now = self._timer.standing_alarms(
             Moment(snapshot.health, self._decision, anyio.current_time(), bool(self._lease_holder), unsettled),
             self.alarms,

@@ -109,7 +109,8 @@ class UsabilityOnNode:
 def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     """Whether files are served now, and by which nodes."""
     found = _summarize_nodes(goal, facts)
-    unserved = [
+    unserved = [f"Clients of {address} are not served." for address in facts.addresses_on_no_node]
+    unserved += [
         f"Clients of {name} are not served."
         if fact.kind == "addresses"
         else f"The share {name} refuses every client on {node.name}."

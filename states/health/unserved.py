@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from attrs import evolve
+
+from states.machines.addresses import address_holders
 from states.model.clients_network import advise_network_repair, nodes_cut_off
 from states.model.facts import ClusterFacts
 from states.model.layer_id import layer_id
@@ -79,10 +82,13 @@ def untried_shares_problem(node: str, why: str) -> Problem:
     return Problem(SHARES_UNTRIED, node, f"it is not known whether the shares open on {node}", why, advice)
 
 
-def facts_with_refusing_shares(facts: ClusterFacts, probed: Iterable[Problem]) -> ClusterFacts:
-    """The facts as people are to see them: the layer of a share that refuses its clients is not Up."""
+def facts_with_probed_outages(facts: ClusterFacts, probed: Iterable[Problem]) -> ClusterFacts:
+    """The facts as people are to see them: the layer of a share that refuses its clients is not Up, and an address
+    that no node has is not served."""
     for one in probed:
-        if (
+        if one.code == ADDRESS_ON_NO_NODE.code and one.about not in address_holders(facts):
+            facts = evolve(facts, addresses_on_no_node=(*facts.addresses_on_no_node, one.about))
+        elif (
             one.code == SHARE_REFUSES.code
             and one.severity is Severity.CRITICAL
             and isinstance(one.subject, LayerOnNode)

@@ -127,6 +127,7 @@ def test_an_address_on_no_node_is_a_critical_alarm_whose_advice_brings_it_back(p
     assert unserved(pair) == [address]
     assert ("address-on-no-node", address, "critical") in alarms(status(pair))
     print(said := pair.run("status").out)
+    assert f"Clients of {address} are not served." in said
     assert "ctdb reloadips all" in " ".join(said.split())
     pair.sh(N1, "ctdb reloadips all")
     pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarm ends", 120)

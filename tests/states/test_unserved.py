@@ -10,7 +10,12 @@ from attrs import evolve
 from orchestrator.cli.status import status_to_json
 from orchestrator.layers.service.health_checks import checked_addresses
 from states.abilities.repair.plan import RepairPolicies
-from states.health.unserved import facts_with_refusing_shares, refusing_share_problem, share_that_a_move_breaks
+from states.health.unserved import (
+    address_on_no_node_problem,
+    facts_with_probed_outages,
+    refusing_share_problem,
+    share_that_a_move_breaks,
+)
 from states.health.what_if import CUT_OFF_SECONDS, Forecaster
 from states.model.facts import NodeFacts
 from states.model.service_checks import (
@@ -116,12 +121,20 @@ def test_check_forecasts_the_loss_of_that_network(config):
 
 def test_a_share_that_refuses_is_not_served(config):
     probed = (refusing_share_problem("Büro Daten", ONE, "NT_STATUS_UNSUCCESSFUL", "no opname", serves=True),)
-    said, alarms = told(config, facts_with_refusing_shares(spread(config), probed), probed)
+    said, alarms = told(config, facts_with_probed_outages(spread(config), probed), probed)
     assert said["served"]["answer"] == "partly"
     assert said["served"]["summary"].startswith("The share Büro Daten refuses every client")
     assert said["nodes"][ONE]["layers"]["shares"] == "Failed"
     assert alarms == {("share-refuses", f"share Büro Daten on {ONE}", "critical")}
     assert "[share." in said["advice"]["task"]["words"]
+
+
+def test_an_address_on_no_node_is_not_served_until_a_node_has_it(config):
+    probed, lost = (address_on_no_node_problem(B, ONE),), with_addresses(spread(config), OTHER, held=())
+    said, _ = told(config, facts_with_probed_outages(lost, probed), probed)
+    assert said["served"]["answer"] == "partly"
+    assert said["served"]["summary"].startswith(f"Clients of {B} are not served.")
+    assert facts_with_probed_outages(spread(config), probed) == spread(config)
 
 
 def test_only_a_move_that_makes_a_share_worse_is_refused():

@@ -24,7 +24,7 @@ from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, WRITES_WAIT
 from states.abilities.versions.problems import NO_NEW_VERSIONS, THIN_POOL_FULL, VERSIONS_LOST, GuardReport
 from states.file_server.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_UNTRUSTED, AccountDifferences
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
-from states.health.unserved import facts_with_refusing_shares, refusing_share_problem
+from states.health.unserved import facts_with_probed_outages, refusing_share_problem
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity, SideOf
 from states.model.state_enums import Node
@@ -122,13 +122,13 @@ def test_a_nearly_full_pool_does_not_hide_a_full_one_of_the_same_node(step):
 
 def test_a_stored_alarm_about_a_share_with_on_in_its_name():
     alarm = refusing_share_problem("Work on hold", ONE, "NT_STATUS_BAD_NETWORK_NAME", "", serves=True)
-    facts_with_refusing_shares(FACTS, [stored(alarm)])
+    facts_with_probed_outages(FACTS, [stored(alarm)])
     assert stored(alarm).subject == alarm.subject
 
 
 def test_a_stored_alarm_about_a_node_that_has_left_the_file():
     alarm = refusing_share_problem("team", "old-node", "NT_STATUS_BAD_NETWORK_NAME", "", serves=True)
-    assert facts_with_refusing_shares(FACTS, [stored(alarm)]) == FACTS
+    assert facts_with_probed_outages(FACTS, [stored(alarm)]) == FACTS
     assert not stays("symptoms", alarm)
 
 
