@@ -44,7 +44,7 @@ try_lasting_records() { [ ! -d $IN_MEMORY_DIR ] || refuse "the disk of $STATE ha
 try_records() { # JOURNAL
 	need_writable $STATE && true >>"$1" && lease_can || return
 	[ ! -e $LEASE_FILE ] || [ -w $LEASE_FILE ] || refuse "$LEASE_FILE cannot be changed"
-	flock -w 10 $LEASE_FILE.lock true || refuse "another program locks $LEASE_FILE.lock"
+	flock -w 10 9 9>>$LEASE_FILE.lock || refuse "another program locks $LEASE_FILE.lock"
 }
 
 need_programs() { # PROGRAM...

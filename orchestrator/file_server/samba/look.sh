@@ -7,7 +7,10 @@ look_samba() {
 # An smbd follows `clustering` only when it starts. Under ctdb, the name of its table of locks ends with the node's number.
 smbd_is_unclustered() {
 	find_smbd || return
-	grep -qs '^[[:space:]]*clustering = yes$' /etc/samba/orchestrate.conf && timeout -k 1 5 grep -qs '/locking[.]tdb$' "/proc/$smbd_pid/maps"
+	[ -r /etc/samba/orchestrate.conf ] && while read -r line; do
+		[ "$line" != 'clustering = yes' ] || { timeout -k 1 5 grep -qs '/locking[.]tdb$' "/proc/$smbd_pid/maps"; return; }
+	done </etc/samba/orchestrate.conf
+	return 1
 }
 
 sessions() { # connections that are established to port 445 (hexadecimal 01BD): a count for IPv4, and one for IPv6

@@ -7,8 +7,9 @@ look_volume() { # NAME VG LV MOUNT MINOR DISK
 	[ $mounted = yes ] || was_mounted "$4" || look_mount_point "$4" "$4"
 	say volume "$1"
 	[ $mounted = no ] || printf 'mounted %s\n' "$mounted_as"
-	for dm in /sys/block/dm-*; do
-		[ -r "$dm/dm/name" ] && read -r line <"$dm/dm/name" && [ "$line" = "$(mapped "$2")-$(mapped "$3")" ] || continue
+	name_in_device_mapper "$2" "$3"
+	for dm in /sys/block/dm-*; do # each previous version adds some, so this loop starts no process
+		[ -r "$dm/dm/name" ] && read -r line <"$dm/dm/name" && [ "$line" = "$dm_name" ] || continue
 		active=yes
 		printf 'sectors '; first "$dm/size"
 		for below in "$dm"/slaves/*; do [ -e "$below" ] && printf 'active on %s\n' "${below##*/}"; done
@@ -78,17 +79,21 @@ lv_rows() { timeout -k 1 5 lvs --nolocking --noheadings --separator '|' -o vg_na
 filled() { aside stat -f -c 'blocks %b %S %a' "$1"; } # MOUNT: its blocks, their size, and how many are free
 
 aside() { # COMMAND...: what it says of a mounted file system. It may take a lock, as where another node has just grown it: nobody waits for that
-	counted=/run/orchestrate.$$.blocks
-	rm -f $counted
-	("$@" >$counted.new 2>&1 </dev/null; mv $counted.new $counted) >/dev/null 2>&1 </dev/null &
+	asides=$((${asides:-0} + 1)) # a late answer must not count for the next question
+	counted=/run/orchestrate.$$.$asides.blocks
+	[ ! -e $counted.done ] || rm -f $counted.done
+	("$@" >$counted 2>&1 </dev/null; : >$counted.done) >/dev/null 2>&1 </dev/null &
 	for pause in 0.02 0.08 0.1 0.1 0.1 0.1 0.1 0.1 0.1 0.1 0.1; do
-		[ ! -e $counted ] || { copy $counted; rm -f $counted; return; }
+		[ ! -e $counted.done ] || { copy $counted; rm -f $counted $counted.done; return; }
 		sleep $pause
 	done
 }
 
-mapped() { # device mapper doubles the dashes of a name
-	case $1 in *-*) printf '%s' "$1" | sed 's/-/--/g' ;; *) printf '%s' "$1" ;; esac
+name_in_device_mapper() { # VG LV, into $dm_name: it doubles their dashes
+	dm_name='' unread=$1/$2
+	while [ "$unread" != "${unread#*-}" ]; do dm_name=$dm_name${unread%%-*}-- unread=${unread#*-}; done
+	dm_name=$dm_name$unread
+	dm_name=${dm_name%/*}-${dm_name#*/}
 }
 
 # DEVICE: what its head says, into $held too: bare (a physical volume without a group), lvm, blank, data, or unread: it did not answer
