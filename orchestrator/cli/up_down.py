@@ -201,7 +201,7 @@ def _convert_volumes(
         screen.show_message(describe_conversion(volume))
         stops = 0 if volume.pool else stop_node(config, volume.node, outcome[1], journal, screen)[2]
         try:
-            anyio.run(convert_volume, config, volume)
+            anyio.run(convert_volume, config, volume, screen)
         finally:
             reached, facts, starts = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
         outcome = reached, facts, outcome[2] + stops + 1 + starts

@@ -63,7 +63,12 @@ async def _read_volumes(config: Config) -> list[BackingVolume]:
         return [await read_backing_volume(config, remote.transport, node) for node in config.storage_nodes]
 
 
-async def convert_volume(config: Config, volume: BackingVolume) -> None:
-    """See `give_pool`."""
-    async with connect_to_nodes(config) as remote:
-        await give_pool(remote.transport, volume)
+async def convert_volume(config: Config, volume: BackingVolume, watch: ProgressListener) -> None:
+    """See `give_pool`. A failure is also shown here, because the error of starting the node again may replace it."""
+    try:
+        async with connect_to_nodes(config) as remote:
+            await give_pool(remote.transport, volume)
+    except StepFailedError:
+        advice = Advice("to finish it when both nodes run", CONVERT)
+        watch.show_message(add_current_config_flag(f"warning: the conversion on {volume.node} has not ended; {advice}"))
+        raise

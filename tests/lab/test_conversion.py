@@ -23,6 +23,7 @@ THICK_VOLUME = f"vgcreate -q pair {DISK} && lvcreate -q -y -L 800M -n r0 pair"
 """The group keeps little more than the quarter that the manual asks for."""
 CHECKSUM = f"md5sum <{MOUNT}/{SHARE}/large"
 VOLUMES = "lvs --noheadings -o lv_name pair 2>/dev/null"
+LEFT_BY_LVM = {"pool_metadata0", "lvol0"}
 WAIT = ": >/run/waiting; until [ -e /run/go-on ]; do sleep 0.2; done"
 IN_LVCONVERT, BEFORE_LVEXTEND = "lvconvert", "lvextend"
 WAITING_PROGRAMS = {
@@ -51,8 +52,10 @@ def pair(request, tmp_path):
 
 
 @contextmanager
-def conversion_waiting(pair, node, step):
-    """Types the command. The programs that wait are in /run, so they are gone after a power cut."""
+def conversion_waiting(pair, node, step, *, is_cut):
+    """Types the command. The programs that wait are in /run, so they are gone after a power cut.
+
+    `is_cut`: that node will lose its power."""
     install = f"cat >/run/{step} && chmod +x /run/{step} && ln -sf /run/{step} /usr/local/sbin/{step}"
     pair.lab.run(node, install, stdin=f"#!/bin/sh\n{WAITING_PROGRAMS[step]}", check=True)
     with pair.start(*CONVERT) as typed:
@@ -65,7 +68,7 @@ def conversion_waiting(pair, node, step):
             typed.kill()
     print(f"--- {step} on {node}: exit {typed.returncode}\n{said}")
     assert typed.returncode in (3, 4, 5, 6), said
-    assert "Traceback" not in said
+    assert not is_cut or f"the conversion on {node} has not ended" in said
 
 
 def until_whole(pair):
@@ -84,14 +87,14 @@ def test_the_power_is_cut_at_each_step(pair):
         first, second = N2, N1
 
     for step in (IN_LVCONVERT, BEFORE_LVEXTEND):
-        with conversion_waiting(pair, second, step):
+        with conversion_waiting(pair, second, step, is_cut=True):
             lab.power_off(second)
         lab.power_on(second)
         until_whole(pair)
-        print(f"the client waited for {writer.longest_pause():.1f} s\n{pair.run('status').out}")
-        assert "writes-stopped" not in alarms(pair)
+        print(f"the client waited for {writer.longest_pause():.1f} s")
+        assert alarms(pair) == {"no-new-versions"}
 
-    with conversion_waiting(pair, first, IN_LVCONVERT):
+    with conversion_waiting(pair, first, IN_LVCONVERT, is_cut=False):
         lab.power_off(second)  # the only one that serves
         pair.sh(first, ": >/run/go-on")
     lab.power_on(second)
@@ -99,7 +102,8 @@ def test_the_power_is_cut_at_each_step(pair):
 
     print(pair.up(*CONVERT[1:], timeout=900).out)
     writer.longest_pause()
-    assert [said.split() for said in pair.both(VOLUMES).values()] == [["r0", "r0_tpool0"]] * 2
+    volumes = {node: set(said.split()) - {"r0", "r0_tpool0"} for node, said in pair.both(VOLUMES).items()}
+    assert volumes == {first: set(), second: LEFT_BY_LVM}
     take(pair)
     writer.assert_nothing_is_lost(pair.serving())
     assert pair.sh(pair.serving(), CHECKSUM) == wanted

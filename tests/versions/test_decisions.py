@@ -15,7 +15,7 @@ from states.abilities.versions.layout import (
 )
 from states.abilities.versions.problems import GuardReport, NamedPool, pool_problem, version_problems
 from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.room import GuardAction, PoolUse, Room, choose_guard_action, parse_pool_status
+from states.abilities.versions.room import MIB, GuardAction, PoolUse, Room, choose_guard_action, parse_pool_status
 from states.abilities.versions.schedule import expired_versions, is_due
 from states.abilities.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
 from states.model.problem import Severity
@@ -148,6 +148,21 @@ def test_a_pool_without_a_guard_is_named_by_what_fills():
 )
 def test_problems(found, codes):
     assert [one.code for one in version_problems("r0", [found], NOW, 1)] == codes
+
+
+@pytest.mark.parametrize(
+    ("volume", "mapped", "metadata", "is_in_danger"),
+    [
+        pytest.param(800, 800, 13, False, id="a conversion was interrupted"),
+        pytest.param(900, 800, 13, True, id="the volume is larger than its pool"),
+        pytest.param(800, 700, 13, True, id="another volume has a part of the pool"),
+        pytest.param(800, 800, 98, True, id="the metadata is full"),
+    ],
+)
+def test_a_full_pool_is_no_danger_if_its_only_volume_fits(volume, mapped, metadata, is_in_danger):
+    found = GuardReport(ONE, NamedPool(ONE, "pair/pool", PoolUse(800 * MIB, 0, metadata)), volume * MIB, mapped * MIB)
+    codes = [one.code for one in version_problems("r0", [found], NOW, 1)]
+    assert codes == ["no-new-versions", *["thin-pool-full"] * is_in_danger]
 
 
 def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():

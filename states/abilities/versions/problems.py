@@ -57,6 +57,13 @@ class GuardReport:
         """Its volume is thin, and its pool is large enough."""
         return self.pool is not None and holds_versions(self.pool.use.size_bytes // 1024, self.volume_bytes // 1024)
 
+    @property
+    def cannot_run_out(self) -> bool:
+        """The volume has its pool for itself, and fits into it. A conversion leaves it so until the pool is extended."""
+        if self.pool is None or (use := self.pool.use).mode != "rw" or use.metadata_percent >= NEARLY_FULL_PERCENT:
+            return False
+        return self.volume_bytes <= use.size_bytes <= self.mapped_bytes + use.free_bytes
+
 
 def pool_problem(pool: NamedPool) -> Problem | None:
     """Of a pool that no guard looks after."""
@@ -140,7 +147,7 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
         seen = "its volume is not thin" if pool is None else f"its pool {pool.name} is too small for its volume"
         yield Problem(NO_NEW_VERSIONS, node, "it cannot have versions yet", seen, Advice("to change that", CONVERT))
     if pool is not None and (not report.versions or pool.use.mode != "rw"):
-        if not report.holds_versions or pool.use.room() >= Room.SHORT:
+        if (not report.holds_versions or pool.use.room() >= Room.SHORT) and not report.cannot_run_out:
             yield from filter(None, [pool_problem(pool)])
     elif pool is not None and pool.use.room() >= Room.LOW and not is_stopped:
         what = f"the thin pool {pool.name} is nearly full, and has only protected versions left to delete"
