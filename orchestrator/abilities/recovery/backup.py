@@ -270,6 +270,8 @@ async def consistent_view(
             if one is not chosen:
                 await one.end()
         async with _explaining_a_full_pool(chosen, disks):
+            if any(disk.pool for disk in disks):
+                await chosen.call("activate the snapshot", "alone", "activate_thin")
             folders = await _mount_snapshots(chosen, disks, set(mounts), watch)
             yield ConsistentView(chosen, {where: folders[name] for name, where in mounts.items()}, seconds)
 

@@ -109,11 +109,16 @@ take() { # [GROUP/VOLUME NAME BYTES]...: BYTES is "thin" for a snapshot in the v
 	local kind
 	still_ours || return
 	while [ $# -ge 3 ]; do
-		if [ "$3" = thin ]; then kind=--setactivationskip=n; else kind=--size=${3}b; fi
-		lvcreate -qq --snapshot --permission r --addtag "$tag" --name "$2" "$kind" "$1" || return
+		if [ "$3" = thin ]; then kind='--setactivationskip=n --activate=n'; else kind=--size=${3}b; fi
+		# shellcheck disable=SC2086 # one or two options
+		lvcreate -qq --autobackup n --snapshot --permission r --addtag "$tag" --name "$2" $kind "$1" || return
 		shift 3
 	done
 	[ ! -e "$notes/pools.planned" ] || mv "$notes/pools.planned" "$notes/pools"
+}
+
+activate_thin() { # after the thaw, so that clients do not wait for udev. A thick snapshot is always active
+	still_ours && lvchange -qq --activate y -S "lv_tags={$tag} && segtype=thin"
 }
 
 show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
