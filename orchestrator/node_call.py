@@ -10,9 +10,12 @@ import anyio
 
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Outcome, Transport
+from orchestrator.transport import CommandExited, CommandNotSent, Outcome, OutcomeUnknown, Transport, TransportFailure
+from states.model.usual_errors import way_on
+from states.rules.node_reachability import task_to_switch_on
 
 Answer = TypeVar("Answer")
+NODE_IS_GONE = TransportFailure.UNREACHABLE, TransportFailure.LOST
 
 
 async def call_node(
@@ -44,6 +47,17 @@ async def ask_each(nodes: Iterable[str], ask: Callable[[str], Awaitable[Answer]]
         for name in names:
             group.start_soon(ask_one, name)
     return {name: answers[name] for name in names}
+
+
+def task_after_failure(node: str, outcome: Outcome, seen: str) -> str:
+    """What the owner is to do, as the rest of a sentence. `seen`: what the node has said."""
+    return task_if_gone(node, outcome) or f"on {node}, {way_on(seen)}"
+
+
+def task_if_gone(node: str, outcome: Outcome) -> str:
+    """Empty unless the connection to that node has failed."""
+    is_gone = isinstance(outcome, CommandNotSent | OutcomeUnknown) and outcome.why in NODE_IS_GONE
+    return task_to_switch_on(node).words if is_gone else ""
 
 
 def output_of(outcome: Outcome) -> str | None:

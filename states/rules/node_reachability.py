@@ -61,6 +61,11 @@ def task_for_silent_node(facts: ClusterFacts, name: str) -> ManualTask:
     if facts.node(name).inconclusive:
         words = f"if {name} is running, wait until it answers. If it is not, switch it on"
         return ManualTask(ManualTaskKind.MAKE_REACHABLE, words, name)
+    return task_to_switch_on(name)
+
+
+def task_to_switch_on(name: str) -> ManualTask:
+    """For a node that does not answer."""
     return ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {name} on, or repair the network to it", name)
 
 

@@ -15,7 +15,7 @@ from orchestrator.abilities.backup.on_node.loader import MODULES
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import StepFailedError
-from orchestrator.node_call import ask_each, output_of
+from orchestrator.node_call import ask_each, output_of, task_if_gone
 from orchestrator.remote_command import Command, CommandEffect, builtin_command
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.output_sections import OutputSections
@@ -45,12 +45,12 @@ CALL_SECONDS = 900.0
 
 
 class NodeFailedError(StepFailedError):
-    """A call has failed. `failure` says why."""
+    """A call has failed. `failure` says why. `task`: replaces the advice that follows from it."""
 
-    def __init__(self, work: str, failure: Failure) -> None:
+    def __init__(self, work: str, failure: Failure, task: str = "") -> None:
         found = explain_failure(BACKUP_FAILED, work, failure, ())
         seen = sanitize_text(found.evidence)
-        super().__init__(f"{found.what}.\n  seen: {seen}\n  next: {found.remedy}. Then type the same again")
+        super().__init__(f"{found.what}.\n  seen: {seen}\n  next: {task or found.remedy}. Then type the same again")
         self.failure = failure
 
 
@@ -95,7 +95,8 @@ class BackupNodes:
         outcome = await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, CALL_SECONDS, stdin=stdin))
         if not isinstance(outcome, CommandExited) or outcome.code:
             code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
-            raise NodeFailedError(work, Failure(time.time(), node, Stage.START, code, str(outcome)[-300:]))
+            failure = Failure(time.time(), node, Stage.START, code, str(outcome)[-300:])
+            raise NodeFailedError(work, failure, task_if_gone(node, outcome))
         answer = json.loads(outcome.stdout)
         if "failure" in answer:
             raise NodeFailedError(work, Failure.from_json(answer["failure"]))

@@ -9,11 +9,11 @@ from attrs import frozen
 
 from orchestrator.abilities.recovery.node_disk import describe_outcome
 from orchestrator.errors import StepFailedError
+from orchestrator.node_call import task_after_failure
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
-from states.model.usual_errors import way_on
 
 SCRIPT = read_scripts("abilities/recovery/freeze.sh")
 FREEZE_SECONDS = 20
@@ -44,9 +44,8 @@ class NodeShell:
             seen = " ".join(decode_and_sanitize(outcome.stderr or outcome.stdout).split()) or f"exit {outcome.code}"
         else:
             return outcome.stdout.decode(errors="surrogateescape")
-        raise failure(
-            f"{self.node} could not {what}", seen, f"on {self.node}, {way_on(seen)}. Then type the same again"
-        )
+        task = task_after_failure(self.node, outcome, seen)
+        raise failure(f"{self.node} could not {what}", seen, f"{task}. Then type the same again")
 
 
 async def while_frozen(

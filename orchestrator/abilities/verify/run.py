@@ -16,6 +16,7 @@ from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import task_after_failure
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
@@ -32,7 +33,6 @@ from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step, Wante
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ReplicationState, Resource, Role
 from states.model.step_kinds import Action
-from states.model.usual_errors import way_on
 from states.rules.node_reachability import refuse_unreachable_node
 from states.watch.resync_progress import ResyncProgress
 
@@ -165,7 +165,7 @@ async def begin_data_generation(remote: NodeScriptRunner, resource: str, node: s
         seen = decode_and_sanitize(outcome.stderr).strip() if isinstance(outcome, CommandExited) else outcome
         raise StepFailedError(
             f"{node} cannot read from {resource}, so no block was replaced.\n  seen: {seen}\n"
-            f"  next: on {node}, {way_on(str(seen))}. Then type the same again"
+            f"  next: {task_after_failure(node, outcome, str(seen))}. Then type the same again"
         )
 
 

@@ -10,12 +10,11 @@ from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
 from orchestrator.file_server.users import settings
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.node_call import ask_each, call_node, output_of, task_after_failure
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Outcome, Transport
-from states.model.usual_errors import way_on
 
 SCRIPT = strip_shell_comments(read_scripts(*settings.SCRIPTS, "file_server/users/users.sh"))
 LIMIT_SECONDS = 60.0
@@ -60,7 +59,6 @@ def require_success(node: str, what: str, outcome: Outcome) -> OutputSections:
     """What the function printed. Raises StepFailedError."""
     text = output_of(outcome)
     if text is None:
-        raise StepFailedError(
-            f"{node} could not {what}: {outcome}\n  On {node}, {way_on(str(outcome))}. Then type the same again"
-        )
+        task = task_after_failure(node, outcome, str(outcome))
+        raise StepFailedError(f"{node} could not {what}: {outcome}\n  next: {task}. Then type the same again")
     return OutputSections.parse(text)
