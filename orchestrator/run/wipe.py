@@ -23,7 +23,12 @@ from states.model.size_format import format_size
 from states.model.state_enums import Direction
 from states.model.usual_errors import way_on
 from states.planning.step_safety_gate import refuse_if_rule_violated
-from states.rules.node_reachability import refuse_non_root_user, refuse_unreachable_node, refuse_wrong_machine
+from states.rules.node_reachability import (
+    refuse_non_root_user,
+    refuse_unreachable_node,
+    refuse_wrong_machine,
+    task_to_switch_on,
+)
 
 
 @frozen
@@ -87,8 +92,9 @@ async def wipe_disks(
     async with hold_lease(remote, holder, watch) as (tenure, facts):
         for disk in disks:
             step, node = disk.step, disk.step.node
-            if (now := _as_seen((await remote.look_at_node(node)).facts, step)) != disk:
-                raise _not_wiped(step, f"it has changed since it was shown: {now}")
+            before = (await remote.look_at_node(node)).facts
+            if (now := _as_seen(before, step)) != disk:
+                raise _not_wiped(step, before, before.why or f"it has changed since it was shown: {now}")
             sender = StepContext(remote.config, facts, "")
             sent = await executor.send_steps(
                 (step,), sender, RunLedger(), tenure.epochs.get(node, 0), watch.on_step_sent
@@ -96,11 +102,13 @@ async def wipe_disks(
             after = (await remote.look_at_node(node)).facts
             if not (now := _as_seen(after, step)).blank:
                 said = " ".join(one.text for one in sent.answer.results if one.code)
-                raise _not_wiped(step, said or after.why or str(now))
+                raise _not_wiped(step, after, said or after.why or str(now))
 
 
-def _not_wiped(step: Step, seen: str) -> StepFailedError:
+def _not_wiped(step: Step, node: NodeFacts, seen: str) -> StepFailedError:
+    runs = node.reachable or node.answers or node.late
+    task = f"on {node.name}, {way_on(seen)}" if runs else task_to_switch_on(node.name).words
     return StepFailedError(
-        f"{step.arguments(Disk).path} on {step.node} is not blank.\n  seen: {seen}\n"
-        f"  next: on {step.node}, {way_on(seen)}. Then type the same again"
+        f"{step.arguments(Disk).path} on {node.name} {'is not' if node.reachable else 'may not be'} blank.\n"
+        f"  seen: {seen}\n  next: {task}. Then type the same again"
     )

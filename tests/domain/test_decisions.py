@@ -10,9 +10,12 @@ from attrs import evolve
 
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.file_server.domain.membership import JoinRequest, join_domain
+from orchestrator.file_server.domain.node_calls import DomainNodes
 from orchestrator.file_server.domain.settings import wanted_membership
+from orchestrator.transport import CommandNotSent, TransportFailure
 from states.file_server.domain.facts import DomainOnNode
 from states.file_server.domain.problems import obstacles_to_join
+from states.model.remedy import ManualTaskKind
 from tests.domain.domain_support import SERVICE, SHARE
 from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded
@@ -72,3 +75,10 @@ def test_a_failed_join_names_the_ou_as_a_possible_cause(tmp_path, unit):
     with pytest.raises(StepFailedError) as failed:
         anyio.run(join_domain, nodes, seen, JoinRequest("admin", "secret", unit=unit))
     assert ("the OU Servers/Files" in str(failed.value)) == bool(unit)
+
+
+def test_the_owner_is_not_sent_to_the_log_of_a_node_that_is_gone(tmp_path):
+    config = loaded(tmp_path, SERVICE)
+    gone = mock.Mock(run=mock.AsyncMock(return_value=CommandNotSent(TransportFailure.UNREACHABLE, "no route")))
+    _, (problem,) = anyio.run(DomainNodes(config, gone, {config.node_names[0]: True}).look)
+    assert problem.advice.first.kind is ManualTaskKind.MAKE_REACHABLE

@@ -85,6 +85,17 @@ def test_a_disk_that_has_changed_since_it_was_shown_is_not_wiped():
     on_a_service(act)
 
 
+def test_the_owner_is_not_sent_to_the_log_of_a_node_that_has_lost_its_power():
+    async def act(scene):
+        fill_disk(scene.world, 0, 36 * MIB)
+        disks = await shown(scene, ONE)
+        scene.world.power_off(0)
+        with pytest.raises(StepFailedError, match=f"(?s)may not be blank.*next: switch {ONE} on"):
+            await wipe(scene, disks)
+
+    on_a_service(act)
+
+
 MIXED = f"a sector has 512 bytes on {ONE} and 4096 bytes on {OTHER}"
 
 

@@ -11,7 +11,7 @@ from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
 from orchestrator.file_server.domain import settings
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.node_call import ask_each, call_node
+from orchestrator.node_call import ask_each, call_node, task_if_gone
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -20,13 +20,18 @@ from orchestrator.transport import CommandExited, Transport
 from states.file_server.domain.facts import DomainOnNode, WantedMembership
 from states.file_server.domain.problems import DOMAIN_UNREAD
 from states.model.problem import Problem
-from states.model.remedy import advise_repair
+from states.model.remedy import Advice, advise_repair
 from states.model.usual_errors import way_on
+from states.rules.node_reachability import task_to_switch_on
 
 SCRIPT = strip_shell_comments(
     read_scripts("node/look.sh", "layers/setup/look.sh", *settings.SCRIPTS, "file_server/domain/calls.sh")
 )
 LIMIT_SECONDS = 180.0
+
+
+class NodeGoneError(StepFailedError):
+    """The connection to the node has failed."""
 
 
 @frozen
@@ -51,6 +56,8 @@ class DomainNodes:
         calls = (("use_domain", *places, wanted.realm, wanted.server, wanted.dns_name), *calls)
         stdin = f"{password}\n" if password else None
         outcome = await call_node(self.transport, node, SCRIPT, *calls, effect=effect, limit=LIMIT_SECONDS, stdin=stdin)
+        if task_if_gone(node, outcome):
+            raise NodeGoneError(str(outcome))
         if not isinstance(outcome, CommandExited):
             raise StepFailedError(str(outcome))
         said = decode_and_sanitize(outcome.stdout)
@@ -73,6 +80,8 @@ class DomainNodes:
             return _parse_look(node, await self.call(node, words, effect=CommandEffect.READ))
         except StepFailedError as error:
             advice = advise_repair(node, f"on {node}, {way_on(str(error))}")
+            if isinstance(error, NodeGoneError):
+                advice = Advice(first=task_to_switch_on(node))
             return Problem(DOMAIN_UNREAD, node, "it cannot be asked about the domain", str(error), advice)
 
 
