@@ -18,7 +18,7 @@ monitor_smbd() {
 	smbd_listens || { printf 'smbd does not listen\n'; return 1; }
 	read -r uptime _ </proc/uptime
 	question="$smbd_pid $((${uptime%.*} / 60))"
-	if [ -r $ANSWERED ] && read -r answered <$ANSWERED && [ "$answered" = "$question" ] && ! smbd_is_suspect; then return 0; fi
+	if [ -r $ANSWERED ] && read -r answered <$ANSWERED && [ "$answered" = "$question" ] && ! smbd_is_suspect "$smb_port"; then return 0; fi
 	! smbd_is_silent || { printf 'smbd does not answer\n'; return 1; }
 	printf '%s\n' "$question" >$ANSWERED
 	return 0 # also if /run is full

@@ -9,13 +9,14 @@ find_smbd() { # into $smbd_pid: the process that accepts connections
 }
 
 # Into $smb_port, of port 445 (hexadecimal 01BD): closed, open, or queued if a client waits there. Listeners (0A) come first in these tables.
+# A shell reads them byte by byte, and an NFS server has dozens. So it stops at one for all addresses, beside which the port has no other.
 read_smb_port() {
 	local table here state queues
 	smb_port=closed
 	for table in /proc/net/tcp /proc/net/tcp6; do
 		[ ! -r "$table" ] || while read -r _ here _ state queues _; do
 			case $here/$state/$queues in
-			*:01BD/0A/*:00000000) smb_port=open ;;
+			*:01BD/0A/*:00000000) smb_port=open; case ${here%:*} in *[!0]*) ;; *) break ;; esac ;;
 			*:01BD/0A/*) smb_port=queued; return ;;
 			local_address/* | */0A/*) ;;
 			*) break ;;
@@ -32,10 +33,12 @@ smbd_listens() { # a client is let in. Other ports than 445 are not looked for
 
 # A question costs smbd a new process, so a look asks only for a reason: the process is stopped or waits in the kernel, it has left
 # the last question unanswered, or a client waits in the queue of port 445.
-smbd_is_suspect() {
+smbd_is_suspect() { # [SMB_PORT], if it was read just now
 	find_smbd || return
 	case $smbd_does in [TtD]) return 0 ;; esac
-	smbd_was_silent || { read_smb_port; [ "$smb_port" = queued ]; }
+	! smbd_was_silent || return 0
+	[ -n "${1:-}" ] || read_smb_port
+	[ "${1:-$smb_port}" = queued ]
 }
 smbd_was_silent() { [ -r $SMBD_SILENT_FILE ] && read -r silent_pid <$SMBD_SILENT_FILE && [ "$silent_pid" = "$smbd_pid" ]; }
 
@@ -75,4 +78,4 @@ smbd_waits_for_processor() {
 	return 1
 }
 
-smbd_hangs() { smbd_is_suspect && smbd_is_silent; }
+smbd_hangs() { smbd_is_suspect "${1:-}" && smbd_is_silent; } # [SMB_PORT]

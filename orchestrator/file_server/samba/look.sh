@@ -1,7 +1,8 @@
 # What smbd says, and which shares lie in the shared file systems.
 look_samba() {
+	smb_port=''
 	if running smbd; then say sessions; sessions; smbd_listens || say smbd-deaf; fi
-	if smbd_is_unclustered; then say smbd-unclustered; elif smbd_hangs; then say smbd-hangs; fi
+	if smbd_is_unclustered; then say smbd-unclustered; elif smbd_hangs "$smb_port"; then say smbd-hangs; fi
 }
 
 # An smbd follows `clustering` only when it starts. Under ctdb, the name of its table of locks ends with the node's number.

@@ -2,7 +2,7 @@
 look_volume() { # NAME VG LV MOUNT MINOR DISK
 	active=no mounted=no mounted_as=''
 	while read -r what where type given _; do
-		[ "$where" != "$4" ] || mounted_as=${mounted_as:-"$type $what $given"} mounted=yes
+		[ "$where" != "$4" ] || { mounted_as="$type $what $given" mounted=yes; break; } # each previous version has a later line
 	done </proc/mounts
 	[ $mounted = yes ] || was_mounted "$4" || look_mount_point "$4" "$4"
 	say volume "$1"
