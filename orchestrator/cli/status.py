@@ -54,7 +54,7 @@ from states.model.problem import Problem, SideOf
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
-from states.planning.next_step_advice import next_step
+from states.planning.next_step_advice import leave_up_to_supervisor, next_step
 from states.rules.other_cluster_managers import find_resource_manager
 from states.watch.state_colours import shown_state
 
@@ -194,6 +194,7 @@ def _next_step_advice(
 ) -> Advice | None:
     """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
+    advice = leave_up_to_supervisor(advice, facts, config_digest(config))
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:

@@ -17,12 +17,11 @@ from pathlib import Path
 
 from attrs import frozen
 
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
+
 LEASE_TTL_SECONDS = 20
 """Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every LEASE_TTL_SECONDS/4
 while waiting."""
-
-SUPERVISOR_SUFFIX = ":supervise"
-"""The end of a supervisor's name as a holder. A supervisor yields its lease to a command."""
 
 
 @frozen

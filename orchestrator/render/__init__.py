@@ -58,7 +58,7 @@ from states.model.remedy import Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Layer, Role
 from states.model.supervisor_status import SupervisorStatus
-from states.planning.next_step_advice import next_step
+from states.planning.next_step_advice import leave_up_to_supervisor, next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.other_cluster_managers import find_resource_manager
@@ -449,7 +449,8 @@ def print_supervisor_and_next_step(
     watching = supervisor_status(config, facts)
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
-    print_next_step(next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found), stream)
+    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found)
+    print_next_step(leave_up_to_supervisor(advice, facts, config_digest(config)), stream)
 
 
 def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:

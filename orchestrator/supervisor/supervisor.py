@@ -21,7 +21,7 @@ from orchestrator.abilities.rehearsal.reserve import release_reserve_if_full
 from orchestrator.config import Config
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.errors import OrchestrateError
-from orchestrator.node.lease import SUPERVISOR_SUFFIX, is_holder_dead, is_supervisor_holder
+from orchestrator.node.lease import is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.probes.health import repair_policies
 from orchestrator.run.journal import Journal, Record
@@ -56,6 +56,7 @@ from states.model.goal import RunLedger
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
 from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.watch.alarm_timing import AlarmTimer, Moment, soften_for_onlooker
 from states.watch.cluster_health import alarms_of_leader, alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot

@@ -11,6 +11,8 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_
 
 LOCK_EXPIRES_SECONDS = 8
 """A supervisor's lock on a node ends when its last sign of life is older than this. follow.sh has the same number."""
+SUPERVISOR_SUFFIX = ":supervise"
+"""The end of a supervisor's name as the holder of a lease. A supervisor yields its lease to a command."""
 
 
 @frozen

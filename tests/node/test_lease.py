@@ -22,7 +22,6 @@ from orchestrator.layers.profiles import MODERN_PROFILE
 from orchestrator.node import look
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
-    SUPERVISOR_SUFFIX,
     LeaseHeldByOther,
     describe_other_run,
     describe_this_run,
@@ -42,6 +41,7 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.transport import CommandExited, Outcome
 from states.model.facts import NodeFacts
 from states.model.state_enums import Node
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 
 SHELLS = [found for name in ("sh", "dash", "bash") if (found := shutil.which(name))]
 

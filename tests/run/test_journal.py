@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.node.lease import SUPERVISOR_SUFFIX, local_machine_id
+from orchestrator.node.lease import local_machine_id
 from orchestrator.run.journal import (
     Journal,
     JournalError,
@@ -18,6 +18,7 @@ from orchestrator.run.journal import (
     intents_without_outcome,
     read_records,
 )
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from tests.run.journal_support import file_size_limit
 
 RECORDS = (

@@ -10,7 +10,7 @@ from attrs import evolve
 
 from fixtures.obedient.terminal import EPOCH, Terminal
 from fixtures.sim.clock import sleep
-from fixtures.sim.layers.service.serving import ServiceStack, service_config
+from fixtures.sim.layers.service.serving import UNITS, ServiceStack, service_config
 from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.supervising import NAME, Watchman
@@ -94,14 +94,14 @@ async def supervised(scene, folder, monkeypatch):
 
 @pytest.fixture
 def on_pair(tmp_path, monkeypatch):
-    def run(layout, act, **supervise):
+    def run(layout, act, policy="observe", **supervise):
         async def live(scene):
             await scene.brought_up()
             async with supervised(scene, tmp_path, monkeypatch) as pair:
                 await act(pair)
 
         make_config, stack = LAYOUTS[layout]
-        section = SuperviseSection(policy="observe", sweep=10, look_every=60, **supervise)
+        section = SuperviseSection(policy=policy, sweep=10, look_every=60, **supervise)
         assert not play(0, live, evolve(make_config(), supervise=section), make=stack).unknown()
 
     return run
@@ -150,3 +150,28 @@ def test_an_alarm_that_only_the_leader_knows(on_pair):
         await pair.all_tell()
 
     on_pair("one node serves", act)
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_the_owner_is_not_told_to_interrupt_a_repair(on_pair, layout, monkeypatch):
+    async def act(pair):
+        has_begun, may_go_on, run_steps = anyio.Event(), anyio.Event(), NodeScriptRunner.run_steps
+
+        async def held_back(*arguments, **more):
+            has_begun.set()
+            await may_go_on.wait()
+            return await run_steps(*arguments, **more)
+
+        monkeypatch.setattr(NodeScriptRunner, "run_steps", held_back)
+        unit = UNITS[0] if pair.scene.world.config.service else "smbd"
+        assert (await pair.terminal.type_on("linux-nas01", "systemctl", "stop", unit)).code == 0
+        with anyio.fail_after(120):
+            await has_begun.wait()
+        advice = json.loads((await pair.type("status", "--json")).out)["advice"]
+        assert (advice["task"]["kind"], advice["argv"][-1]) == ("wait", "status")
+        assert advice["task"]["words"] in (await pair.type("check")).out
+        may_go_on.set()
+        await sleep(60)
+        assert "next step" not in await pair.all_tell()
+
+    on_pair(layout, act, policy="repair")

@@ -19,10 +19,10 @@ from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.errors import LeaseHeldError
-from orchestrator.node.lease import SUPERVISOR_SUFFIX
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.supervisor import repair_history_from_journal
 from states.health.serving_summary import ServingState, summarize_serving
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.run.journal_support import file_size_limit
 from tests.sim.supervise_support import supervised, until_whole, until_whole_again

@@ -13,10 +13,11 @@ from attrs import evolve
 
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, NodeFailedError, schedule_of
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
-from orchestrator.node.lease import SUPERVISOR_SUFFIX, own_holder_id
+from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 
 ASK_SECONDS = 30
 

@@ -17,7 +17,6 @@ from orchestrator.abilities.verify.records import change_verify_record, read_ver
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.run import is_verify_running, read_and_record_result, start_online_verify
 from orchestrator.errors import OrchestrateError
-from orchestrator.node.lease import SUPERVISOR_SUFFIX
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
@@ -27,6 +26,7 @@ from states.abilities.verify.schedule import VerifySchedule
 from states.machines.resource import worst_pair
 from states.model.goal import RunLedger, WantedResource
 from states.model.state_enums import ReplicationState
+from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 POLL_SECONDS = 10.0
