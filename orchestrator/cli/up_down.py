@@ -86,6 +86,7 @@ from states.model.problem import Problem
 from states.model.profiles import NO_STACK
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Direction
+from states.planning.address_move import refuse_stop_beside_unreached_node
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.unfinished_work_summary import describe_unfinished_work
@@ -261,6 +262,8 @@ def _why_stop_ends_serving(config: Config, facts: ClusterFacts, node: str) -> st
         why = {one: why_node_cannot_serve(goal, facts, one) for one in config.storage_nodes if one != node}
         if not why_node_does_not_serve(goal, facts, node) and all(why.values()):
             return "; ".join(why.values())
+    if refused := refuse_stop_beside_unreached_node(facts, node):
+        return refused.evidence
     return broken.what if (broken := share_broken_by_leaving(config, facts, node)) else ""
 
 
@@ -331,6 +334,8 @@ def _restart_node(
 
 def stop_node(config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen) -> Outcome:
     """Move its clients to the other node, and stop everything on it. Raises what the engine raises."""
+    if refused := refuse_stop_beside_unreached_node(facts, node):
+        raise RefusedError(refused)
     require_shares_to_open_without(config, facts, node, f"stop {node}")
     moves = _move_clients_off_node(config, node, facts, journal, screen)
     goal = config.build_goal(Direction.DOWN, only=frozenset({node}))

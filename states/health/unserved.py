@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 
 from attrs import evolve
 
-from states.machines.addresses import address_holders
-from states.model.clients_network import advise_network_repair, nodes_cut_off
+from states.machines.addresses import address_holders, unreached_node
+from states.model.clients_network import advise_move_back, advise_network_repair, nodes_cut_off
 from states.model.facts import ClusterFacts
 from states.model.layer_id import layer_id
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
@@ -17,6 +17,7 @@ from states.model.state_enums import Layer
 
 ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True)
 ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL, comes_first=True)
+ADDRESSES_TAKEN_AWAY = ProblemKind("addresses-taken-away", Severity.WARNING)
 CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
@@ -36,6 +37,14 @@ def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Proble
             f"{name} has lost the network of its clients",
             "the other node reaches the router or other machines there, and this one does not",
             advise_network_repair(name),
+        )
+    if (name := unreached_node(facts)) and name not in kept:
+        yield Problem(
+            ADDRESSES_TAKEN_AWAY,
+            name,
+            f"clients did not reach {name}, so the supervisor has moved its addresses",
+            "Samba was running there, but the other node could not connect to it",
+            advise_move_back(name),
         )
 
 

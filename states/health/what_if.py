@@ -24,6 +24,7 @@ from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
 from states.health.serving_summary import ServingState, summarize_serving
 from states.health.unfit_disks import unfit_disk_problems
+from states.machines.addresses import unreached_node
 from states.model.clients_network import nodes_cut_off
 from states.model.connection_log import ConnectionLog
 from states.model.facts import ClusterFacts, NodeFacts
@@ -133,6 +134,8 @@ class Forecaster:
         found = self._outcome(f"{name} dies", facts, self._pause_at_parting(survivor), name, note=note)
         if survivor in nodes_cut_off(self.facts):  # a plan would expect its addresses to start
             return Forecast(found.fault, (), None, f"{survivor} has lost the network of its clients")
+        if survivor == unreached_node(self.facts):
+            return Forecast(found.fault, (), None, f"they did not reach {survivor} when it last served", doubted=True)
         unfit = unfit_disk_problems(self.goal, self.facts)
         if seen := next((one.evidence for one in unfit if one.about == survivor), ""):
             return Forecast(found.fault, (), None, seen, doubted=True)

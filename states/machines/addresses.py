@@ -70,7 +70,7 @@ P, US, EACH = Placement, TransitionTrigger.US, OnNodes.EACH
 # fmt: off
 TABLE = (
     Row("record_move", P.UNRECORDED,    P.PARTNER_HOLDS, US, RECORD_MOVE,    EACH, because="{node} is to stay without addresses"),
-    Row("take_over",   P.PARTNER_HOLDS, P.AS_WISHED,     US, TAKE_ADDRESSES, EACH, because="`orchestrate move` has emptied {node}"),
+    Row("take_over",   P.PARTNER_HOLDS, P.AS_WISHED,     US, TAKE_ADDRESSES, EACH, because="a move has emptied {node}"),
     Row("take_back",   P.OWED,          P.OLD_RECORD,    US, TAKE_ADDRESSES, EACH, because="it had them before the move"),
     Row("forget_move", P.OLD_RECORD,    P.AS_WISHED,     US, RECORD_MOVE,    EACH, because="both nodes are to have addresses again"),
 )
@@ -84,6 +84,12 @@ def recorded_move(facts: ClusterFacts) -> AddressMove:
     names = {node.name for node in facts.nodes}
     found = {one for one in records.values() if one.node in names and records.get(one.node, one) == one}
     return found.pop() if len(found) == 1 else NO_MOVE
+
+
+def unreached_node(facts: ClusterFacts) -> str:
+    """The node that a supervisor has emptied, until the owner gives its addresses back; "" if there is none."""
+    move = recorded_move(facts)
+    return move.node if move.unreached else ""
 
 
 def address_holders(facts: ClusterFacts) -> dict[str, str]:

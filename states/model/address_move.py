@@ -1,4 +1,4 @@
-"""Where both nodes serve: the owner's choice that one node has no addresses for the time being."""
+"""Where both nodes serve: the choice that one node has no addresses for the time being."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ ADDRESSES_LAYER = "addresses"
 
 @frozen
 class AddressMove:
-    """`node` has given up `addresses`, which have no prefix. Each node keeps this record."""
+    """`node` has given up `addresses`, which have no prefix. Each node keeps this record. `unreached`: a supervisor
+    has moved them, because clients did not reach them there."""
 
     node: str = ""
     addresses: tuple[str, ...] = ()
+    unreached: bool = False
 
 
 NO_MOVE = AddressMove()

@@ -1,13 +1,13 @@
-"""Nodes that have lost the network of their clients, as ctdb's event script has found out."""
+"""Nodes that their clients do not reach."""
 
 from __future__ import annotations
 
 from states.model.facts import ClusterFacts
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 
 
 def nodes_cut_off(facts: ClusterFacts) -> tuple[str, ...]:
-    """Those that run, and hear less of that network than the other node."""
+    """Those that run, and hear less of the clients' network than the other node, as ctdb's event script has found."""
     noted = {name for node in facts.nodes if node.reachable for name in node.layer("addresses").cut_off}
     return tuple(
         node.name for node in facts.nodes if node.name in noted and (node.reachable or facts.sign_of_life(node.name))
@@ -25,3 +25,9 @@ def advise_network_repair(node: str) -> Advice:
 def advice_for_cut_off_node(facts: ClusterFacts) -> Advice | None:
     """None if no node is cut off."""
     return next(map(advise_network_repair, nodes_cut_off(facts)), None)
+
+
+def advise_move_back(node: str) -> Advice:
+    """For a node that a supervisor has emptied."""
+    words = f"on {node}, open port 445 in the firewall, and check the routes and `interfaces` in smb.conf"
+    return advise_repair(node, words, orchestrate_command("move", "--back"))

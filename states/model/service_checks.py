@@ -39,6 +39,9 @@ class CheckOutcome(Enum):
     NOT_ASKED = "not-asked"  # the asking node lacks a program
 
 
+NO_CONNECTION = (CheckOutcome.REFUSED, CheckOutcome.SILENT)
+
+
 @frozen
 class CheckReply:
     """`check`: its name for people. `said`: what is wrong, as the rest of a sentence. `automatic`: cluster.toml does
@@ -105,7 +108,8 @@ class RepairAction(Enum):
 @frozen
 class ServiceFault:
     """A service that clients cannot use. `state`: Failed; Starting; or Unknown, if the checks cannot be asked. `at`:
-    when the last round began, seconds. `silent`: nothing has answered at the address."""
+    when the last round began, seconds. `silent`: nothing has answered at the address. `closed_seconds`: for how long
+    no connection has come about."""
 
     route: CheckRoute
     state: Layer
@@ -113,6 +117,7 @@ class ServiceFault:
     cure: RepairAction = RepairAction.NONE
     at: float = 0.0
     silent: bool = False
+    closed_seconds: float = 0.0
 
 
 def layers_moving_with_service(goal: Goal, resource: str) -> tuple[PlacedLayer, ...]:
@@ -209,6 +214,8 @@ class CheckHistory:
         if same and found.is_explained_by_load and self.failures >= FAILED_ROUNDS_LIMIT - 1:
             return evolve(known, slow=True)  # it decides nothing, and is no ground for another repair
         fault = evolve(fault, at=at, silent=not found.address_answered)
+        if same and last is not None and all(one.heard in NO_CONNECTION for one in found.replies):
+            fault = evolve(fault, closed_seconds=last.closed_seconds + at - last.at)
         slow = found.is_explained_by_load or (found.busy and found.patience == VERY_PATIENT)
         return evolve(known, failures=self.failures + 1 if same else 1, last=fault, slow=slow)
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from states.machines.addresses import TABLE, Placement, placement, recorded_move
+from states.machines.addresses import TABLE, Placement, placement, recorded_move, unreached_node
 from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove
+from states.model.clients_network import advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, GoalReached, RefusalKind, Refused, RunState, Step, wait_for_answers
 from states.model.profiles import NO_STACK
@@ -19,7 +20,7 @@ def decide_address_move(run: RunState, emptied: str) -> Decision:
     """All that `orchestrate move` does. `emptied`: "" to give the addresses back."""
     if run.ledger.in_flight:
         return wait_for_answers()
-    wished = _wished_move(run.facts, emptied)
+    wished = _wished_move(run.facts, emptied, unasked=run.goal.unasked)
     is_any_record_seen = any(run.facts.node(name).reachable for name in _nodes(run))
     involved = _nodes(run) if emptied or not is_any_record_seen else (recorded_move(run.facts).node,)
     for name in filter(None, involved):
@@ -43,6 +44,15 @@ def _refuse_unfit_node(run: RunState, name: str, emptied: str) -> Refused | None
     return None
 
 
+def refuse_stop_beside_unreached_node(facts: ClusterFacts, stopping: str) -> Refused | None:
+    """For a node with addresses. ctdb would give them to the node from which a supervisor has taken them."""
+    unreached = unreached_node(facts)
+    if unreached in ("", stopping) or not facts.node(stopping).layer(ADDRESSES_LAYER).held:
+        return None
+    seen = f"clients did not reach {unreached} when it last served"
+    return Refused("addresses-to-a-server", f"stop {stopping}", seen, advise_move_back(unreached))
+
+
 def steps_to_keep_move(run: RunState) -> tuple[Step, ...]:
     """For `up` and a supervisor. Clients are served either way, so a step that cannot be taken holds nothing back."""
     goal = run.goal
@@ -56,13 +66,13 @@ def _nodes(run: RunState) -> tuple[str, ...]:
     return () if placed is None else placed.nodes
 
 
-def _wished_move(facts: ClusterFacts, emptied: str) -> AddressMove:
-    """What a node has got by an earlier move is not its own."""
+def _wished_move(facts: ClusterFacts, emptied: str, *, unasked: bool) -> AddressMove:
+    """What a node has got by an earlier move is not its own. A supervisor does not overrule the owner's move."""
     earlier = recorded_move(facts)
-    if emptied in ("", earlier.node):
+    if emptied in ("", earlier.node) or (unasked and earlier.node):
         return earlier if emptied else NO_MOVE
     held = facts.node(emptied).layer(ADDRESSES_LAYER).held
-    return AddressMove(emptied, tuple(one for one in held if one not in earlier.addresses))
+    return AddressMove(emptied, tuple(one for one in held if one not in earlier.addresses), unreached=unasked)
 
 
 def _next_steps(run: RunState, wished: AddressMove) -> list[Step]:

@@ -7,8 +7,9 @@ from attrs import evolve
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.diagnosis import Cause, Diagnosis, diagnose
+from states.machines.addresses import unreached_node
 from states.machines.resource import worst_pair
-from states.model.clients_network import advice_for_cut_off_node
+from states.model.clients_network import advice_for_cut_off_node, advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
@@ -49,6 +50,7 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         advice_while_io_frozen(goal, facts)
         or advice_for_cut_off_node(facts)
         or _advice_from_up_plan(goal, facts, ledger)
+        or (advise_move_back(emptied) if (emptied := unreached_node(facts)) else None)
         or next((advice for _, advice in filter(None, small)), None)
         or next((one.advice for one in rehearsal_problems(facts)), None)
     )

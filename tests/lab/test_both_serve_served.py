@@ -24,6 +24,10 @@ KEEP_QUIET = """cat >/usr/local/bin/ctdb <<'END'
 END
 chmod +x /usr/local/bin/ctdb"""
 """The node does not tell its partner what it hears. So the address stays for as long as `status` needs."""
+BLOCK_SMB = (
+    "tc qdisc add dev vec0 ingress && "
+    "tc filter add dev vec0 ingress protocol ip u32 match ip protocol 6 0xff match ip dport 445 0xffff action drop"
+)
 PROCESSES_A_MINUTE, MINUTES_AT_REST = 120, 10
 
 
@@ -116,6 +120,26 @@ def test_an_address_that_stays_silent_is_a_critical_alarm(pair):
     finally:
         for machine in (N2, "client"):
             pair.sh(machine, f"ip neigh del {address} dev vec0")
+    pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarm ends", 120)
+
+
+def test_the_address_leaves_a_node_whose_port_is_blocked(pair):
+    """A filter of the traffic control stands for a firewall, because the faster kernel has none."""
+    (address,) = held(pair, N1)
+    pair.lab.run(N1, BLOCK_SMB, check=True)
+    try:
+        began = time.monotonic()
+        assert unserved(pair) == [address]
+        pair.until(lambda: len(held(pair, N2)) == 2, "the address moves", 300)
+        print(f"the address moved after {time.monotonic() - began:.0f} s")
+        assert not unserved(pair)
+        wait_for_alert(pair, "addresses-taken-away", 120)
+        print(pair.run("status").out)
+        assert status(pair)["advice"]["argv"][-2:] == ["move", "--back"]
+    finally:
+        pair.sh(N1, "tc qdisc del dev vec0 ingress")
+    assert pair.run("move", "--back").code == 0
+    assert (held(pair, N1), unserved(pair)) == ([address], [])
     pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarm ends", 120)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from orchestrator.file_server.ctdb.files import wished_addresses
+from orchestrator.file_server.ctdb.steps import UNREACHED
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.setup.parse import config_files_state
 from orchestrator.layers.state_reader_helpers import (
@@ -124,9 +125,10 @@ def listed_addresses(sections: OutputSections) -> tuple[str, ...]:
 
 
 def recorded_move(sections: OutputSections) -> AddressMove:
-    """The node's record of an `orchestrate move`."""
+    """The node's record of a move."""
     words = (sections.get("addresses-moved") or "").split()
-    return AddressMove(words[0], tuple(words[1:])) if words else NO_MOVE
+    addresses = tuple(one for one in words[1:] if one != UNREACHED)
+    return AddressMove(words[0], addresses, UNREACHED in words[1:]) if words else NO_MOVE
 
 
 def _interface_by_address(text: str) -> dict[str, str]:

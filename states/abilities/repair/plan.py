@@ -14,6 +14,7 @@ from attrs import Factory, field, frozen
 from states.abilities.recovery.assessment import build_consent, resumable_recovery_record
 from states.abilities.recovery.facts import NOTHING_CHANGED, Consent
 from states.abilities.recovery.table import find_victim_without_changes
+from states.abilities.repair.addresses import node_to_empty
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.services import RepairGivenUp, ServiceRepairPlanner
 from states.health.machine_health import healthy_resources_and_layers
@@ -114,6 +115,8 @@ def decide_repair(
     planner = _AutoRepairPlanner(policies, goal, facts, ledger, history, now)
     history = planner.plan_service_repairs(failing)
     decision, hands_over = planner.decide_allowed_steps(), any(node.leaving for node in facts.nodes)
+    if not isinstance(decision, FreshFactsNeeded | ReadySteps):
+        decision = planner.plan_address_move(failing) or decision
     verdict = SupervisorDecision(tuple(planner.given_up), history=history, refused=planner.refused)
     if isinstance(decision, FreshFactsNeeded) and not decision.urgent:
         return evolve(verdict, look=decision.nodes, why=decision.why)
@@ -243,6 +246,16 @@ class _AutoRepairPlanner:
                     self.goal, resources=tuple(found if one is wanted else one for one in self.goal.resources)
                 )
         return history
+
+    def plan_address_move(self, failing: tuple[ServiceFault, ...]) -> ReadySteps | None:
+        """The first steps that take the addresses from a node on which clients do not reach them."""
+        if not (emptied := node_to_empty(self.goal, self._facts, failing)):
+            return None
+        goal = evolve(self.goal, empties=emptied)
+        if not isinstance(decision := decide(goal, self._facts, self._ledger), ReadySteps):
+            return None
+        self.goal = goal
+        return decision
 
     def decide_allowed_steps(self) -> Decision:
         """What is to be done of what may be done."""
