@@ -111,6 +111,11 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     found = _summarize_nodes(goal, facts)
     unserved = [f"Clients of {address} are not served." for address in facts.addresses_on_no_node]
     unserved += [
+        f"NFS clients of {address} are not served."
+        for node in facts.nodes
+        if (address := node.layer("exports").without_nfs)
+    ]
+    unserved += [
         f"Clients of {name} are not served."
         if fact.kind == "addresses"
         else f"The share {name} refuses every client on {node.name}."

@@ -1,4 +1,4 @@
-"""What clients do not get although every daemon runs: an address that is silent, and a share that refuses them."""
+"""What clients do not get although Samba runs: a silent address, NFS, or a share that refuses them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from collections.abc import Iterable, Iterator
 
 from attrs import evolve
 
-from states.machines.addresses import address_holders, unreached_node
+from states.health.outage_alarms import STATUS_ADVICE
+from states.machines.addresses import address_holders, recorded_move
+from states.model.address_move import Unreached
 from states.model.clients_network import advise_move_back, advise_network_repair, nodes_cut_off
 from states.model.facts import ClusterFacts
 from states.model.layer_id import layer_id
@@ -19,8 +21,14 @@ ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=
 ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL, comes_first=True)
 ADDRESSES_TAKEN_AWAY = ProblemKind("addresses-taken-away", Severity.WARNING)
 CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)
+NFS_UNSERVED = ProblemKind("nfs-unserved", Severity.CRITICAL, must_last_seconds=45.0)
+"""The NFS server starts with each move of its address, and a supervisor tries to start it again."""
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
+SEEN_BEFORE_MOVE = {
+    Unreached.SMB: "Samba was running there, but the other node could not connect to it",
+    Unreached.NFS: "the NFS server could not be started there",
+}
 
 
 def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
@@ -30,6 +38,9 @@ def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Proble
         if isinstance(fact, PartlyServingLayer):
             for address, seen in fact.unserved:
                 yield Problem(ADDRESS_UNSERVED, address, f"clients of {address} are not served", seen, fact.advice)
+        if address := node.layer("exports").without_nfs:
+            seen = f"{node.name} has that address, and its NFS server does not run"
+            yield Problem(NFS_UNSERVED, address, f"NFS clients of {address} are not served", seen, STATUS_ADVICE)
     for name in (name for name in nodes_cut_off(facts) if name not in kept):
         yield Problem(
             CLIENTS_NETWORK_LOST,
@@ -38,13 +49,13 @@ def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Proble
             "the other node reaches the router or other machines there, and this one does not",
             advise_network_repair(name),
         )
-    if (name := unreached_node(facts)) and name not in kept:
+    if (move := recorded_move(facts)).unreached and (name := move.node) not in kept:
         yield Problem(
             ADDRESSES_TAKEN_AWAY,
             name,
             f"clients did not reach {name}, so the supervisor has moved its addresses",
-            "Samba was running there, but the other node could not connect to it",
-            advise_move_back(name),
+            SEEN_BEFORE_MOVE[move.unreached],
+            advise_move_back(move),
         )
 
 

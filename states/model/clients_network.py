@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from states.model.address_move import AddressMove, Unreached
 from states.model.facts import ClusterFacts
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 
@@ -27,7 +28,11 @@ def advice_for_cut_off_node(facts: ClusterFacts) -> Advice | None:
     return next(map(advise_network_repair, nodes_cut_off(facts)), None)
 
 
-def advise_move_back(node: str) -> Advice:
-    """For a node that a supervisor has emptied."""
-    words = f"on {node}, open port 445 in the firewall, and check the routes and `interfaces` in smb.conf"
-    return advise_repair(node, words, orchestrate_command("move", "--back"))
+def advise_move_back(move: AddressMove) -> Advice:
+    """After a supervisor's move."""
+    task = (
+        "repair the NFS server. `journalctl -u nfs-server` says why it did not start"
+        if move.unreached is Unreached.NFS
+        else "open port 445 in the firewall, and check the routes and `interfaces` in smb.conf"
+    )
+    return advise_repair(move.node, f"on {move.node}, {task}", orchestrate_command("move", "--back"))

@@ -69,8 +69,11 @@ class LayerFact:
     needs_reboot: bool = False  # it is Hung in the kernel, and nothing but a reboot of this node ends that
     plain_users: int | None = None  # of the layer `ctdb` before its first start: users of the node's plain Samba
     held: tuple[str, ...] = ()  # of the layer `addresses`: those that the node has, without their prefixes
-    moved: AddressMove = NO_MOVE  # of the layer `addresses`: the node's record of an `orchestrate move`
+    moved: AddressMove = NO_MOVE  # of the layer `addresses`: the node's record of a move
     cut_off: tuple[str, ...] = ()  # of the layer `addresses`: nodes that it knows to lack the network of their clients
+    without_nfs: str = (
+        ""  # of the layer `exports`: the address of the NFS clients, if the node has it, but no NFS server
+    )
     would_hide: MountPointFiles | None = None  # of the layer `mount`, while it is Down
     unrecorded: bool = field(default=False, eq=False)  # of `address`: its connections could be recorded, and are not
     serves_since: float = field(

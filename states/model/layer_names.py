@@ -48,7 +48,7 @@ NAMES_OF_WHAT_IS_SET_UP = {
     "users": "the user list",
     "domain": "the domain membership",
     "shares": "the folder tree of the shares",
-    "exports": "the folder tree of the exports",
+    "exports": "the NFS export",
 }
 """Each name is singular, so that one verb fits all. `of` names the file system or the service."""
 PLAIN_NAMES = NAMES_OF_WHAT_RUNS | NAMES_OF_WHAT_IS_SET_UP

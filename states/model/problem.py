@@ -48,6 +48,8 @@ class ProblemKind:
     """Unless the problem has its own."""
     immediate: bool = False
     """Raised at the first sign. Other alarms wait for a look, because a command may be their cause."""
+    must_last_seconds: float = 0.0
+    """Raised when it has lasted so long, also during a repair or a command, and never sooner."""
     in_maintenance: bool = False
     """Raised also while a node is in maintenance, because data is in danger."""
     reboot_explains: Scope | None = None

@@ -180,7 +180,7 @@ FILE_SERVER_ROWS: tuple[LayerSpec, ...] = (
     LayerSpec("domain", ("users",), "give Samba the domain's settings, if the pair has joined", "`orchestrate domain join` lets the domain's users in", before=("samba",), deadline=180.0),
     LayerSpec("winbind", ("samba",), "start winbind", "it knows the domain's users", "stop winbind", before=("addresses",)),
     LayerSpec("shares", ("samba", "settings"), "make the shares' folders, and apply their rights", "cluster.toml describes them", works_on_disk=True),
-    LayerSpec("exports", ("nfs", "address", "addresses"), "make the exports' folders, and apply their rights", "cluster.toml describes them", works_on_disk=True),
+    LayerSpec("exports", ("nfs", "address", "addresses"), "export the folders over NFS", "cluster.toml describes them", works_on_disk=True),
 )
 # fmt: on
 """Layers that cluster.toml switches on, above GFS2 or in a service. `before`: the layers that then need this one."""

@@ -32,6 +32,7 @@ USUAL_ERRORS = {
     r"Address already in use": "stop the program that has the port. `ss -tulpn` names it",
     r"status=21[67]/": "create the unit's user and group, with the numbers that they have on the other node",
     r"status=203/EXEC": "install the program that the unit starts, or make it executable",
+    r"Unit \S+ is masked": "type `systemctl unmask` with the name of the unit that is masked",
     r"start-limit-hit": "correct what the unit's log complains of, and type `systemctl reset-failed`",
     r"target is busy|is still in use:|held open by someone": "end what uses the device. `fuser -vm` and `lsblk` show it",
 }

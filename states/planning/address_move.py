@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from states.machines.addresses import TABLE, Placement, placement, recorded_move, unreached_node
-from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove
+from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove, Unreached
 from states.model.clients_network import advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, GoalReached, RefusalKind, Refused, RunState, Step, wait_for_answers
@@ -50,7 +50,7 @@ def refuse_stop_beside_unreached_node(facts: ClusterFacts, stopping: str) -> Ref
     if unreached in ("", stopping) or not facts.node(stopping).layer(ADDRESSES_LAYER).held:
         return None
     seen = f"clients did not reach {unreached} when it last served"
-    return Refused("addresses-to-a-server", f"stop {stopping}", seen, advise_move_back(unreached))
+    return Refused("addresses-to-a-server", f"stop {stopping}", seen, advise_move_back(recorded_move(facts)))
 
 
 def steps_to_keep_move(run: RunState) -> tuple[Step, ...]:
@@ -72,7 +72,8 @@ def _wished_move(facts: ClusterFacts, emptied: str, *, unasked: bool) -> Address
     if emptied in ("", earlier.node) or (unasked and earlier.node):
         return earlier if emptied else NO_MOVE
     held = facts.node(emptied).layer(ADDRESSES_LAYER).held
-    return AddressMove(emptied, tuple(one for one in held if one not in earlier.addresses), unreached=unasked)
+    server = Unreached.NFS if facts.node(emptied).layer("exports").without_nfs else Unreached.SMB
+    return AddressMove(emptied, tuple(one for one in held if one not in earlier.addresses), server if unasked else None)
 
 
 def _next_steps(run: RunState, wished: AddressMove) -> list[Step]:

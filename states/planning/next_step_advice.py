@@ -7,7 +7,7 @@ from attrs import evolve
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.diagnosis import Cause, Diagnosis, diagnose
-from states.machines.addresses import unreached_node
+from states.machines.addresses import recorded_move
 from states.machines.resource import worst_pair
 from states.model.clients_network import advice_for_cut_off_node, advise_move_back
 from states.model.facts import ClusterFacts
@@ -50,7 +50,7 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         advice_while_io_frozen(goal, facts)
         or advice_for_cut_off_node(facts)
         or _advice_from_up_plan(goal, facts, ledger)
-        or (advise_move_back(emptied) if (emptied := unreached_node(facts)) else None)
+        or (advise_move_back(move) if (move := recorded_move(facts)).unreached else None)
         or next((advice for _, advice in filter(None, small)), None)
         or next((one.advice for one in rehearsal_problems(facts)), None)
     )

@@ -131,7 +131,7 @@ class AlarmTimer:
         for one in (
             *due,
             *certain,
-            *(one for one in self._softened(moment, confirmed) if not one.is_outage),
+            *(one for one in self._softened(moment, confirmed) if not (one.is_outage or one.kind.must_last_seconds)),
             *(one for one in raised.values() if _may_still_hold(moment, one, waiting)),
         ):
             standing.setdefault(one.key, one)
@@ -148,6 +148,8 @@ class AlarmTimer:
             return age >= (TYPED_OUTAGE_SECONDS if planned else OUTAGE_SECONDS)
         if alarm.kind is FROZEN and cluster_fences_by_itself(moment.health.goal):
             return age >= OUTAGE_SECONDS  # DRBD freezes before anybody knows which node is lost
+        if alarm.kind.must_last_seconds:
+            return age >= alarm.kind.must_last_seconds
         if alarm.kind is NODE_SLOW:
             return age >= SLOW_NODE_SECONDS
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None

@@ -206,3 +206,27 @@ def test_a_node_at_rest_starts_few_processes(pair):
     a_minute = [int(one) / MINUTES_AT_REST for one in counts]
     print(a_minute)
     assert max(a_minute) <= PROCESSES_A_MINUTE
+
+
+def test_nfs_clients_get_the_other_node_if_their_server_does_not_start(pair):
+    """It comes last, because it adds an export."""
+    pair.changes["[samba]"] = '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
+    pair.up("--apply-config", timeout=900)
+    node, other = (N1, N2) if ADDRESSES[0] in held(pair, N1) else (N2, N1)
+    pair.lab.run("client", f"mount -t nfs4 {ADDRESSES[0]}:{MOUNT}/work /mnt", timeout=200, check=True)
+    pair.sh(node, "systemctl mask --now nfs-mountd")
+    assert status(pair)["served"]["summary"].startswith(f"NFS clients of {ADDRESSES[0]} are not served.")
+    began = time.monotonic()
+    pair.lab.run("client", "dd if=/etc/os-release of=/mnt/file conv=fsync", timeout=400, check=True)
+    print(f"the client waited for {time.monotonic() - began:.0f} s")
+    wait_for_alert(pair, "addresses-taken-away", 120)
+    assert held(pair, other) == list(ADDRESSES)
+    print(said := pair.run("status").out)
+    assert "systemctl unmask" in " ".join(said.split())
+    pair.sh(node, "systemctl unmask nfs-mountd")
+    for words in (["up"], ["move", "--back"]):
+        assert status(pair)["advice"]["argv"][-len(words) :] == words
+        assert pair.run(*words, timeout=400).code == 0
+    pair.until(lambda: not pair.run("status", "--json").json()["alarms"], "the alarms end", 120)
+    assert ADDRESSES[0] in held(pair, node)
+    pair.lab.run("client", "cp /mnt/file /mnt/copy && umount /mnt", timeout=200, check=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 from orchestrator.file_server.ctdb.files import wished_addresses
-from orchestrator.file_server.ctdb.steps import UNREACHED
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.setup.parse import config_files_state
 from orchestrator.layers.state_reader_helpers import (
@@ -19,7 +18,7 @@ from orchestrator.layers.state_reader_helpers import (
     is_daemon_running,
 )
 from orchestrator.text.output_sections import OutputSections
-from states.model.address_move import NO_MOVE, AddressMove
+from states.model.address_move import NO_MOVE, AddressMove, Unreached
 from states.model.facts import LayerFact
 
 FLAGS_OF_ADDRESSES = frozenset({"UNHEALTHY", "DISABLED"})
@@ -127,8 +126,8 @@ def listed_addresses(sections: OutputSections) -> tuple[str, ...]:
 def recorded_move(sections: OutputSections) -> AddressMove:
     """The node's record of a move."""
     words = (sections.get("addresses-moved") or "").split()
-    addresses = tuple(one for one in words[1:] if one != UNREACHED)
-    return AddressMove(words[0], addresses, UNREACHED in words[1:]) if words else NO_MOVE
+    unreached = next((one for one in Unreached if one.value in words[1:]), None)
+    return AddressMove(words[0], tuple(words[1:-1] if unreached else words[1:]), unreached) if words else NO_MOVE
 
 
 def _interface_by_address(text: str) -> dict[str, str]:

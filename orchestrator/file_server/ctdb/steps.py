@@ -6,9 +6,6 @@ from orchestrator.file_server.ctdb.files import CTDB_CONF, CTDB_NODES, ctdb_reco
 from orchestrator.layers.layer_driver_types import Call, LayerStep
 from states.model.address_move import AddressMove
 
-UNREACHED = "unreached"
-"""The last word in the record of a move that a supervisor has made."""
-
 
 def start_ctdb_argv(to: LayerStep) -> Call:
     """Start ctdb with the users and the SID that the server had before."""
@@ -44,7 +41,7 @@ def start_addresses_argv(to: LayerStep) -> Call:
 def record_move_argv(to: LayerStep) -> Call:
     """Write the node's record of a move, or remove it."""
     move = to.step.arguments(AddressMove)
-    return "record_move", " ".join((move.node, *move.addresses, *[UNREACHED] * move.unreached))
+    return "record_move", " ".join((move.node, *move.addresses, *([move.unreached.value] if move.unreached else [])))
 
 
 def take_addresses_argv(to: LayerStep) -> Call:

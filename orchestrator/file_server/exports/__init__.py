@@ -31,12 +31,13 @@ _APPLIED = once_per_mount_driver(apply_exports_argv, "file_server/shares/folders
 
 
 def _read(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
+    address = expected.config.nfs_address if sections.get("nfs-missing") is not None else ""
     if sections.get("nfs-hangs") is not None:
         what = "the kernel's NFS server does not stop: only a reboot of this node helps"
-        return LayerFact(name, HUNG, what, needs_reboot=True)
+        return LayerFact(name, HUNG, what, needs_reboot=True, without_nfs=address)
+    if address:
+        return LayerFact(name, DOWN, f"this node has {address}, and its NFS server does not run", without_nfs=address)
     fact = _APPLIED.read(name, sections, expected)
-    if fact.state is UP and sections.get("nfs-missing") is not None:
-        return LayerFact(name, DOWN, f"this node has {expected.config.nfs_address}, and its NFS server does not run")
     if fact.state is UP and sections.get("nfs-untracked") is not None:
         what = "the NFS server does not record its clients on the replicated disk, so a move would lose their locks"
         words = "restart nfs-server. If that does not help, `journalctl -u nfsdcld -u orchestrate-nfs-state` says why"

@@ -261,10 +261,12 @@ class Observer:
             else HEARTBEAT_SECONDS
         )
         config = self.remote.config
+        # the kernel's NFS server has no process in its unit, but this daemon is bound to it. A service has checks instead
+        beside_nfs = ("nfs-mountd",) if config.nfs_address and not config.service else ()
         return FollowerSettings(
             self.holder,
             config.supervise.sweep,
-            services,
+            (*services, *beside_nfs),
             services,
             beat,
             self.remote.who,

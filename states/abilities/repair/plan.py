@@ -249,7 +249,7 @@ class _AutoRepairPlanner:
 
     def plan_address_move(self, failing: tuple[ServiceFault, ...]) -> ReadySteps | None:
         """The first steps that take the addresses from a node on which clients do not reach them."""
-        if not (emptied := node_to_empty(self.goal, self._facts, failing)):
+        if not (emptied := node_to_empty(self.goal, self._facts, failing, self.given_up)):
             return None
         goal = evolve(self.goal, empties=emptied)
         if not isinstance(decision := decide(goal, self._facts, self._ledger), ReadySteps):

@@ -13,18 +13,23 @@ from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
 from orchestrator.file_server.ctdb.parse import recorded_move
 from orchestrator.file_server.ctdb.steps import record_move_argv
+from orchestrator.file_server.exports import SUBJECT
+from orchestrator.layers.profiles import expected_stack
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies, decide_repair
-from states.model.address_move import AddressMove
+from states.health.assessment import Assessment
+from states.model.address_move import AddressMove, Unreached
 from states.model.goal import RunLedger
 from states.model.service_checks import CheckHistory, CheckOutcome, CheckReply, CheckRound, CheckRoute
 from states.planning.plan import build_plan
+from states.watch.alarm_timing import AlarmTimer, Moment
+from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen
 from tests.support.stack_cluster import ONE, OTHER, goal_of, loaded
 
 TO_ONE, TO_OTHER = CheckRoute(A, "r0", ONE, OTHER, of_ctdb=True), CheckRoute(B, "r0", OTHER, ONE, of_ctdb=True)
-TAKEN_AWAY = AddressMove(ONE, (A,), unreached=True)
+TAKEN_AWAY = AddressMove(ONE, (A,), Unreached.SMB)
 
 
 @pytest.fixture
@@ -92,3 +97,43 @@ def test_an_update_does_not_send_the_clients_back_and_down_warns(config):
     with pytest.raises(RefusedError, match="orchestrate move --back"):
         up_down.stop_node(config, OTHER, facts, None, None)
     assert f"did not reach {ONE}" in up_down._why_stop_ends_serving(config, facts, OTHER)
+
+
+@pytest.fixture
+def without_nfs(tmp_path):
+    """A start that has failed leaves no record of the exports."""
+    config = loaded(tmp_path, f'{TEXT}\n[export.work]\nwrite = ["10.99.0.0/24"]\n')
+    said, facts = OutputSections.parse("==nfs-missing\n==prepared\n"), seen(config)
+    fact = SUBJECT.layers["exports"].read("exports", said, expected_stack(config, ONE))
+    return config, facts.with_node(facts.node(ONE).with_layer(fact))
+
+
+def decided(config, facts, history):
+    return decide_alarms_and_repair(RepairPolicies(), goal_of(config, hand_over=False), facts, RunLedger(), history, 0)
+
+
+def test_files_are_not_called_served_without_the_nfs_server(without_nfs):
+    said = status_to_json(*without_nfs, {})
+    assert said["served"]["answer"] == "partly"
+    assert said["served"]["summary"].startswith(f"NFS clients of {A} are not served.")
+    assert ("nfs-unserved", "critical") in {(one["code"], one["severity"]) for one in said["alarms"]}
+
+
+def test_only_a_lasting_loss_of_nfs_calls_the_owner_and_a_repair_does_not_delay_that(without_nfs):
+    config, facts = without_nfs
+    decision, timer = decided(config, facts, RepairHistory()), AlarmTimer(RepairPolicies())
+    for now, is_raised in ((0, False), (40, False), (50, True)):
+        moment = Moment(Assessment(goal_of(config), facts), decision, now, unsettled=True)
+        standing = timer.standing_alarms(moment, {}, confirmed=decision.alarms).values()
+        assert ("nfs-unserved" in {one.code for one in standing}) is is_raised
+
+
+def test_the_addresses_move_only_after_the_nfs_server_was_started_in_vain(without_nfs):
+    config, facts = without_nfs
+    history = RepairHistory()
+    for _ in range(history.limit):
+        (item,) = build_plan(decided(config, facts, history).repair.goal, facts).items
+        assert (item.step.layer, item.node) == ("exports", ONE)
+        history = history.with_steps_sent(((item.step.key, item.step.stack_machine),), 0)
+    after = build_plan(decided(config, facts, history).repair.goal, facts).after.node(OTHER).layer("addresses")
+    assert (set(after.held), after.moved) == ({A, B}, AddressMove(ONE, (A,), Unreached.NFS))
