@@ -18,7 +18,7 @@ from states.abilities.rehearsal.problems import (
     is_still_checking,
 )
 from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies, decide_repair
+from states.abilities.repair.plan import FLAPPING, RepairPolicies, decide_repair
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
@@ -170,7 +170,10 @@ class Forecaster:
         return self._is_supervised_without("")
 
     def is_repair_due(self) -> bool:
-        """A supervisor runs, and would begin a repair with the facts as they are."""
+        """A supervisor runs, and would begin a repair with the facts as they are. It has not given one up."""
+        leaders = filter(None, (node.watcher for node in self.facts.nodes if node.reachable))
+        if any(alarm.code == FLAPPING.code for one in leaders for alarm in one.alarms):
+            return False
         verdict = decide_repair(self.policies, self.goal, self.facts, RunLedger(), RepairHistory(), 0.0, "", ())
         if verdict.repair is None or not self.is_supervised:
             return False

@@ -123,7 +123,7 @@ class Problem:
     @property
     def headline(self) -> str:
         """Its first line in `check` and `status`."""
-        named = f" {self.where} " in f" {self.what} "
+        named = f" {self.where} " in f" {self.what} ".replace(",", " ")
         return f"{self.severity.weight}: {'' if named else f'{self.where}: '}{self.what}"
 
     @property

@@ -49,7 +49,7 @@ def _without_old_alerts(pair):
 
 def unserved(pair):
     """By a client's own word."""
-    ask = "timeout 20 smbclient -N //{}/share0 -c ls"
+    ask = "timeout 20 smbclient -p 445 -N //{}/share0 -c ls"
     return [one for one in ADDRESSES if pair.lab.run("client", ask.format(one)).returncode]
 
 

@@ -10,11 +10,12 @@ from fixtures.rules import row_named
 from fixtures.situations import NAMES
 from states.abilities.installation.facts import Installation, Installed
 from states.abilities.installation.leadership import is_lead_free, leader_to_replace
-from states.abilities.repair.plan import RepairPolicies
+from states.abilities.repair.plan import FLAPPING, RepairPolicies
 from states.arbiters.by_hand import BY_HAND
 from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.goal import RunLedger, Step
+from states.model.problem import Problem
 from states.model.running_config import KernelSettings, RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
@@ -343,6 +344,12 @@ def test_a_repair_is_due_only_if_something_lacks_and_a_supervisor_runs():
         False,
         False,
     ]
+
+
+def test_no_repair_is_promised_beside_one_that_was_given_up():
+    led = led_by(installed(SERVING), OTHER)
+    given_up = evolve(led.node(ONE).watcher, alarms=(Problem(FLAPPING, "r0", "r0 keeps failing", ""),))
+    assert not Forecaster(GOAL, changed(led, ONE, watcher=given_up), RepairPolicies(), "same", 3.0).is_repair_due()
 
 
 def test_a_stopped_node_with_an_unreadable_disk_gets_a_task():
