@@ -17,7 +17,6 @@ from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
 from states.model.service_checks import (
     PATIENT,
-    CheckHistory,
     CheckOutcome,
     CheckRound,
     CheckRoute,
@@ -25,6 +24,7 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
     facts_with_answering_addresses,
     facts_with_failed_checks,
+    history_of_onlooker,
     is_server_lost,
 )
 from states.model.state_enums import Direction, Layer
@@ -93,7 +93,7 @@ async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts
                 return
             if found.address_answered:
                 answering.add(route.server)
-            fault = CheckHistory().with_round(found, grace, 0.0, dark=dark).last
+            fault = history_of_onlooker(facts, found).with_round(found, grace, 0.0, dark=dark).last
             if fault is None:
                 return
             if found.is_explained_by_load:

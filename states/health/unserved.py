@@ -17,7 +17,7 @@ from states.model.remedy import CHECK, advise_repair, orchestrate_command
 from states.model.service_checks import PartlyServingLayer, facts_with_unserved
 from states.model.state_enums import Layer
 
-ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True)
+ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True, only_leader_knows=True)
 ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL, comes_first=True)
 ADDRESSES_TAKEN_AWAY = ProblemKind("addresses-taken-away", Severity.WARNING)
 CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)

@@ -250,6 +250,16 @@ class CheckHistory:
         )
 
 
+def history_of_onlooker(facts: ClusterFacts, found: CheckRound) -> CheckHistory:
+    """A command has never seen a check pass, so it cannot tell a fault from a firewall that only keeps the other node
+    out. The leading supervisor can, and has then noted an alarm about that address or service."""
+    route = found.route
+    subject = route.service if route.of_ctdb else f"units {route.service} on {route.server}"
+    noted = {one.about for node in facts.nodes if node.reachable and node.watcher for one in node.watcher.alarms}
+    checks = (ADDRESS_CHECK, *(one.check for one in found.replies)) if subject in noted else ()
+    return CheckHistory(frozenset((route.asker, check) for check in checks))
+
+
 def layer_to_blame(goal: Goal, facts: ClusterFacts, one: ServiceFault) -> str:
     """The layer that shows the fault: the units, unless it is the address that is silent."""
     layers = {placed.spec.name: placed.name for placed in layers_moving_with_service(goal, one.route.resource)}

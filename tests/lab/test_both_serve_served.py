@@ -130,6 +130,8 @@ def test_the_address_leaves_a_node_whose_port_is_blocked(pair):
     try:
         began = time.monotonic()
         assert unserved(pair) == [address]
+        wait_for_alert(pair, "address-unserved", 120)
+        pair.until(lambda: status(pair)["served"]["answer"] == "partly", "status agrees with the alarm")
         pair.until(lambda: len(held(pair, N2)) == 2, "the address moves", 300)
         print(f"the address moved after {time.monotonic() - began:.0f} s")
         assert not unserved(pair)

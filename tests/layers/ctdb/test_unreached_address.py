@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import anyio
 import pytest
 from attrs import evolve
 
@@ -15,13 +16,23 @@ from orchestrator.file_server.ctdb.parse import recorded_move
 from orchestrator.file_server.ctdb.steps import record_move_argv
 from orchestrator.file_server.exports import SUBJECT
 from orchestrator.layers.profiles import expected_stack
+from orchestrator.node import run_health_checks
+from orchestrator.node.supervisor_lock import alarms_line, parse_supervisor_lock
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies, decide_repair
 from states.health.assessment import Assessment
+from states.health.unserved import address_alarms
 from states.model.address_move import AddressMove, Unreached
 from states.model.goal import RunLedger
-from states.model.service_checks import CheckHistory, CheckOutcome, CheckReply, CheckRound, CheckRoute
+from states.model.service_checks import (
+    CheckHistory,
+    CheckOutcome,
+    CheckReply,
+    CheckRound,
+    CheckRoute,
+    facts_with_failed_checks,
+)
 from states.planning.plan import build_plan
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.supervisor_decision import decide_alarms_and_repair
@@ -97,6 +108,23 @@ def test_an_update_does_not_send_the_clients_back_and_down_warns(config):
     with pytest.raises(RefusedError, match="orchestrate move --back"):
         up_down.stop_node(config, OTHER, facts, None, None)
     assert f"did not reach {ONE}" in up_down._why_stop_ends_serving(config, facts, OTHER)
+
+
+def test_status_believes_a_closed_port_once_the_supervisor_does(config, monkeypatch):
+    async def ask(remote, facts, route, patience):
+        heard = CheckOutcome.SILENT if route == TO_ONE else CheckOutcome.PASSED
+        return CheckRound(route, route.service, (CheckReply("port 445", heard, automatic=True),), pinged=True)
+
+    def answer(*faults):
+        facts = seen(config)
+        alarms = list(address_alarms(facts_with_failed_checks(goal_of(config), facts, faults), frozenset()))
+        leader = parse_supervisor_lock(f"holder 1 digest\n{alarms_line(alarms).partition(' ')[2]}")
+        facts = facts.with_node(evolve(facts.node(ONE), watcher=leader))
+        facts = anyio.run(run_health_checks.add_health_check_results, SimpleNamespace(config=config), facts)
+        return status_to_json(config, facts, {})["served"]["answer"]
+
+    monkeypatch.setattr(run_health_checks, "run_health_check_round", ask)
+    assert (answer(), answer(fault())) == ("yes", "partly")
 
 
 @pytest.fixture
