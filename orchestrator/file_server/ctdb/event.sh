@@ -1,12 +1,13 @@
 # What ctdb runs at its events, so that only a node whose smbd answers and that clients reach has addresses. It comes before ctdb's 10.interface.
-RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered
+RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered FORGOTTEN=/run/ctdb/orchestrate.forgotten
 handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 	local network_failed
 	case $1 in
+	init) [ ! -s $CTDB_CONNECTIONS_FILE ] || cp $CTDB_CONNECTIONS_FILE $FORGOTTEN; return 0 ;; # ctdb would not start if this fails
 	setup) set_our_tunables && { [ ! -e $ADDRESSES_MOVED_FILE ] || ctdb setvar NoIPFailback 1; } ;; # see move.sh
 	releaseip) note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
-	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_released; return 0 ;;
-	monitor) monitor_network; network_failed=$?; monitor_smbd && return "$network_failed" ;;
+	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_all $RELEASED; return 0 ;;
+	monitor) tickle_forgotten; monitor_network; network_failed=$?; monitor_smbd && return "$network_failed" ;;
 	ended) drop_addresses ;; # from systemd. A ctdb that was killed leaves its addresses behind, and the other node takes them
 	esac
 }
@@ -35,12 +36,19 @@ set_tunables() { # TUNABLE=VALUE...: those of the owner's file go first
 # tell the client (Samba 4.22). A client that only waits would lose its durable handles. It answers a tickle ACK to the new node, which resets it.
 note_connections() { connections_to "$1" >>$RELEASED; }
 connections_to() { ss -Htn state established "src [$1]" | while read -r _ _ server client; do printf '%s %s\n' "$client" "$server"; done; }
-tickle_released() {
-	[ -s $RELEASED ] || return 0
-	ctdb tickle <$RELEASED
+tickle_all() { # FILE, which is removed
+	[ -s "$1" ] || return 0
+	ctdb tickle <"$1"
 	sleep 0.6 # the first answer may have gone to the old node, and Linux gives only two a second
-	ctdb tickle <$RELEASED
-	rm $RELEASED
+	ctdb tickle <"$1"
+	rm "$1"
+}
+
+# The connections that this node had before ctdb started (spare_monitors.sh). A client's answer needs a node that has the address.
+tickle_forgotten() {
+	local placed
+	[ -s $FORGOTTEN ] && placed=$(timeout -k 1 5 ctdb -X ip all) || return 0
+	case $placed in *'|-1|'*) ;; *) tickle_all $FORGOTTEN ;; esac
 }
 
 drop_addresses() {

@@ -19,7 +19,7 @@ orchestrate_has_changed() { # NAME TEXT
 }
 
 orchestrate_has_other_connections() { # 10.interface gives their list to the other node, which resets them after a take-over
-	local protocol accepted open counts address filter='' server client list=''
+	local protocol accepted open counts address filter='' server client
 	while read -r protocol _ _ _ _ _ accepted _ _ open _; do
 		[ "$protocol" != Tcp: ] || counts="$accepted $open"
 	done </proc/net/snmp
@@ -27,10 +27,17 @@ orchestrate_has_other_connections() { # 10.interface gives their list to the oth
 	while read -r address _; do
 		case $address in [!#]*/*) filter="${filter:+$filter or }src [${address%/*}]" ;; esac
 	done <"$CTDB_BASE/public_addresses"
-	while read -r _ _ server client; do list="$list$server-$client,"; done <<-END
+	set --
+	while read -r _ _ server client; do [ -z "$client" ] || set -- "$@" "$client $server"; done <<-END
 	$(exec ss -Htn state established "${filter:+( $filter )}")
 	END
-	orchestrate_has_changed connections "$list"
+	orchestrate_has_changed connections "($*)" || return
+	orchestrate_record_connections "$@"
+	return 0 # also if the system disk is full
+}
+
+orchestrate_record_connections() { # CONNECTION...: ctdb has them only in memory, which both nodes lose in a blackout
+	if [ $# = 0 ]; then true >$CTDB_CONNECTIONS_FILE; else printf '%s\n' "$@" >$CTDB_CONNECTIONS_FILE && sync $CTDB_CONNECTIONS_FILE; fi
 }
 
 case ${0##*/}:${1:-} in

@@ -141,6 +141,23 @@ def test_a_waiting_client_of_a_dead_node_is_told(machines):
 
 
 @pytest.mark.long
+def test_a_waiting_client_is_told_after_a_blackout(machines):
+    pair, client = machines
+    pair.configure(with_ctdb(ADDRESSES[0]))
+    pair.start("ctdb", "samba", "addresses")
+    client.write("/root/client.py", Path(durable_client.__file__).read_text())
+    client.run(': >/root/said; python3 /root/client.py "${1%/*}" public file >/root/said 2>&1 &', ADDRESSES[0])
+    holder = next(filter(held, pair.nodes))
+    until(lambda: client.address in holder.run("cat /var/lib/orchestrate/ctdb-connections").stdout)
+    for node in sorted(pair.nodes, key=lambda node: node is holder):
+        node.power_off()
+    for node in pair.nodes:
+        node.power_on()
+    pair.start("ctdb", "samba", "addresses")
+    until(lambda: "lost" in client.read("/root/said"))
+
+
+@pytest.mark.long
 def test_a_leader_gives_up_its_lead_before_it_stops(machines):
     """Otherwise the other node's clients wait for its records until the election, five seconds later."""
     pair, _ = machines
