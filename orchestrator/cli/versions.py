@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 from functools import partial
@@ -189,7 +190,9 @@ async def _list_all(config: Config) -> tuple[object, list[str]]:
     pools = {node: one.pool for node, one in reports.items() if one.pool is not None}
     for node, pool in pools.items():
         spare = format_size(max(pool.use.bytes_above(Room.LOW), 0) // 1024)
-        lines.append(f"The pool on {node} {pool.use}. After {spare} more, old versions are deleted.")
+        lines.append(
+            f"{node} deletes old versions after {spare} more of new or changed data. Its thin pool {pool.use}."
+        )
     lines += [f"{node} cannot be asked." for node in config.storage_nodes if node not in reports]
     document = {
         "versions": [{"at": at, "nodes": nodes} for at, nodes in having.items()],
@@ -203,10 +206,15 @@ async def _list_all(config: Config) -> tuple[object, list[str]]:
     return document, lines
 
 
+async def _read_history(pair: _Pair, place: PathInMount) -> Any:
+    """A row for each version, and a last one for the present."""
+    call = partial(run_on_node, pair.remote.transport, pair.serving_node(), "read its versions", "history")
+    return await call(mount=place.mount, names=place.names)
+
+
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
     async with _open_pair(config) as pair:
-        call = partial(run_on_node, pair.remote.transport, pair.serving_node(), "read its versions", "history")
-        rows = await call(mount=place.mount, names=place.names)
+        rows = await _read_history(pair, place)
     lines = []
     for (kind, size, written), same in groupby(rows, lambda row: (row["kind"], row["bytes"], row["written"])):
         at = list(same)[-1]["at"]
@@ -257,9 +265,24 @@ class _Restore:
         )
         return changes | {"listed": [(kind, self.target.as_typed(path), why) for kind, path, why in changes["listed"]]}
 
-    async def plan(self, time: str) -> tuple[_Pair, int, dict[str, Any]]:
+    async def _last_version_before_deletion(self, pair: _Pair, typed: str) -> int:
+        """Raises ConfigError. Of a path that still exists, only its owner knows which version is the good one."""
+        *earlier, now = await _read_history(pair, self.source)
+        having: list[int] = [row["at"] for row in earlier if row["kind"]]
+        if not having:
+            raise ConfigError(f"no version has {_shown(typed)}.\n  Check how it is spelled")
+        if now["kind"]:
+            raise ConfigError(
+                f"{_shown(typed)} still exists, so name the version that you want with --at TIME.\n"
+                f"  To list its versions: orchestrate versions list {shlex.quote(_shown(typed))}"
+            )
+        return max(having)
+
+    async def plan(self, typed: str, time: str | None) -> tuple[_Pair, int, dict[str, Any]]:
+        if time is not None:
+            parse_time(time)  # a mistake is reported before the nodes are asked
         async with _open_pair(self.config) as pair:
-            at = version_at(pair.versions, time)
+            at = version_at(pair.versions, time) if time else await self._last_version_before_deletion(pair, typed)
             work = partial(self._call, pair, at, lambda _: None, writes=False)
             return pair, at, await run_with_busy_notice("comparing the files", work)
 
@@ -334,7 +357,13 @@ def _shown(path: str) -> str:
 
 @versions.command()
 @click.argument("path")
-@click.option("--at", "time", metavar="TIME", required=True, help='The last version up to then: "2030-05-17 14:00".')
+@click.option(
+    "--at",
+    "time",
+    metavar="TIME",
+    help='The last version up to then: "2030-05-17 14:00", or the end of a day: 2030-05-17. '
+    "Default, if PATH was deleted: the last version that has it.",
+)
 @click.option("--to", metavar="PATH", help="Restore under this name, and leave PATH as it is.")
 @click.option("--delete", is_flag=True, help="Also delete the files that the version does not have.")
 @click.option(
@@ -347,7 +376,7 @@ def _shown(path: str) -> str:
 def restore(
     obj: dict[str, Path | None],
     path: str,
-    time: str,
+    time: str | None,
     to: str | None,
     delete: bool,
     discard_newer: bool,
@@ -363,11 +392,10 @@ def restore(
     are. If the command is interrupted, type it again: it continues."""
     config, settings = _read_versions_config(obj)
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
-    parse_time(time)
     if to is not None:
         _check_target(source, target, delete=delete)
     work = _Restore(config, settings, source, target, delete, discard_newer)
-    pair, at, changes = anyio.run(work.plan, time)
+    pair, at, changes = anyio.run(work.plan, path, time)
     count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
     if not (as_json and (only_plan or yes)):
         click.echo("\n".join((f"From the version of {format_time(at)}:", *_lines_of(changes, PLANNED))), err=as_json)

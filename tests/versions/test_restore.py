@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import shutil
 import time
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
@@ -107,6 +108,16 @@ def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_resto
     assert removed_by_guard() == [AT - 3600]
     os.utime(places.RESTORING_FILE, (time.time() - DAY - 60,) * 2)
     assert removed_by_guard() == [AT - 3600, AT]
+
+
+def test_only_a_deleted_path_needs_no_time(office):
+    with pytest.raises(ConfigError, match=r"(?s)still exists.*versions list 'office/Briefe/Angebot Müller\.odt'"):
+        typed("restore", "office/Briefe/Angebot Müller.odt", "--yes")
+    with pytest.raises(ConfigError, match="no version has office/never"):
+        typed("restore", "office/never", "--yes")
+    shutil.rmtree(office.now / "Briefe")
+    assert format_time(AT) in typed("restore", "office/Briefe", "--yes").output
+    assert (office.now / "Briefe/Angebot Müller.odt").read_text() == "first"
 
 
 def test_work_that_is_saved_during_the_question_is_not_lost(office, monkeypatch):
