@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import json
+import os
+import stat
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -41,9 +44,9 @@ from states.model.size_format import format_size
 Options = dict[str, Path | None]
 Result = TypeVar("Result")
 LINE_SECONDS, OTHER_START_SECONDS = 10, 60
-TRIAL_NOT_STARTED = (
-    "warning: --trial has no effect, because a backup is running already.\n"
-    "  To wait for it, and then try a restore: orchestrate backups now --trial"
+NOT_STARTED = (
+    "warning: No backup was started, because one is running already. It lacks what has changed since it began.\n"
+    "  To wait for it, and then make another one: orchestrate backups now"
 )
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
@@ -62,12 +65,14 @@ def backups() -> None:
 @json_option
 @click.pass_obj
 def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
-    """Back up now, or follow the backup that is running. It goes on if you leave with Ctrl-C."""
+    """Back up the files as they are now. The backup goes on if you leave with Ctrl-C.
+
+    If a backup is running already, this command follows that one to its end, and then makes another one."""
 
     async def back_up(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
         if known.job is not None and known.job.runs and known.job.restores:
             raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
-        has_started, last_trial = False, known.record.trial
+        has_started = False
         if known.job is None or not known.job.runs:
             server = _require_server(remote.config, await look_at_all_nodes(remote))
             holder = new_holder_and_run_id()[0]
@@ -80,18 +85,17 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
                 if not await run_with_busy_notice("waiting for another backup", partial(_has_job_begun, nodes, known)):
                     raise
             known = await nodes.read(known.copies)
-        may_lack_trial = trial and not has_started
         if known.job is not None and known.job.runs:
             if no_wait:
-                if may_lack_trial:
-                    click.echo(add_current_config_flag(TRIAL_NOT_STARTED), err=True)
+                if not has_started:
+                    click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
                 return known
             with job_progress(quiet=as_json) as show:
                 await follow_job(nodes, known.job.node, show)
         known = await nodes.keep(await nodes.read(known.copies))
         _raise_if_failed(known)
-        if may_lack_trial and known.record.trial == last_trial:
-            click.echo("The backup that was running had no trial restore, so another one begins.", err=True)
+        if not has_started:
+            click.echo("The backup that was running has ended. Another one begins, for the latest changes.", err=True)
             return await back_up(remote, nodes, known)
         return known
 
@@ -185,8 +189,21 @@ def print_sheet(obj: Options, as_json: bool) -> int:
     except RefusedError:  # the servers may be lost already
         size = None
     sheet = render_sheet(config, size)
+    _make_output_file_private()
     click.echo(json.dumps({"sheet": sheet}) if as_json else sheet, nl=as_json)
     return 0
+
+
+def _make_output_file_private() -> None:
+    """After `> FILE`, the shell has made a file that every user of this machine can read."""
+    try:
+        found = os.fstat(descriptor := sys.stdout.fileno())
+        if stat.S_ISREG(found.st_mode):
+            os.fchmod(descriptor, found.st_mode & stat.S_IRWXU)
+    except io.UnsupportedOperation:  # the output is no file at all
+        return
+    except OSError as error:
+        click.echo(f"warning: Other users may be able to read the sheet's file: {error.strerror}", err=True)
 
 
 def restore_before_serving(config: Config, facts: ClusterFacts, screen: ProgressScreen, *, quiet: bool) -> None:
@@ -197,7 +214,10 @@ def restore_before_serving(config: Config, facts: ClusterFacts, screen: Progress
             await restore_backup(config, nodes, facts, show)
 
     _run(config, restore)
-    screen.show_message(f"The backup of {config.backup.restore} is restored. You can delete `restore` from [backup].")
+    screen.show_message(
+        f"The backup of {config.backup.restore} is restored, with its files, users and passwords. "
+        "Nothing is restored twice. When you next change cluster.toml, delete `restore` from [backup] before `up`."
+    )
 
 
 def table_of_backups(stored: list[StoredBackup]) -> str:
@@ -259,8 +279,8 @@ def _describe(known: KnownBackups) -> Iterator[str]:
         yield "This pair has made no backup yet."
     else:
         yield (
-            f"Last backup: {when(backup.at)}, by {backup.node}. It read {backup.read_files} of {backup.files} files, "
-            f"and added {format_size(backup.added_bytes / 1024)}."
+            f"Last backup: {when(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
+            f"{backup.read_files}. The repository grew by {format_size(backup.added_bytes / 1024)}."
         )
     if (trial := known.record.trial) is not None:
         yield f"Last trial restore: {when(trial.at)}. {trial.files} files came back with their content and rights."

@@ -187,13 +187,13 @@ def _say(*lines: str) -> None:
 
 
 def _describe(server: Hardware) -> list[str]:
-    bmc = server.bmc_address or ("found, but not its address" if server.has_bmc else "none found")
+    bmc = server.bmc_address or ("found, but not its address" if server.has_bmc else "none found, but you can name one")
     return [
         f"{server.node}:",
         *(f"  disk      {_name_of(one)} {one.used or one.about.contents}" for one in server.disks),
         *(f"  network   {one.address} on {one.card}" for one in server.addresses),
         f"  BMC       {bmc}",
-        f"  watchdog  {server.watchdog or 'none found'}",
+        f"  watchdog  {server.watchdog or 'none found (only a pair with a witness uses one)'}",
     ]
 
 

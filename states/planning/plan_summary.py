@@ -33,7 +33,7 @@ PURPOSE_BY_STEP_KIND = {
     ADJUST: "put the wished settings into force",
     RECORD_SERVICE: "record on the nodes what each service is made of",
     TAKE_ADDRESSES: "put the addresses where `orchestrate move` has left them",
-    RUN_SUPERVISOR: "have the nodes watch the pair, with this version and this cluster.toml",
+    RUN_SUPERVISOR: "give the nodes' supervisors this cluster.toml and this release of orchestrate",
     END_SUPERVISOR: "remove the supervisors from the nodes",
 }
 MAX_NAMES_SHOWN = 3

@@ -6,6 +6,7 @@ import ast
 import json
 import subprocess
 import sys
+from contextlib import redirect_stdout
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
@@ -60,16 +61,16 @@ def test_systemd_leaves_the_job_alone_if_restic_runs_out_of_memory(version, is_s
 
 
 @pytest.mark.parametrize(
-    ("words", "has_trial", "starts", "said"),
+    ("words", "starts", "said"),
     [
-        (["--trial"], False, 1, "another one"),
-        (["--trial"], True, 0, ""),
-        (["--trial", "--no-wait"], False, 0, "--trial has no effect"),
-        ([], False, 0, ""),
+        ([], [False], "Another one begins"),
+        (["--trial"], [True], "Another one begins"),
+        (["--no-wait"], [], "No backup was started"),
+        (["--trial", "--no-wait"], [], "backups now --trial"),
     ],
 )
-def test_a_trial_that_is_asked_for_while_a_backup_runs(monkeypatch, words, has_trial, starts, said):
-    job, trials = Job("n2", True, False, Stage.BACKUP, 0), [has_trial]
+def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypatch, words, starts, said):
+    job, trials = Job("n2", True, False, Stage.BACKUP, 0), [False]
     states = [KnownBackups(BackupRecord(trial=GoodTrial(0, "n2", 7, 1)), {}, job)]
 
     async def start(*_, trial):
@@ -88,5 +89,19 @@ def test_a_trial_that_is_asked_for_while_a_backup_runs(monkeypatch, words, has_t
         monkeypatch.setattr(cli, name, value)
     monkeypatch.setattr(cli, "_run", lambda _, work: anyio.run(work, mock.Mock(), nodes, states[0]))
     ran = CliRunner().invoke(cli.back_up_now, words, obj={"log": None}, catch_exceptions=False)
-    assert trials[1:] == [True] * starts
-    assert (said in ran.stderr) if said else not ran.stderr
+    assert trials[1:] == starts
+    assert said in ran.stderr
+
+
+def test_a_sheet_that_is_sent_to_a_file_is_private(tmp_path, monkeypatch):
+    for name in ("_read_config_with_backup", "_run", "render_sheet"):
+        monkeypatch.setattr(cli, name, mock.Mock(return_value="secret"))
+    with (sheet := tmp_path / "sheet.toml").open("w") as file, redirect_stdout(file):
+        sheet.chmod(0o644)
+        cli.print_sheet.main([], standalone_mode=False)
+    assert (sheet.read_text(), sheet.stat().st_mode & 0o777) == ("secret", 0o600)
+
+
+def test_a_backup_of_a_few_bytes_does_not_look_empty():
+    stored = [SimpleNamespace(time="then", files=3, bytes={"files": size}) for size in (0, 32)]
+    assert [line.split()[-2] for line in cli.table_of_backups(stored).splitlines()[1:]] == ["0", "1"]

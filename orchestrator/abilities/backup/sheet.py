@@ -56,8 +56,12 @@ def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
     """What `up` ends with, until the pair has a backup."""
     if not config.backup.repository or config.backup.restore or "backup" in last_successes(facts):
         return []
+    by_itself = config.supervise.on_nodes and config.backup.at
+    first = (
+        "The supervisor begins the first backup by itself. To follow it" if by_itself else "To make the first backup"
+    )
     return [
-        "To make or follow the first backup: orchestrate backups now",
+        f"{first}: orchestrate backups now",
         "To print the sheet that you need after a fire: orchestrate backups sheet",
     ]
 
