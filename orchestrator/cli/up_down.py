@@ -161,7 +161,8 @@ def up(
             outcome = _upgrade_running_nodes(config, goal, outcome, journal, screen)
         if not degraded and config.versions is not None:
             outcome = _convert_volumes(config, outcome, journal, screen, agreed=convert_volumes, may_ask=not as_json)
-    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=True)
+    has_only_repaired = goal.on_nodes and not screen.has_shown_installation
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=as_json or not has_only_repaired)
     return 0
 
 

@@ -63,6 +63,11 @@ class ProgressScreen:
         self._tasks: dict[str, TaskID] = {}
         self._told: dict[str, ResyncProgress] = {}
 
+    @property
+    def has_shown_installation(self) -> bool:
+        """A step has installed something on a node. With `on_nodes`, each change of cluster.toml needs such a step."""
+        return any(step.kind.installs for step in self._steps.values())
+
     def __enter__(self) -> Self:
         self._stages_told.clear()
         self._is_open = True

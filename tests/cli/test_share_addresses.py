@@ -2,10 +2,16 @@
 
 import pytest
 from attrs import evolve
+from click.testing import CliRunner
 
+from orchestrator.cli import up_down
 from orchestrator.config import load
 from orchestrator.config.share_addresses import lines_for_clients, share_address_lines
-from tests.support.stack_cluster import loaded
+from states.abilities.installation.steps import RUN_SUPERVISOR
+from states.model.goal import GoalReached, Step
+from states.model.step_kinds import Action
+from tests.layers.ctdb.pair_support import with_ctdb
+from tests.support.stack_cluster import facts_of, loaded
 
 NODES = """
 [cluster]
@@ -60,3 +66,18 @@ def test_each_system_gets_the_name_in_its_own_spelling(tmp_path):
         "smb://[fd00::5]/R%26D%20B%C3%BCro",
         "sudo mount -t cifs -o user=USER,hard '//fd00::5/R&D Büro' /mnt",
     ]
+
+
+@pytest.mark.parametrize(("kind", "is_told"), [(RUN_SUPERVISOR, True), (Action.CONNECT, False)])
+def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, monkeypatch, kind, is_told):
+    config = loaded(tmp_path, f"{with_ctdb('10.99.0.50/24')}[supervise]\non_nodes = true\n")
+
+    def run_to_goal(config, goal, journal, screen, **_):
+        screen.on_step_sent(Step(kind, config.node_names[0], "r0"))
+        return GoalReached(), facts_of(config), 1
+
+    monkeypatch.setattr(up_down, "run_to_goal", run_to_goal)
+    monkeypatch.setattr(up_down, "read_config", lambda _: config)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    said = CliRunner().invoke(up_down.up, obj={"log": None}, catch_exceptions=False).stdout
+    assert ("Files are served" in said, "in your DNS" in said) == (True, is_told)
