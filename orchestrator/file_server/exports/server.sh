@@ -59,11 +59,28 @@ notify() { # it gives a client up after 15 minutes
 }
 
 stop_nfsd() {
-	local uptime
+	local uptime stopping
 	read -r uptime _ </proc/uptime
 	rpc.nfsd 0 &
-	echo "$! ${uptime%.*}" >$NFS_STOPPING_FILE
-	wait $! && rm -f $NFS_STOPPING_FILE
+	stopping=$!
+	echo "$stopping ${uptime%.*}" >$NFS_STOPPING_FILE
+	if grep -qF " $mount gfs2 " /proc/mounts && ! ends_soon $stopping; then drop_locks_of_clients; fi
+	wait $stopping && rm -f $NFS_STOPPING_FILE
+}
+ends_soon() { # PID
+	local pause
+	for pause in 0.1 0.1 0.2 0.2 0.4 0.5 0.5 0.5 0.5; do sleep $pause; [ -d "/proc/$1" ] || return 0; done
+	return 1
+}
+
+# On GFS2, a thread of the server waits for each lock that an NFS 4.1 client waits for. The stop waits for that thread, and the holder can no
+# longer unlock. So the server forgets its clients. nfsdcld first leaves the list on the replicated disk, with which they reclaim their locks.
+drop_locks_of_clients() {
+	local control
+	echo "# $address" >$NFS_SETTINGS_FILE && at_once restart nfsdcld || return
+	for control in /proc/fs/nfsd/clients/*/ctl; do # all at once, because each one waits for the requests of its client
+		[ ! -e "$control" ] || echo expire >"$control" &
+	done
 }
 stop_serving() { # a lockd that stops has statd forget its clients, although they still count on their locks
 	grep -qs statd $NFS_SETTINGS_FILE || exec rpc.nfsd 0

@@ -1,0 +1,50 @@
+"""Where both nodes serve, the NFS server moves while one client holds a lock and another one waits for it."""
+
+import time
+
+import pytest
+
+from fixtures.lab import LabSpec
+from tests.lab.cluster import N1, N2, Cluster, booted
+
+pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+
+ADDRESS, EXPORT = "10.99.0.50", '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
+LOCK = """
+import fcntl, os, sys, time
+name = sys.argv[1]
+file = os.open(f"/mnt/{name}/file", os.O_RDWR | os.O_CREAT | os.O_SYNC)
+fcntl.lockf(file, fcntl.LOCK_EX)
+print(name, "locked", flush=True)
+while not os.path.exists("/run/go-on"):
+    time.sleep(0.2)
+os.write(file, b"x")
+print(name, "wrote", flush=True)
+"""
+
+
+def test_the_old_server_stops_and_the_lock_stays_with_its_holder(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(disk=128, flavour="full", ctdb=True, client=True)) as lab:
+        pair = Cluster(lab, tmp_path, {"[samba]": EXPORT})
+        pair.up(timeout=900)
+        pair.until(lambda: all("10.99.0.5" in one for one in pair.both("ip -o addr").values()), "both have an address")
+        node = N1 if f"{ADDRESS}/" in pair.sh(N1, "ip -o addr") else N2
+        lab.run("client", "cat >/run/lock.py", stdin=LOCK, check=True)
+        for name, version in (("holder", "4.2"), ("waiter", "4.1")):  # with two versions they are two clients
+            mount = f"mount --mkdir -t nfs -o vers={version},nosharecache {ADDRESS}:/srv/share0/work /mnt/{name}"
+            lab.run("client", mount, timeout=200, check=True)
+
+        def said():
+            return pair.sh("client", "cat /run/said").splitlines()
+
+        pair.sh("client", "python3 /run/lock.py holder >>/run/said 2>&1 </dev/null &")
+        pair.until(lambda: said() == ["holder locked"], "the first client has the lock")
+        pair.sh("client", "python3 /run/lock.py waiter >>/run/said 2>&1 </dev/null &")
+        pair.until(lambda: "WAITING" in pair.sh(node, "dlm_tool plocks share0"), "a thread of the server waits")
+        began = time.monotonic()
+        assert pair.run("move", "--from", node, timeout=300).code == 0
+        print(f"the move took {time.monotonic() - began:.0f} s")
+        pair.until(lambda: not pair.sh(node, "pgrep -x nfsd"), "the old server has stopped", 20)
+        pair.sh("client", "touch /run/go-on")
+        pair.until(lambda: len(said()) >= 4, "both clients have ended", 150)
+        assert said() == ["holder locked", "holder wrote", "waiter locked", "waiter wrote"]
