@@ -69,7 +69,9 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
 
     If a backup is running already, this command follows that one to its end, and then makes another one."""
 
-    async def back_up(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
+    async def back_up(
+        remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups, *, is_second: bool = False
+    ) -> KnownBackups:
         if known.job is not None and known.job.runs and known.job.restores:
             raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
         has_started = False
@@ -94,9 +96,9 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
                 await follow_job(nodes, known.job.node, show)
         known = await nodes.keep(await nodes.read(known.copies))
         _raise_if_failed(known)
-        if not has_started:
+        if not (has_started or is_second):  # a second one has begun after this command, whoever has started it
             click.echo("The backup that was running has ended. Another one begins, for the latest changes.", err=True)
-            return await back_up(remote, nodes, known)
+            return await back_up(remote, nodes, known, is_second=True)
         return known
 
     known = _run(_read_config_with_backup(obj), back_up)

@@ -94,8 +94,8 @@ def test_backups_through_a_take_over_and_the_fire(tmp_path):
         users = fill(old)
         assert old.alarms() == [("backup-old", "")]
         assert old.alarms(leads=True) == []
-        first = old.type("backups now")
-        assert (first["last_backup"]["node"], first["last_backup"]["read_files"]) == (old.second.name, 8)
+        first = old.type("backups now")  # after the one that the leader has just begun
+        assert (first["last_backup"]["node"], first["last_backup"]["files"]) == (old.second.name, 8)
         assert first["last_trial"]["files"] == 8
         assert old.alarms(leads=True) == []
         assert old.alarms(later=3 * DAY) == [("backup-old", "")]
@@ -137,7 +137,7 @@ def test_backups_through_a_take_over_and_the_fire(tmp_path):
             new.serve(new.second)
             assert_all_is_back(new, users, files)
             new.type("backups now")
-            assert len(new.type("backups list")["backups"]) == 3
+            assert len(new.type("backups list")["backups"]) == 4
             assert new.alarms() == []
 
 
