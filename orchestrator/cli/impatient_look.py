@@ -38,12 +38,13 @@ SILENCE_SECONDS = 1.0
 @define(eq=False)
 class ImpatientLook:
     """One look at a cluster. `limit`: seconds after which a node without an answer is given up as late.
-    `read_facts` also fills `probed`, and `unanswered` as in `Probed`."""
+    `read_facts` also fills `probed`, and `unanswered` and `activities` as in `Probed`."""
 
     config: Config
     limit: float = math.inf
     probed: tuple[Problem, ...] = field(default=(), init=False)
     unanswered: tuple[str, ...] = field(default=(), init=False)
+    activities: tuple[str, ...] = field(default=(), init=False)
     answers: dict[str, NodeFacts] = field(factory=dict, init=False)
     _began: float = field(factory=anyio.current_time, init=False)
     _answered: anyio.Event = field(factory=anyio.Event, init=False)
@@ -60,7 +61,7 @@ class ImpatientLook:
     async def _ask_probes(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
         seconds = max(PROBES_SHARE * self.limit, self._began + self.limit - anyio.current_time())
         found = await collect_answers(Question(remote, facts, wall_clock()), seconds)
-        self.probed, self.unanswered = found.problems, found.unanswered
+        self.probed, self.unanswered, self.activities = found.problems, found.unanswered, found.activities
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """For `run_with_passing_lines`."""

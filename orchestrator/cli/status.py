@@ -94,12 +94,12 @@ def status(
     if is_folder(path) and not nodes:
         return _status_of_folder(path, as_json, why)
     config = anyio.run(_discover_config_from_nodes, nodes) if nodes else read_config(obj)
-    facts, probed = anyio.run(_read_facts_with_checks, config, as_json)
+    facts, probed, activities = anyio.run(_read_facts_with_checks, config, as_json)
     verified = _read_verify_results(config, facts)
     if as_json:
         click.echo(json.dumps(status_to_json(config, facts, verified, nodes, probed), indent=2))
     else:
-        print_status(config, facts, verified, nodes, probed, why=why, layers=layers)
+        print_status(config, facts, verified, nodes, probed, why=why, layers=layers, activities=activities)
     return 0 if all(node.reachable for node in facts.nodes) else 6
 
 
@@ -112,8 +112,10 @@ def print_status(
     *,
     why: bool = False,
     layers: bool = False,
+    activities: tuple[str, ...] = (),
 ) -> None:
-    """The output for people. The arguments are those of `status_to_json`."""
+    """The output for people. `activities`: those that the probes have seen. The other arguments are those of
+    `status_to_json`."""
     from orchestrator.render import (
         make_console,
         print_cluster_state,
@@ -140,6 +142,8 @@ def print_status(
         print_wrapped(
             make_console(sys.stdout), " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items())
         )
+    for activity in activities:
+        print_wrapped(make_console(sys.stdout), f"{activity}.")
     print_problems_of_status(alarms, probed, sys.stdout)
     if gaps := gaps_among(probed):
         print_findings(gaps, sys.stdout)
@@ -152,10 +156,12 @@ async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
     return (await discover_cluster(nodes, wait=False))[0]
 
 
-async def _read_facts_with_checks(config: Config, quiet: bool) -> tuple[ClusterFacts, tuple[Problem, ...]]:
+async def _read_facts_with_checks(
+    config: Config, quiet: bool
+) -> tuple[ClusterFacts, tuple[Problem, ...], tuple[str, ...]]:
     look = ImpatientLook(config)
     facts = await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
-    return facts, look.probed
+    return facts, look.probed, look.activities
 
 
 def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
@@ -178,7 +184,7 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
 
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
-        facts, probed = await _read_facts_with_checks(config, quiet=True)
+        facts, probed, _ = await _read_facts_with_checks(config, quiet=True)
         row = row_from_facts(config, facts, probed=probed)
         if not as_json:
             return row

@@ -212,10 +212,11 @@ NOT_CHECKED = ProblemKind("not-checked", Severity.NOTICE)
 @frozen
 class Probed:
     """`unanswered`: the probes that may have missed an alarm, because they have no answer of a node that runs.
-    `problems` then has the note NOT_CHECKED, which also names probes without alarms."""
+    `problems` then has the note NOT_CHECKED, which also names probes without alarms. `activities`: as in `Answer`."""
 
     problems: tuple[Problem, ...]
     unanswered: tuple[str, ...]
+    activities: tuple[str, ...] = ()
 
 
 async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Problem, ...]:
@@ -247,6 +248,7 @@ async def collect_answers(question: Question, limit: float = math.inf) -> Probed
     return Probed(
         (*(one for answer in answers.values() for one in answer.problems), *notes),
         tuple(one.name for one in missed if one.alarm and one.alarm.applies(question.config, question.facts)),
+        tuple(one for answer in answers.values() for one in answer.activities),
     )
 
 

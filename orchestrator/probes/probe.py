@@ -57,11 +57,12 @@ def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
 @frozen
 class Answer:
     """`silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same, without the nodes
-    that had nothing to say."""
+    that had nothing to say. `activities`: work that is under way and is no problem, in words for people."""
 
     problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
     silent: frozenset[str] = frozenset()
     unheard: frozenset[str] = Factory(lambda self: self.silent, takes_self=True)
+    activities: tuple[str, ...] = ()
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""`up` with a backup to restore, on the simulator: Samba starts only after the restore."""
+"""Backups in `up` and `status`, on the simulator."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.abilities.backup.nodes import nodes_with
+from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, nodes_with
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.share import ShareSection
+from states.abilities.backup.record import BackupRecord, Job, Stage
 from states.model.state_enums import Layer
 from tests.sim.long_copy_support import during_first_copy, with_fencing
 
@@ -40,3 +41,21 @@ def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
     backup = BackupSection("/mnt/backups", "a-password", restore="2026-01-31T21:00:00Z")
     during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=backup))
     assert found == [(True, False), (True, True), (True, False)]
+
+
+@pytest.mark.parametrize("layout", CONFIGS)
+def test_status_shows_a_backup_while_it_runs(tmp_path, monkeypatch, layout):
+    jobs = [None]
+
+    async def read(_, nodes):
+        record = BackupRecord()
+        return KnownBackups(record, dict.fromkeys(nodes, record), jobs[-1])
+
+    async def act(_, typed):
+        await typed("up", "--no-wait")
+        assert "backs up" not in (await typed("status")).out
+        jobs.append(Job("linux-nas02", True, False, Stage.BACKUP, 1, 1 << 40, 4 << 40, 7200))
+        assert "linux-nas02 backs up: 25 % of 4.0 TiB, 2 h" in (await typed("status")).out
+
+    monkeypatch.setattr(BackupNodes, "read", read)
+    during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=BackupSection("/mnt/backups", "a-password")))

@@ -16,7 +16,7 @@ from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems
+from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems, describe_job
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 
 ASK_SECONDS = 30
@@ -40,7 +40,9 @@ async def _ask_backups(question: Question) -> Answer:
     schedule = schedule_of(config.backup)
     found = backup_problems(schedule, known.record, known.job, question.now, is_watched=is_watched)
     may_miss_job = any(name not in known.copies for name in question.running)
-    return Answer(question.keep_raised(found, lambda one: may_miss_job and one.code == RESTORE_UNFINISHED.code))
+    problems = question.keep_raised(found, lambda one: may_miss_job and one.code == RESTORE_UNFINISHED.code)
+    job = known.job
+    return Answer(problems, activities=(describe_job(job),) if job and not job.restores else ())
 
 
 async def _keep_schedule(question: Question, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
