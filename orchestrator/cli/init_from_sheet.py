@@ -51,7 +51,7 @@ def write_rebuilt_pair(
     servers = look_at_blank_servers(typed)
     if addresses := addresses_of_clients(saved):
         click.echo(f"The clients of the lost pair used {' and '.join(addresses)}.", err=True)
-    pair = ask_about_pair(servers, typed, given)
+    pair = ask_about_pair(servers, typed, given, addresses)
     if (needed_kib := chosen.bytes.get(first, 0) / 1024) > pair.share_kib:
         sizes = f"the files need {format_size(needed_kib)}, and these disks leave {format_size(pair.share_kib)}"
         raise ConfigError(f"nothing was written, because {sizes}.\n  Put larger disks in. Then type the same again")

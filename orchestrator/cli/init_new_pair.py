@@ -138,9 +138,12 @@ def ask_about_alerts(given: NewPairOptions) -> str:
 
 
 def ask_about_pair(
-    servers: tuple[Hardware, ...], typed: Mapping[str, SshDestination], given: NewPairOptions
+    servers: tuple[Hardware, ...],
+    typed: Mapping[str, SshDestination],
+    given: NewPairOptions,
+    former: Sequence[str] = (),
 ) -> NewPair:
-    """Raises ConfigError and UserDeclinedError."""
+    """`former`: the addresses that the clients have used so far. Raises ConfigError and UserDeclinedError."""
     if not (networks := shared_networks(servers)):
         raise ConfigError("the servers have no network in common, so the clients' address cannot move between them")
     if len({one.login for one in servers}) > 1:
@@ -154,7 +157,7 @@ def ask_about_pair(
     disks = _choose_disks(servers, given.disk)
     both_serve = _choose_layout(given)
     require_usable_options(evolve(given, both_serve=both_serve))
-    addresses = _choose_addresses(servers, networks, given.address, both_serve=both_serve)
+    addresses = _choose_addresses(servers, networks, given.address, former, both_serve=both_serve)
     pair = NewPair(
         servers,
         typed,
@@ -216,7 +219,8 @@ def _ask(question: str, option: str, given: str | None, read: Callable[[str], An
 def _require_terminal(question: str, option: str) -> None:
     if not sys.stdin.isatty():
         raise ConfigError(
-            f"stdin is no terminal, so nobody can answer: {question.splitlines()[-1]}\n  Type the same with {option}"
+            f"stdin is no terminal, so nobody can answer: {question.splitlines()[-1]}\n  Type the same with {option}\n"
+            "  A script needs --disk and --address, and either --witness or --bmc, --bmc-user and --password-stdin."
         )
 
 
@@ -267,16 +271,32 @@ def _choose_layout(given: NewPairOptions) -> bool:
 
 
 def _choose_addresses(
-    servers: Sequence[Hardware], networks: Sequence[Network], given: tuple[str, ...], *, both_serve: bool
+    servers: Sequence[Hardware],
+    networks: Sequence[Network],
+    given: tuple[str, ...],
+    former: Sequence[str],
+    *,
+    both_serve: bool,
 ) -> tuple[Address, ...]:
     where = " or ".join(map(str, networks))
     if both_serve:
         question, option = f"Two free addresses for the clients, in {where}", "--address ADDRESS --address ADDRESS"
-        return _ask(question, option, " ".join(given), partial(_two_clients_addresses, servers))
+        read_two = partial(_two_clients_addresses, servers)
+        return _ask(question, option, " ".join(given), read_two, _if_accepted(read_two, former[:2]))
     if len(given) > 1:
         _say(f"One server serves, so only {given[-1]} is used. To let both serve, add --both-serve.")
     question, last = f"A free address for the clients, in {where}", given[-1] if given else None
-    return (_ask(question, "--address", last, partial(_clients_address, servers)),)
+    read_one = partial(_clients_address, servers)
+    return (_ask(question, "--address", last, read_one, _if_accepted(read_one, former[:1])),)
+
+
+def _if_accepted(read: Callable[[str], object], words: Sequence[str]) -> str:
+    """The words as the default of a question, or no default if they would be a wrong answer."""
+    try:
+        read(" ".join(words))
+    except ConfigError:
+        return ""
+    return " ".join(words)
 
 
 def _two_clients_addresses(servers: Sequence[Hardware], text: str) -> tuple[Address, ...]:

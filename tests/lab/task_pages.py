@@ -49,7 +49,8 @@ def type_at_terminal(cluster: Cluster, line: str, answers: dict[str, str], silen
             while True:
                 assert select.select([terminal], [], [], silence)[0], shown.decode()
                 shown += terminal.read(65536)
-                for question in (one for one in answers if shown.endswith(one.encode())):
+                forms = (shown, re.sub(rb" \[[\d. ]+]: \Z", b": ", shown))  # also without the addresses that it offers
+                for question in (one for one in answers if any(form.endswith(one.encode()) for form in forms)):
                     assert not select.select([terminal], [], [], READING_SECONDS)[0], f"written over: {question}"
                     terminal.write(f"{answers[question]}\n".encode())
         return Said(typed.wait(), click.unstyle(shown.decode()), "")

@@ -18,12 +18,12 @@ def loaded(folder, text):
     return load(folder / "cluster.toml")
 
 
-def at_terminal(monkeypatch, typed, servers=SERVERS, **options):
+def at_terminal(monkeypatch, typed, servers=SERVERS, former=(), **options):
     """Each typed line has to be asked for."""
     left = list(typed)
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"secret")))
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
-    pair = ask_about_pair(servers, TYPED, evolve(GIVEN, **options))
+    pair = ask_about_pair(servers, TYPED, evolve(GIVEN, **options), former)
     assert left == []
     return pair

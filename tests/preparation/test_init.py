@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from unittest import mock
 
 import click
 import pytest
@@ -99,6 +100,24 @@ def test_long_names_ipv6_and_a_taken_group_fit_gfs2_and_samba(ask, tmp_path):
 def test_the_layout_is_asked_only_if_no_option_decides_it(monkeypatch, options, typed, addresses):
     pair = at_terminal(monkeypatch, typed, **{"address": ()} | options)
     assert [str(one.ip) for one in pair.addresses] == ["192.0.2.50", "192.0.2.51"][:addresses]
+
+
+@pytest.mark.parametrize(
+    ("former", "typed", "chosen"),
+    [
+        (["192.0.2.50"], [""], ["192.0.2.50"]),
+        (["192.0.2.50", "192.0.2.51"], [""], ["192.0.2.50"]),
+        (["192.0.2.50", "192.0.2.51"], [""], ["192.0.2.50", "192.0.2.51"]),
+        (["192.0.2.50"], ["192.0.2.60 192.0.2.61"], ["192.0.2.60", "192.0.2.61"]),
+        (["10.1.2.50"], ["192.0.2.60"], ["192.0.2.60"]),
+        (["192.0.2.11"], ["192.0.2.60"], ["192.0.2.60"]),
+    ],
+)
+def test_the_addresses_of_a_lost_pair_are_offered_if_they_fit(monkeypatch, former, typed, chosen):
+    with mock.patch("click.prompt", wraps=click.prompt) as prompt:
+        pair = at_terminal(monkeypatch, typed, former=former, address=(), both_serve=len(chosen) == 2)
+    assert [str(one.ip) for one in pair.addresses] == chosen
+    assert prompt.call_args.kwargs["default"] == (None if typed[0] else " ".join(chosen))
 
 
 def test_a_disk_with_unknown_data_needs_a_second_yes_and_a_blank_one_does_not(monkeypatch, capsys):
