@@ -57,7 +57,7 @@ def test_a_plain_group_behind_drbd_is_refused_until_it_is_copied_anew(
     found = {(one["where"], one["what"]): one for one in said.json()}
     held = found[N2, "something uses the backing disk of r0 behind DRBD's back"]
     assert (held["weight"], held["evidence"]) == ("danger", "dm-0")
-    assert "vgchange -an" in held["remedy"]
+    assert held["remedy"].endswith("orchestrate up")
     for node in (N1, N2):
         seen = found[node, "LVM sees the disk below r0: any `vgchange -ay` takes it from DRBD, and a boot may"]
         assert (seen["weight"], seen["evidence"]) == ("danger", f"{DISK}: volume group {VG} (lock type none)")
@@ -66,6 +66,7 @@ def test_a_plain_group_behind_drbd_is_refused_until_it_is_copied_anew(
     refused = own.up(code=3)
     assert "rule no-lvm-under-drbd" in refused.err
     assert "dm-0" in refused.err
+    assert "vgchange -an" in " ".join(refused.err.split())
     assert own.sh(N2, f"vgchange -an {VG} >/dev/null; {HOLDERS}") == ""
     refused = own.up(code=3)
     assert "rule backing-touched" in refused.err
