@@ -59,7 +59,7 @@ def test_a_plain_group_behind_drbd_is_refused_until_it_is_copied_anew(
     assert (held["weight"], held["evidence"]) == ("danger", "dm-0")
     assert held["remedy"].endswith("orchestrate up")
     for node in (N1, N2):
-        seen = found[node, "LVM sees the disk below r0: any `vgchange -ay` takes it from DRBD, and a boot may"]
+        seen = found[node, "LVM sees the disk below r0, so `vgchange -ay` can take it from DRBD, and so can a boot"]
         assert (seen["weight"], seen["evidence"]) == ("danger", f"{DISK}: volume group {VG} (lock type none)")
         assert f'global_filter = [ "r|^{DISK}$|" ]' in seen["remedy"]
 
