@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from fixtures.lab.system import wait_until
 from tests.lab.cluster import N1, N2
 from tests.lab.stack_cluster import MOUNT, NAME, StackCluster
 from tests.lab.survivor import Writer, assert_nothing_lost, until, writing
@@ -48,7 +49,7 @@ def freezes(nodes: StackCluster, writers: dict[str, Writer], *words: str) -> str
         hung = all(re.search(rf"{node}: the mount of {NAME} hangs since \S+ UTC \(\d+ s\)", said) for node in writers)
         return hung and last == seen and all(word in said for word in words)
 
-    until(frozen, f"status calls it frozen and says {words}", FROZEN)
+    assert wait_until(frozen, FROZEN), f"status does not call it frozen, or lacks one of {words}:\n{said}"
     return said
 
 
@@ -83,7 +84,7 @@ def test_a_human_is_the_fence(by_hand: StackCluster) -> None:
     with writing(by_hand) as writers:
         writes = seconds_of_status(by_hand)
         by_hand.lab.cut(N2, "repl")
-        said = freezes(by_hand, writers, "Frozen", f"orchestrate fence-ack {N1}", f"orchestrate fence-ack {N2}")
+        said = freezes(by_hand, writers, "Frozen", f"orchestrate fence-ack {N2}")
         hangs = seconds_of_status(by_hand)
         print(f"\nstatus of two nodes that write took {writes:.2f} s, of two frozen ones {hangs:.2f} s\n{said}")
         assert hangs < STATUS
@@ -124,9 +125,9 @@ def test_both_were_off_and_one_is_back(serving: StackCluster) -> None:
     for words in ((), ("--degraded",)):
         said = serving.up(*words, code=6)
         assert f"{N2} cannot be reached" in said.err, said.err
-        assert f"fence-ack {N2}" in said.err, said.err
+        assert f"orchestrate fence {N2}" in said.err, said.err
     assert serving.layers()[N1]["mount " + NAME] == "Down"
-    assert serving.run("fence-ack", N2, "--yes").code == 0
+    assert serving.run("fence", N2, "--yes").code == 0
     assert f"cannot know whether {N2} wrote later" in " ".join(serving.up("--degraded", code=3).err.split())
     alone = serving.up("--degraded", "--risk-old-data")
     assert f"served by {N1} alone" in alone.err, alone.err
