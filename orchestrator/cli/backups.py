@@ -223,9 +223,21 @@ def restore_before_serving(config: Config, facts: ClusterFacts, screen: Progress
 
 
 def table_of_backups(stored: list[StoredBackup]) -> str:
-    """A line for each."""
-    rows = [(one.time, str(one.files), format_size(sum(one.bytes.values()) / 1024)) for one in stored]
-    return align_columns([("TIME (UTC)", "FILES", "SIZE"), *rows])
+    """A line for each. `--backup` takes the first column, and `status` shows the last one."""
+    rows = [
+        (
+            one.time,
+            str(one.files),
+            format_size(sum(one.bytes.values()) / 1024),
+            _local_time(datetime.fromisoformat(one.time).timestamp()),
+        )
+        for one in stored
+    ]
+    return align_columns([("TIME (UTC)", "FILES", "SIZE", "LOCAL TIME"), *rows])
+
+
+def _local_time(at: float) -> str:
+    return f"{datetime.fromtimestamp(at).astimezone():%Y-%m-%d %H:%M}"
 
 
 @contextmanager
@@ -274,18 +286,15 @@ def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBac
 
 
 def _describe(known: KnownBackups) -> Iterator[str]:
-    def when(at: float) -> str:
-        return f"{datetime.fromtimestamp(at).astimezone():%Y-%m-%d %H:%M}"
-
     if (backup := known.record.backup) is None:
         yield "This pair has made no backup yet."
     else:
         yield (
-            f"Last backup: {when(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
+            f"Last backup: {_local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
             f"{backup.read_files}. The repository grew by {format_size(backup.added_bytes / 1024)}."
         )
     if (trial := known.record.trial) is not None:
-        yield f"Last trial restore: {when(trial.at)}. {trial.files} files came back with their content and rights."
+        yield f"Last trial restore: {_local_time(trial.at)}. {trial.files} files came back with their content and rights."
     if known.job is not None and known.job.runs:
         yield f"{describe_job(known.job)}."
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import tomllib
 from itertools import product
 
@@ -13,11 +14,12 @@ from orchestrator.abilities.backup.on_node.backup_job import choose_sample, comp
 from orchestrator.abilities.backup.on_node.failure import JobError
 from orchestrator.abilities.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
 from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.cli.backups import table_of_backups
 from orchestrator.config import load
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
-from states.abilities.backup.restore import goal_without_servers
+from states.abilities.backup.restore import StoredBackup, goal_without_servers
 from states.abilities.installation.plan import installs
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
@@ -221,3 +223,12 @@ def test_a_broken_line_of_the_sheet_is_not_passed_over(tmp_path, line):
     (tmp_path / "sheet").write_text(f'[backup]\nrepository = "/b"\npassword = "b"\n{line}\n')
     with pytest.raises(ConfigError, match="at line 4"):
         read_sheet(tmp_path / "sheet")
+
+
+def test_a_listed_backup_also_has_the_local_time_that_status_shows():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "JST-9")
+        time.tzset()
+        row = table_of_backups([StoredBackup(TIME, "nas", 3, {"files": 4096})]).splitlines()[1].split()
+    time.tzset()
+    assert (row[0], row[-2:]) == (TIME, ["2026-02-01", "06:00"])
