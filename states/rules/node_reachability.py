@@ -9,7 +9,7 @@ from states.model.goal import Goal, RefusalKind, Refused, WantedResource
 from states.model.per_volume_facts import facts_per_volume
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, advise_edit
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import DiskState
+from states.model.state_enums import DiskState, Role
 from states.rules.stale_copy import first_manual_promote_advice
 
 
@@ -142,10 +142,17 @@ def advice_for_frozen_io(facts: ClusterFacts, wanted: WantedResource) -> Advice:
     """What to do about frozen IO where both nodes answer."""
     sides = facts.resource_sides(wanted.name, wanted.nodes)
     if not all(side.connected for side in sides):
-        words = (
-            f"repair the replication network between {' and '.join(wanted.nodes)} (cable, switch, firewall). IO "
-            "continues when they are connected. Both nodes answer, so do not switch either of them off"
-        )
+        words = f"repair the replication network between {' and '.join(wanted.nodes)} (cable, switch, firewall). "
+        first, last = wanted.nodes[0], wanted.nodes[-1]
+        both_served = all(side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE for side in sides)
+        if both_served and all(facts.node(name).fencing for name in wanted.nodes):
+            words += (  # lock managers that have lost each other do not join again
+                "After that, one node may need a restart, and `orchestrate status` says which. If the repair takes "
+                f"long and both nodes still wait, {first} can serve alone: cut the power of {last}, then type "
+                f"`orchestrate fence-ack {last}`"
+            )
+        else:
+            words += "IO continues when they are connected. Both nodes answer, so do not switch either of them off"
         return Advice(first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words))
     frozen = next((side.node for side in sides if side.suspended), wanted.nodes[0])
     resume = Advice("to let IO continue", ("drbdadm", "resume-io", wanted.name), frozen)

@@ -67,6 +67,13 @@ def test_a_withdrawn_gfs2_is_rebooted_at_once(pair, fault):
     assert "orchestrate fence" in walk.steps[0]
 
 
+def test_a_cut_link_below_gfs2_is_not_said_to_end_with_its_repair():
+    walk = by_name()["GFS2 fenced by hand/link cut, lasts"].walk(0, sources.status)
+    assert walk.end is End.HEALTHY, "\n".join((walk.why, *walk.steps))
+    assert "one node may need a restart" in walk.steps[0]
+    assert f"orchestrate fence-ack {OTHER}" in walk.steps[0]
+
+
 def test_check_does_not_advise_to_switch_on_a_node_that_answers():
     walk = by_name()["GFS2 with agents/power cut on the first node, is over"].walk(0, sources.check)
     assert walk.steps[0].startswith("to make r0 Primary on linux-nas01"), walk.steps
