@@ -17,14 +17,15 @@ from states.model.remedy import (
     ManualTaskKind,
     advise_decision,
     advise_repair,
+    orchestrate_command,
     task_then_retry_advice,
 )
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
-from states.model.state_enums import MetadataState, Resource
+from states.model.state_enums import DiskState, MetadataState, Resource
 from states.model.usual_errors import way_on
 from states.rules.found_disk_rules import advise_moving_metadata, mixed_sectors
-from states.rules.node_reachability import advice_while_awaiting_fencing
+from states.rules.node_reachability import how_to_fence_node
 
 S = Resource
 
@@ -165,17 +166,22 @@ def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, vict
         pair = worst_pair(facts, wanted, RunLedger())
         if {waiting, victim} <= set(wanted.nodes) and classify_pair(pair) is S.FROZEN:
             return evidence_and_advice_for_state(goal, facts, pair, S.FROZEN)[1]
-    words = advice_while_awaiting_fencing(goal, facts, waiting, victim)
     if not facts.node(victim).reachable:
-        return advise_decision(words)
-    if not all(side.connected for name in (waiting, victim) for _, side in facts.node(name).sides):
-        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, str(words)))
-    last = [node.name for node in facts.nodes if node.name in (waiting, victim)][-1]
-    waited = ManualTask(
-        ManualTaskKind.WAIT,
-        "both nodes answer and are connected again, but the cluster's locks still wait. Wait for one minute",
+        return advise_decision(how_to_fence_node(goal, victim))
+    nodes = [node for node in facts.nodes if node.name in (waiting, victim)]
+    if not all(side.connected for node in nodes for _, side in node.sides):
+        words = (
+            f"{victim} answers: do not switch it off. Repair the network between {waiting} and {victim} (cable, "
+            "switch, firewall, replication_address)"
+        )
+        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words))
+    spare = min(reversed(nodes), key=lambda one: sum(side.disk is DiskState.UP_TO_DATE for _, side in one.sides)).name
+    words = (
+        "both nodes answer and are connected again, but the cluster's locks still wait. If they still wait in a "
+        f"minute, cut the power of {spare}. A reboot would take minutes"
     )
-    return Advice("if they still wait then", ("reboot",), last, f"Clients of {last} are interrupted", waited)
+    task = ManualTask(ManualTaskKind.SWITCH_OFF, words, spare)
+    return Advice("when it has no power", orchestrate_command("fence-ack", spare), first=task)
 
 
 def _describe_state_and_sides(state: Resource, pair: Pair) -> str:

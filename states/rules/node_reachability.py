@@ -121,23 +121,6 @@ def refuse_non_root_user(goal: Goal, facts: ClusterFacts, wanted: WantedResource
     return None
 
 
-def advice_while_awaiting_fencing(goal: Goal, facts: ClusterFacts, waiting: str, victim: str) -> str:
-    """What to do about a node that waits until another one is off. One that answers is not switched off for that."""
-    if not facts.node(victim).reachable:
-        return how_to_fence_node(goal, victim)
-    linked = all(side.connected for name in (waiting, victim) for _, side in facts.node(name).sides)
-    if not linked:
-        return (
-            f"{victim} answers: do not switch it off. Repair the network between {waiting} and {victim} (cable, "
-            "switch, firewall, replication_address)"
-        )
-    last = [node.name for node in facts.nodes if node.name in (waiting, victim)][-1]
-    return (
-        "Both nodes answer and are connected again, but the cluster's locks still wait. If that lasts longer than a "
-        f"minute, restart {last} only: type `reboot` there"
-    )
-
-
 def advice_for_frozen_io(facts: ClusterFacts, wanted: WantedResource) -> Advice:
     """What to do about frozen IO where both nodes answer."""
     sides = facts.resource_sides(wanted.name, wanted.nodes)

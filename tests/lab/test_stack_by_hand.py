@@ -102,6 +102,21 @@ def test_a_human_is_the_fence(by_hand: StackCluster) -> None:
     assert_nothing_lost(by_hand, acked)
 
 
+def test_after_the_repair_of_the_link_the_advice_ends_the_wait(by_hand: StackCluster) -> None:
+    with writing(by_hand) as writers:
+        by_hand.lab.cut(N2, "repl")
+        freezes(by_hand, writers, "repair the replication network")
+        by_hand.lab.heal()
+        freezes(by_hand, writers, "connected again", f"cut the power of {N2}", f"orchestrate fence-ack {N2}")
+        by_hand.lab.power_off(N2)
+        acknowledged(by_hand, writers[N1], N2)
+    acked = {node: writer.last for node, writer in writers.items()}
+    by_hand.power_on()
+    by_hand.up()
+    by_hand.assert_serving()
+    assert_nothing_lost(by_hand, acked)
+
+
 def test_a_node_dies_with_its_management_controller(serving: StackCluster) -> None:
     with writing(serving) as writers:
         serving.lab.power_off(N2, with_bmc=True)

@@ -72,6 +72,7 @@ def test_a_cut_link_below_gfs2_is_not_said_to_end_with_its_repair():
     assert walk.end is End.HEALTHY, "\n".join((walk.why, *walk.steps))
     assert "one node may need a restart" in walk.steps[0]
     assert f"orchestrate fence-ack {OTHER}" in walk.steps[0]
+    assert f"cut the power of {OTHER}" in walk.steps[1]
 
 
 def test_check_does_not_advise_to_switch_on_a_node_that_answers():
