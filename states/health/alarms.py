@@ -286,7 +286,9 @@ def _resource_alarms(
     evidence, remedy = (
         evidence_and_advice_for_state(goal, facts, pair, state) if state in RESOURCE_WAY_OUT else (sides, STATUS_ADVICE)
     )
-    if state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
+    if state is S.INCONSISTENT and remedy == RESOURCE_WAY_OUT[state][1]:
+        remedy = Advice("to make the first copy", UP)  # which asks for a decision only if a disk has data
+    elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
         remedy = STATUS_ADVICE  # both nodes answer, so there is none to switch on
     elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1]:
         off = (name for name in wanted.nodes if name in facts.nodes_known_off)

@@ -163,3 +163,10 @@ def test_the_alarms_of_a_node_that_is_off_advise_the_same():
             assert "switch the other node on" not in str(found["degraded"].advice), situation.name
             compared += found["node-off"].advice == found["degraded"].advice
     assert compared
+
+
+@pytest.mark.parametrize("name", ["inconsistent", "volumes-one-is-new"])
+def test_the_alarm_of_new_disks_advises_the_first_copy(name):
+    case = load(HERE / name)
+    (alarm,) = Assessment(plain_goal(case), case.facts).problems
+    assert alarm.advice.command == ("orchestrate", "up")
