@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -20,10 +21,12 @@ from tests.lab.cluster import booted
 from tests.tutorial.page import PAGE, Typed, blocks, same, written
 from tests.tutorial.session import ROOT, SEED
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.long, pytest.mark.packet_filter, pytest.mark.timeout(3000)]
 SPEC = LabSpec(nodes=2, memory=400, disk=1100, flavour="sysv")
 OWN_WORDS = ("create-md", "/proc/drbd")
 """Commands that print what DRBD 8.3 says."""
+ROOM = re.compile(r"\d+ % full: .* free")
+"""It depends on the version of mkfs.gfs2."""
 
 
 def names() -> dict[str, str]:
@@ -93,6 +96,7 @@ def test_what_is_typed_prints_what_is_shown(tmp_path: Path) -> None:
                 out = type_it(lab, tmp_path, typed)
                 print(written(typed, out), end="", flush=True)
                 shown = "".join(f"{line}\n" for line in typed.shown)
-                if same(out) != same(shown) and not any(word in typed.text for word in OWN_WORDS):
+                differs = ROOM.sub("", same(out)) != ROOM.sub("", same(shown))
+                if differs and not any(word in typed.text for word in OWN_WORDS):
                     wrong.append(f"in the block at line {block.at}:\n{written(typed, out)}the page shows:\n{shown}")
     assert not wrong, "\n".join(wrong)
