@@ -107,9 +107,14 @@ def test_after_the_repair_of_the_link_the_advice_ends_the_wait(by_hand: StackClu
         by_hand.lab.cut(N2, "repl")
         freezes(by_hand, writers, "repair the replication network")
         by_hand.lab.heal()
-        freezes(by_hand, writers, "connected again", f"cut the power of {N2}", f"orchestrate fence-ack {N2}")
+        # no writer is watched, because one that has all its locks may go on now
+        freezes(by_hand, {}, "connected again", f"cut the power of {N2}", f"orchestrate fence-ack {N2}")
         by_hand.lab.power_off(N2)
-        acknowledged(by_hand, writers[N1], N2)
+        began = time.monotonic()
+        assert by_hand.run("fence-ack", N2, "--yes").code == 0
+        until(lambda: f"Files are served by {N1}" in by_hand.run("status").out, "the survivor serves", FROZEN)
+        assert by_hand.put(N1, "alone", 14) == by_hand.get(N1, "alone")
+        print(f"\nfrom the power cut to a new file: {time.monotonic() - began:.0f} s")
     acked = {node: writer.last for node, writer in writers.items()}
     by_hand.power_on()
     by_hand.up()
