@@ -103,5 +103,5 @@ def test_a_sheet_that_is_sent_to_a_file_is_private(tmp_path, monkeypatch):
 
 
 def test_a_backup_of_a_few_bytes_does_not_look_empty():
-    stored = [SimpleNamespace(time="then", files=3, bytes={"files": size}) for size in (0, 32)]
-    assert [line.split()[-2] for line in cli.table_of_backups(stored).splitlines()[1:]] == ["0", "1"]
+    stored = [SimpleNamespace(time="2026-01-31T21:00:00Z", files=3, bytes={"files": size}) for size in (0, 32)]
+    assert [line.split()[2] for line in cli.table_of_backups(stored).splitlines()[1:]] == ["0", "1"]
