@@ -220,7 +220,7 @@ def _require_terminal(question: str, option: str) -> None:
     if not sys.stdin.isatty():
         raise ConfigError(
             f"stdin is no terminal, so nobody can answer: {question.splitlines()[-1]}\n  Type the same with {option}\n"
-            "  A script needs --disk and --address, and either --witness or --bmc, --bmc-user and --password-stdin."
+            "  A script needs --disk and --address. For BMCs, it also needs --bmc, --bmc-user and --password-stdin."
         )
 
 

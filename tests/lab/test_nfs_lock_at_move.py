@@ -17,7 +17,7 @@ file = os.open(f"/mnt/{name}/file", os.O_RDWR | os.O_CREAT | os.O_SYNC)
 fcntl.lockf(file, fcntl.LOCK_EX)
 print(name, "locked", flush=True)
 while not os.path.exists("/run/go-on"):
-    time.sleep(0.2)  # between two polls
+    time.sleep(0.2)  # keeps the lock until the test makes that file, and leaves the processor free
 os.write(file, b"x")
 print(name, "wrote", flush=True)
 """
