@@ -57,7 +57,8 @@ def test_one_writes_and_the_other_is_told_to(unfenced: StackCluster, tmp_path: P
     files.assert_there(N2, N1)
     close_port(unfenced)
     files.put(N1, "new", "newer")
-    assert "NT_STATUS_IO_DEVICE_ERROR" in unfenced.smb(N2, "put /etc/hosts hosts")
+    refusal = unfenced.smb(N2, "put /etc/hosts hosts").split()[0]  # GFS2 fails at the new file, or at its folder
+    assert refusal in {"NT_STATUS_IO_DEVICE_ERROR", "NT_STATUS_OBJECT_PATH_NOT_FOUND"}
     files.put(N1, "newest")
     said = unfenced.run("status")
     assert "GFS2 has withdrawn itself" in said.out, said
