@@ -58,7 +58,7 @@ walk_here() { # KEY WHERE
 	stat -f -c "%S %T" . | gzip -1 >"$room/$1.block" || return
 	rm -f "$room/$1.whole"
 	# Packed at once, because /run is in memory.
-	{	{	find . -xdev \( \( -type f -size +0 -o -type d \) -fprint0 /dev/fd/3 -o -true \) \
+	{	{	find . -xdev \( \( -type f -size +0 -o -type d \) -fprint0 /proc/self/fd/3 -o -true \) \
 				-printf "%i\t%y\t%s\t%T@\t%C@\t%m\t%U:%G\t%P\0"
 			echo $? >"$room/$1.found"
 		} | gzip -1 >"$room/$1.list" && : >"$room/$1.whole"

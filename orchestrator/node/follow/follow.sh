@@ -135,7 +135,8 @@ probe() { # NAME SCRIPT: its sign, in one line that is short enough to be writte
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
-if [ -n "${BASH_VERSION:-}" ]; then # a pipe in which nothing ever comes is a clock that needs no process
+# A pipe in which nothing ever comes is a clock that needs no process. bash opens it in /dev/fd, which udev or systemd makes.
+if [ -n "${BASH_VERSION:-}" ] && [ -d /dev/fd ]; then
 	eval 'exec 9<> <(:)'
 	rest() { read -r -t "$1" _ <&9 || :; }
 	case $BASH_VERSION in [123].*) hurry=1 ;; *) hurry=0.2 ;; esac
