@@ -121,7 +121,7 @@ class StackCluster(Cluster):
 
     def killed_up(self, lines: int) -> str:
         """Start `up` and SIGKILL it after so many lines told; the last of them, "" if it ended before."""
-        process = self.start("up")
+        process = self.start("up", "--verbose")
         assert process.stderr is not None
         assert process.stdout is not None
         told = ""

@@ -24,7 +24,7 @@ times. Both limits are for a machine that is busy with other things; what it too
 
 def test_the_management_network_is_cut_while_it_comes_up(serving: StackCluster) -> None:
     serving.power_cut()
-    process = serving.start("up")
+    process = serving.start("up", "--verbose")
     assert process.stderr is not None
     for line in process.stderr:
         if f"{N2}: corosync: start corosync" in line:
@@ -51,7 +51,7 @@ def test_one_node_after_the_other_and_its_peer_serves(serving: StackCluster, wor
     before = len(serving.records())
     writers = {N2: Writer.start(serving, N2, POLITE_WRITER)}
     until(lambda: writers[N2].last > 5, "the peer of the first writes", 60)
-    process = serving.start("restart", "--rolling", *words)
+    process = serving.start("restart", "--rolling", "--verbose", *words)
     assert process.stderr is not None
     turn: dict[str, float] = {}
     lines = []
