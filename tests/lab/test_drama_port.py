@@ -62,7 +62,7 @@ def test_one_writes_and_the_other_is_told_to(unfenced: StackCluster, tmp_path: P
     files.put(N1, "newest")
     said = unfenced.run("status")
     assert "GFS2 has withdrawn itself" in said.out, said
-    assert f"{N2} has changed nothing since" in said.out, said
+    assert f"{N2} can still write, so each may have writes" in said.out, said
     give_agent(unfenced, N2)
     said = recover(unfenced, tmp_path / "archives")  # a human says so, for its file system was in use
     assert (said.code, f"{N2} changed 0 KiB so far, but " in said.err) == (3, True), said
