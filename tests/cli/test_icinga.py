@@ -28,9 +28,10 @@ def test_icinga_shows_each_state(tmp_path):
     parsed = json.loads(
         subprocess.run([ICINGA, "console", *own, "--eval", parse], capture_output=True, check=True).stdout
     )
-    assert [(one["label"], one["value"], one["unit"], one["max"]) for one in parsed[:4]] == [
+    assert [(one["label"], one["value"], one["unit"], one["max"]) for one in parsed[:5]] == [
         ("nodes", 2, "", 2),
         ("served", 1, "", 1),
         ("alarms", 0, "", None),
+        ("ready", 0, "", 1),
         ("out_of_sync", 0, "bytes", None),
     ]
