@@ -45,6 +45,19 @@ mount --mkdir -t nfs -o vers=3,nosharecache '{ADDRESS}:{FOLDER}' /mnt/again &&
 for mount in 3 again; do systemd-run -q sh -c "while :; do flock /mnt/$mount/turn sleep 2; done"; done
 """
 """One of the two always waits for its lock, so that the kernel keeps their machine when lockd stops."""
+IDLE_HOLDER_AND_BUSY_RIVAL = """
+import fcntl, time
+held, wanted = (open(f"/mnt/{version}/database", "ab+") for version in ("4.2", "4.1"))
+fcntl.lockf(held, fcntl.LOCK_EX)
+while True:
+    try:
+        fcntl.lockf(wanted, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        print("granted", flush=True)
+    except BlockingIOError:
+        print("refused", flush=True)
+    time.sleep(0.2)  # between two tries
+"""
+"""Two versions are two clients. After a move, the rival is the first one to reclaim the open file."""
 STOP_THAT_TIMES_OUT = """
 printf '[Service]\\nTimeoutStopSec=8\\nExecStop=\\nExecStop=/bin/sleep 600\\n' >/etc/systemd/system/nfs-server.service.d/slow.conf
 systemctl daemon-reload && systemctl stop nfs-server
@@ -114,6 +127,28 @@ def test_in_a_service(tmp_path):
 
         lab.run(N1, STOP_THAT_TIMES_OUT)
         assert pair.sh(N1, "cat /proc/fs/nfsd/threads").strip() == "0"
+
+
+def test_a_client_that_is_back_first_does_not_get_the_lock_of_another(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(memory=400, disk=64, flavour="full", client=True)) as lab:
+        lab.config_path.write_text(lab.config_path.read_text().partition("[filesystem.")[0] + SERVICE + EXPORT)
+        pair = Cluster(lab, tmp_path)
+        pair.up()
+        for version in ("4.2", "4.1"):
+            mount = f"mount --mkdir -t nfs -o vers={version} '{ADDRESS}:{FOLDER}' /mnt/{version}"
+            lab.run(CLIENT, mount, check=True, timeout=200)
+        start = "cat >/run/rival.py && systemd-run -p StandardOutput=append:/run/rival.log python3 /run/rival.py"
+        lab.run(CLIENT, start, stdin=IDLE_HOLDER_AND_BUSY_RIVAL, check=True)
+
+        def answers():
+            return pair.sh(CLIENT, "cat /run/rival.log").split()
+
+        pair.until(answers, "the rival asks")
+        typed(pair, "move", "files")
+        count = len(answers())
+        pair.until(lambda: len(answers()) > count, "the new server answers the rival")
+        assert set(answers()) == {"refused"}
+        assert pair.sh(N1, "cat /proc/sys/fs/leases-enable").strip() == "1"
 
 
 def test_on_gfs2_the_server_follows_the_first_address(tmp_path):

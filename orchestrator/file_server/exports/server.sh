@@ -2,6 +2,7 @@
 # systemd and ctdb call it. After look.sh. The lines above it set $mount, $state, $address, $lease_seconds and $grace_seconds.
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 NOTIFIER=orchestrate-nfs-notify
+LEASES_SETTING=/proc/sys/fs/leases-enable
 
 at_once() { systemctl --job-mode=ignore-dependencies "$@"; } # the job of nfs-server waits for this script
 has_entries() { local entry; for entry in "$1"/*; do [ -e "$entry" ]; return; done; } # FOLDER
@@ -38,9 +39,19 @@ prepare_state() {
 	chown -R --reference="$owned_as" "$state/statd/sm" "$state/notify/sm" "$state/notify/sm.bak"
 }
 
+# Linux gives a delegation to the first client that reclaims an open file, even if that client had none. The client then grants itself a
+# lock that another one is about to reclaim. A delegation is a lease, and only this setting turns it off.
+forbid_delegations() {
+	local allowed
+	read -r allowed <$LEASES_SETTING
+	[ "$allowed" = 0 ] || { true >$NFS_LEASES_OFF_FILE; echo 0 >$LEASES_SETTING; }
+}
+restore_leases() { [ ! -e $NFS_LEASES_OFF_FILE ] || echo 1 >$LEASES_SETTING; }
+
 # An NFSv4.1 client reclaims only from a server with the same scope, which is the host name. Older nfs-utils have no setting for it.
 serve() {
 	[ -e $NFS_SETTINGS_FILE ] || exec rpc.nfsd
+	forbid_delegations
 	# shellcheck disable=SC2016 # another shell reads its variables
 	unshare -u sh -c 'echo "$0" >/proc/sys/kernel/hostname; exec rpc.nfsd "$@"' "nfs-$address" -L "$lease_seconds" -G "$grace_seconds" || return
 	if has_entries "$state/notify/sm.bak"; then start_notifier; else echo Y >/proc/fs/lockd/nlm_end_grace; fi
@@ -91,7 +102,8 @@ stop_serving() { # a lockd that stops has statd forget its clients, although the
 release_state() { # a node that mounts NFSv3 itself keeps its lockd, and needs statd again
 	[ -e $NFS_SETTINGS_FILE ] || return 0
 	! nfsd_runs || stop_nfsd # systemd has given up stop_serving, which waited for the disk. The server would hold the mount
-	rm -f $NFS_SETTINGS_FILE
+	restore_leases
+	rm -f $NFS_SETTINGS_FILE $NFS_LEASES_OFF_FILE
 	at_once stop nfsdcld rpc-statd "$NOTIFIER*"
 	grep -q '^[^ ]* [^ ]* nfs ' /proc/mounts || return 0
 	echo "$mount" >/proc/fs/nfsd/unlock_filesystem
