@@ -59,6 +59,9 @@ class FilesystemSection:
     also_on: list[str] = Factory(list)
     """[Further disks](adding-a-disk.md) of its volume group. Values: resources or volumes, such as `"r1"` or
     `"r0/1"`."""
+    cached_files: int = field(default=5000, kw_only=True)
+    """With more of its files in memory, a node empties its caches. That [keeps take-overs
+    short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
 
 
 @frozen

@@ -106,6 +106,8 @@ def _filesystem_problems(name: str, section: FilesystemSection, config: Config) 
         yield f".options: mount options like noatime,nodiratime were expected, found {section.options!r}"
     if harmful := harmful_gfs2_option(config, name, section.options):
         yield f".options: remove {harmful[0]}, because {harmful[1]}"
+    if section.cached_files and not 1000 <= section.cached_files <= 10**9:
+        yield f".cached_files: 1000 to {10**9}, or 0 for no limit, was expected, found {section.cached_files}"
     if not 8 <= section.journal <= 1024:
         yield f".journal: 8 to 1024 MiB were expected, found {section.journal}"
 

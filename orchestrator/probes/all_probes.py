@@ -144,7 +144,12 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-FOLDERS_WITH_PROBES: tuple[str, ...] = ("abilities.backup", "abilities.versions", "file_server.ctdb")
+FOLDERS_WITH_PROBES: tuple[str, ...] = (
+    "abilities.backup",
+    "abilities.gfs2_cache",
+    "abilities.versions",
+    "file_server.ctdb",
+)
 """Packages below `orchestrator` whose `probe.py` has `PROBES`."""
 
 PROBES: tuple[Probe, ...] = (

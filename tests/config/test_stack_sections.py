@@ -115,6 +115,7 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     ('vg = "vg0"', 'options = "noatime; reboot"', "filesystem.opt.options: mount options like"),
     ('vg = "vg0"', "journal = 4", "filesystem.opt.journal: 8 to 1024 MiB were expected, found 4"),
     ('vg = "vg0"', 'journal = "big"', "filesystem.opt.journal: a whole number was expected"),
+    ('vg = "vg0"', "cached_files = 5", "filesystem.opt.cached_files: 1000 to 1000000000, or 0 for no limit"),
     ('vg = "vg0"', "inodes = 4", "filesystem.opt.inodes: unknown key"),
     ('resource = "r0"\n', "", "filesystem.opt.resource: missing"),
     (

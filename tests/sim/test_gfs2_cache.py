@@ -1,0 +1,55 @@
+"""`up` gives the nodes the limit for GFS2's cache, and `check` misses it where the kernel needs it."""
+
+import pytest
+from attrs import evolve
+
+from fixtures.sim.layers.gfs2.cache_unit import PATH
+from fixtures.sim.layers.stage import play
+from fixtures.sim.transport import SimTransport
+from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, install_cache_limit
+from orchestrator.abilities.gfs2_cache.probe import PROBES
+from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.probe import Question
+
+
+def remote_with(scene, cached_files):
+    config = scene.world.config
+    sections = {name: evolve(one, cached_files=cached_files) for name, one in config.filesystem.items()}
+    return NodeScriptRunner(evolve(config, filesystem=sections), SimTransport(scene.world, "owner"), scene.world.now)
+
+
+async def install(remote):
+    assert await install_cache_limit(remote.config, remote.transport, await look_at_all_nodes(remote)) == []
+
+
+async def nodes_without_limit(remote):
+    answer = await PROBES[0].ask(Question(remote, await look_at_all_nodes(remote), 0.0))
+    assert not answer.unheard
+    return [one.where for one in answer.problems]
+
+
+@pytest.mark.parametrize(("release", "is_slow"), [("6.9.12", False), ("6.12.48+deb13-amd64", True), ("7.2", True)])
+def test_check_misses_the_limit_until_it_is_installed(release, is_slow):
+    async def act(scene):
+        await scene.brought_up()
+        machine, remote = scene.world.machines[0], remote_with(scene, 5000)
+        machine.release = release
+        assert await nodes_without_limit(remote) == [machine.name] * is_slow
+        assert await nodes_without_limit(remote_with(scene, 0)) == []
+        await install(remote)
+        assert await nodes_without_limit(remote) == []
+
+    assert not play(0, act).unknown()
+
+
+def test_the_unit_follows_cluster_toml():
+    async def act(scene):
+        files = scene.world.machines[1].files
+        for limit in (5000, 5000, 20000):
+            await install(remote_with(scene, limit))
+            assert f"{PROGRAM_PATH} {limit}\n" in files.read(PATH)
+        await install(remote_with(scene, 0))
+        assert not any(map(files.exists, (PATH, PROGRAM_PATH)))
+
+    assert not play(0, act).unknown()
