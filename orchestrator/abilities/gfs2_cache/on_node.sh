@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+#!/bin/bash
 # Runs on both nodes at all times: `bash on_node.sh MOST-FILES`. At rest, it starts no process.
 # Each cached file of GFS2 has two locks. Since Linux 6.10, DLM searches all locks once for each lock of a node that has left
 # (find_grant_rsb in fs/dlm/lock.c), and clients wait meanwhile. The kernel can only drop the caches of all file systems at once.
