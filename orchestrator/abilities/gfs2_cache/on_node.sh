@@ -3,7 +3,7 @@
 # Each cached file of GFS2 has two locks. Since Linux 6.10, DLM searches all locks once for each lock of a node that has left
 # (find_grant_rsb in fs/dlm/lock.c), and clients wait meanwhile. The kernel can only drop the caches of all file systems at once.
 POLL_SECONDS=3 LONGEST_PAUSE_SECONDS=60
-exec 9<> <(:)
+mkfifo -m 600 "$RUNTIME_DIRECTORY/silent" && exec 9<>"$RUNTIME_DIRECTORY/silent" || exit
 pause() { read -r -t "$1" -u 9; } # SECONDS
 
 # Previous versions and a backup's snapshot have inodes without locks. The locks include some that only the other node holds.
@@ -35,7 +35,8 @@ while :; do
 		! has_more_than "$1" || { sync; drop_caches 3; }
 	fi
 	if has_more_than "$1"; then
-		seconds=$((seconds * 2 < LONGEST_PAUSE_SECONDS ? seconds * 2 : LONGEST_PAUSE_SECONDS))
+		seconds=$((seconds * 2))
+		[ "$seconds" -le $LONGEST_PAUSE_SECONDS ] || seconds=$LONGEST_PAUSE_SECONDS
 		echo "more than $1 files of GFS2 are in use. The next try is in $seconds s"
 	else
 		seconds=$POLL_SECONDS
