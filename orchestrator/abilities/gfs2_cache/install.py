@@ -18,7 +18,7 @@ CACHE_LIMIT_NOT_APPLIED = ProblemKind("cache-limit-not-applied", Severity.NOTICE
 UNIT, PROGRAM_PATH = "orchestrate-gfs2-cache.service", "/etc/orchestrate/limit-gfs2-cache"
 LIMIT_SECONDS = 90.0
 FIRST_SLOW_LINUX = (6, 10)
-SCRIPT = f"unit={UNIT} unit_path=/etc/systemd/system/{UNIT} program_path={PROGRAM_PATH}\n"
+SCRIPT = f"unit={UNIT} unit_path=/etc/systemd/system/{UNIT} PROGRAM_PATH={PROGRAM_PATH}\n"
 SCRIPT += read_scripts("abilities/gfs2_cache/calls.sh")
 UNIT_TEXT = f"""\
 # {GENERATED_FILE_NOTICE}
