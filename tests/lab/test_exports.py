@@ -55,7 +55,7 @@ while True:
         print("granted", flush=True)
     except BlockingIOError:
         print("refused", flush=True)
-    time.sleep(0.2)  # between two tries
+    time.sleep(0.2)  # the pace of the rival, which asks far more often than the idle holder renews its lease
 """
 """Two versions are two clients. After a move, the rival is the first one to reclaim the open file."""
 STOP_THAT_TIMES_OUT = """
