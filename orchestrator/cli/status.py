@@ -28,7 +28,7 @@ from orchestrator.cli.plugin_command import PluginCommand
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
-from orchestrator.drbd.forecasts import forecasts_to_json
+from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
 from orchestrator.node.records import drill_to_json
 from orchestrator.probes.all_probes import gaps_among
 from orchestrator.probes.health import cluster_health
@@ -41,6 +41,7 @@ from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.abilities.verify.record import last_verifies
 from states.abilities.verify.rules import VerifyResult
 from states.diagnosis import Cause
+from states.health.advice_during_repair import leave_up_to_supervisor
 from states.health.assessment import Assessment
 from states.health.last_tests import last_successes
 from states.health.resync_summary import RunningResync, running_resyncs
@@ -54,7 +55,7 @@ from states.model.problem import Problem, SideOf
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
-from states.planning.next_step_advice import leave_up_to_supervisor, next_step
+from states.planning.next_step_advice import next_step
 from states.rules.other_cluster_managers import find_resource_manager
 from states.watch.state_colours import shown_state
 
@@ -200,7 +201,7 @@ def _next_step_advice(
 ) -> Advice | None:
     """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
-    advice = leave_up_to_supervisor(advice, facts, config_digest(config))
+    advice = leave_up_to_supervisor(advice, build_forecaster(config, facts))
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:

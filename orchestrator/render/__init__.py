@@ -35,6 +35,7 @@ from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
+from states.health.advice_during_repair import leave_up_to_supervisor
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
@@ -58,7 +59,7 @@ from states.model.remedy import Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Layer, Role
 from states.model.supervisor_status import SupervisorStatus
-from states.planning.next_step_advice import leave_up_to_supervisor, next_step
+from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.other_cluster_managers import find_resource_manager
@@ -450,7 +451,7 @@ def print_supervisor_and_next_step(
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found)
-    print_next_step(leave_up_to_supervisor(advice, facts, config_digest(config)), stream)
+    print_next_step(leave_up_to_supervisor(advice, build_forecaster(config, facts)), stream)
 
 
 def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:

@@ -15,7 +15,6 @@ from states.model.goal import Goal, Refused, RunLedger, WantedResource
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Role
-from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
@@ -32,9 +31,6 @@ CAUSES_THAT_FAIL_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER, Cause.NO_DEVICE
 """`up` would try a step that these causes make fail."""
 SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
 """`recover-splitbrain` also works on a resource that another program manages."""
-WAIT_FOR_REPAIR = Advice(
-    command=STATUS, first=ManualTask(ManualTaskKind.WAIT, "wait a minute, because the supervisor is repairing the pair")
-)
 
 
 def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Advice | None:
@@ -54,19 +50,6 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         or next((advice for _, advice in filter(None, small)), None)
         or next((one.advice for one in rehearsal_problems(facts)), None)
     )
-
-
-def leave_up_to_supervisor(advice: Advice | None, facts: ClusterFacts, digest: str) -> Advice | None:
-    """To wait in place of an `up` that would only interrupt a supervisor's repair, unless that supervisor has troubles
-    of its own. `digest`: of the reader's cluster.toml."""
-    if advice is None or advice.first is not None or advice.cost or advice.command not in (UP, (*UP, "--degraded")):
-        return advice
-    is_being_repaired = any(
-        node.lease_holder == leader.holder + SUPERVISOR_SUFFIX and leader.digest == digest and not leader.alarms
-        for node in facts.nodes
-        if node.reachable and (leader := node.watcher) is not None
-    )
-    return WAIT_FOR_REPAIR if is_being_repaired else advice
 
 
 def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:

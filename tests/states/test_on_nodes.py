@@ -12,10 +12,12 @@ from states.abilities.installation.facts import Installation, Installed
 from states.abilities.installation.leadership import is_lead_free, leader_to_replace
 from states.abilities.repair.plan import FLAPPING, RepairPolicies
 from states.arbiters.by_hand import BY_HAND
+from states.health.advice_during_repair import WAIT_FOR_REPAIR, leave_up_to_supervisor
 from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.goal import RunLedger, Step
 from states.model.problem import Problem
+from states.model.remedy import UP, Advice
 from states.model.running_config import KernelSettings, RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, MetadataState, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
@@ -23,6 +25,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.rules.invariants import find_step_violation
 from states.watch.look_ahead import outdates_look, standby_after_loss
+from states.watch.supervisor_decision import REPAIR_FAILED
 from tests.states.on_nodes_support import (
     CASES,
     GOAL,
@@ -350,6 +353,21 @@ def test_no_repair_is_promised_beside_one_that_was_given_up():
     led = led_by(installed(SERVING), OTHER)
     given_up = evolve(led.node(ONE).watcher, alarms=(Problem(FLAPPING, "r0", "r0 keeps failing", ""),))
     assert not Forecaster(GOAL, changed(led, ONE, watcher=given_up), RepairPolicies(), "same", 3.0).is_repair_due()
+
+
+def test_between_two_repairs_the_advice_is_to_wait_unless_the_supervisor_will_not_help():
+    led, up = led_by(installed(SERVING), OTHER), Advice("to start it", UP)
+    troubled = led
+    for name in NAMES:
+        failed = evolve(led.node(name).watcher, alarms=(Problem(REPAIR_FAILED, "r0", "a repair has failed", ""),))
+        troubled = changed(troubled, name, watcher=failed)
+
+    def advised(facts, policy="repair", digest="same"):
+        return leave_up_to_supervisor(up, Forecaster(GOAL, facts, RepairPolicies(policy), digest, 3.0))
+
+    assert advised(led) == WAIT_FOR_REPAIR
+    assert advised(led, policy="observe") == advised(led, digest="edited") == up
+    assert advised(troubled) == advised(with_tickets(led)) == advised(SERVING) == up
 
 
 def test_a_stopped_node_with_an_unreadable_disk_gets_a_task():
