@@ -23,6 +23,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.ssh.connection_settings import SudoPassword
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from states.health.serving_summary import why_unreachable
+from states.health.worst_node_pair import nodes_in_unconfirmed_conflict
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind
 from states.model.remedy import UP
@@ -162,7 +163,8 @@ async def connect_and_look_at_nodes(config: Config) -> ClusterFacts:
 
 async def look_at_all_nodes(remote: NodeScriptRunner, *, zeros: bool = False) -> ClusterFacts:
     """Look at every node, all at once. If a node cannot be reached, nodes that answered long before that was known are
-    looked at again: their DRBD may have called a peer Connected that had just lost its power."""
+    looked at again: their DRBD may have called a peer Connected that had just lost its power. So are nodes that
+    may have connected during the look."""
     facts: dict[str, NodeFacts] = {}
     answered: dict[str, float] = {}
 
@@ -175,12 +177,17 @@ async def look_at_all_nodes(remote: NodeScriptRunner, *, zeros: bool = False) ->
             for name in names:
                 group.start_soon(look_at_node, name)
 
+    def seen() -> ClusterFacts:
+        return ClusterFacts(tuple(facts[name] for name in remote.config.node_names))
+
     await look_in_parallel(remote.config.node_names)
     given_up = max((answered[name] for name in facts if not facts[name].reachable), default=0.0)
     await look_in_parallel(
         [name for name in facts if facts[name].reachable and given_up - answered[name] > STALE_LOOK_SECONDS]
     )
-    return ClusterFacts(tuple(facts[name] for name in remote.config.node_names))
+    first, wanted = seen(), map(remote.config.wanted_resource_state, remote.config.resource)
+    await look_in_parallel(sorted({name for one in wanted for name in nodes_in_unconfirmed_conflict(first, one)}))
+    return seen()
 
 
 def journal_path(config: Config) -> Path:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from states.diagnosis import Diagnosis, diagnose
-from states.machines.resource import node_pair_severity_rank, worst_pair
+from states.machines.resource import CONFLICTING_DATA_STATES, classify_pair, node_pair_severity_rank, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger, WantedResource
@@ -25,6 +25,17 @@ def pairs_worst_first(facts: ClusterFacts, wanted: WantedResource) -> tuple[Pair
             key=node_pair_severity_rank,
         )
     )
+
+
+def nodes_in_unconfirmed_conflict(facts: ClusterFacts, wanted: WantedResource) -> set[str]:
+    """Nodes whose copies seem to conflict, although DRBD has not refused to connect them. A resync changes the
+    identifiers as it begins, so a look that spans this moment can show a split brain."""
+    return {
+        side.node
+        for pair in pairs_worst_first(facts, wanted)
+        if classify_pair(pair) in CONFLICTING_DATA_STATES and all(side.trying for side in pair.sides)
+        for side in pair.sides
+    }
 
 
 def diagnose_worst_node_pair(facts: ClusterFacts, wanted: WantedResource) -> Diagnosis:
