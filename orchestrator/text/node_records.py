@@ -79,6 +79,7 @@ RECORD_PATHS = {
     "NFS_SETTINGS_FILE": f"{RUN}.nfs.conf",  # "# ADDRESS", then lines of nfs.conf(5); while the NFS server runs
     "NFS_STOPPING_FILE": f"{RUN}/nfs-stopping",  # PID UPTIME of the program that stops the NFS server; while that runs
     "NFS_LEASES_OFF_FILE": f"{RUN}/nfs-leases-off",  # empty; while fs.leases-enable is off only for the NFS server
+    "LOCK_WAITERS_FILE": f"{RUN}/lock-waiters",  # ",TASK:SWITCHES=UPTIME" for each task that waits for a lock of GFS2
     "NFS_MONITORED_DIR": f"{RUN}/nfs-monitored",  # /CLIENT: statd's records of those that the kernel has not forgotten
     "DRILL_FILE": f"{STATE}/drill/last",  # the result of the last drill
     "SENT_ALARMS_FILE": f"{STATE}/sent-alarms",  # what the leading supervisor has sent; until `on_nodes` ends

@@ -3,7 +3,7 @@
 import pytest
 
 from fixtures.situations import HERE, ONE, OTHER, load
-from states.abilities.symptoms.facts import NodeSymptoms, ReplicationPath
+from states.abilities.symptoms.facts import NodeSymptoms, ReplicationPath, WaitingWrites
 from states.abilities.symptoms.problems import STEP_FAILED, next_step_with_symptoms, symptom_problems
 from states.abilities.versions.problems import NamedPool, pool_problem
 from states.abilities.versions.room import PoolUse
@@ -38,3 +38,21 @@ def test_a_full_pool_comes_before_the_step_that_it_has_failed():
     failed = Problem(STEP_FAILED, ONE, "the last attempt to attach r0 has failed", "", Advice(command=UP))
     full = pool_problem(NamedPool(ONE, "vg/pool", PoolUse(1 << 30, 0, 10.0, "out_of_data_space")))
     assert next_step_with_symptoms(Advice(command=UP), (failed, full)) == full.advice
+
+
+@pytest.mark.parametrize(
+    ("seconds", "other", "codes", "advised"),
+    [
+        (59, {}, [], "None"),
+        (60, {}, ["locks-wait"], "explain locks-wait"),
+        (60, {"has_lost_lock_request": True, "lock_waiters": ((60, "nfsd"),)}, ["locks-wait"], OTHER),
+        (60, {"has_lost_lock_request": True, "lock_waiters": ((0, "nfsd"),)}, ["locks-wait"], "explain locks-wait"),
+        (60, {"waiting": (WaitingWrites("r0", ""),)}, ["writes-wait"], "dmsetup"),
+    ],
+)
+def test_a_node_is_blamed_for_waiting_locks_only_if_it_has_lost_a_request(seconds, other, codes, advised):
+    case = load(HERE / "service-serves")
+    nodes = [NodeSymptoms(ONE, lock_waiters=((seconds, "smbd"),)), NodeSymptoms(OTHER, **other)]
+    found = symptom_problems(case.goal, case.facts, nodes, {})
+    assert [one.code for one in found] == codes
+    assert advised in str(next_step_with_symptoms(None, found))

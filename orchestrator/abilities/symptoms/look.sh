@@ -54,6 +54,29 @@ show_drbd_requests() {
 	dmesg | tail -n 200
 }
 
+# Says "SECONDS NAME" for each task that waits for a lock of GFS2. The kernel does not tell since when. So each call notes the
+# tasks, and one that has not run since then is still in the same wait. A flock and a freeze may rightly last long.
+show_lock_waiters() {
+	local task stack name switches since now noted='' notes=''
+	[ -r /proc/1/stack ] && [ -d "$RUN" ] || return 0
+	[ ! -s "$LOCK_WAITERS_FILE" ] || read -r noted <"$LOCK_WAITERS_FILE"
+	read -r now _ </proc/uptime
+	heading lock-waiters
+	for task in $(printf '%s\n' /proc/[0-9]*/task/*/stat | xargs grep -ls ') D '); do
+		task=${task%/stat} stack='' switches=''
+		while read -r _ name _; do stack="$stack $name"; done <"$task/stack"
+		case $stack in *flock* | *gfs2_freeze*) continue ;; *gfs2_glock_wait*) ;; *) continue ;; esac
+		while read -r name switches; do [ "$name" != voluntary_ctxt_switches: ] || break; done <"$task/status"
+		[ -n "$switches" ] && read -r name <"$task/comm" || continue
+		task=${task##*/}:$switches since=${now%.*}
+		case $noted in *",$task="*) since=${noted#*",$task="} since=${since%%,*} ;; esac
+		notes="$notes,$task=$since"
+		printf '%s %s\n' $((${now%.*} - since)) "$name"
+	done 2>/dev/null # a task may end meanwhile
+	[ "$notes" = "$noted" ] || { printf '%s\n' "$notes" >"$LOCK_WAITERS_FILE.$$" && mv "$LOCK_WAITERS_FILE.$$" "$LOCK_WAITERS_FILE"; }
+	[ -z "$notes" ] || ! dmesg | grep -q dlm_midcomms_get_mhandle || heading lost-lock-request
+}
+
 show_sockets() { heading sockets; ! is_installed ss || ss -tno state established "$1"; } # FILTER
 
 interface_to() { # ADDRESS, into $interface

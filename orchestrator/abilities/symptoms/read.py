@@ -27,6 +27,7 @@ from states.model.state_enums import Direction, Node
 
 SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(on,[^,]*,(\d+)\))?", re.MULTILINE)
 """Own port, peer's address, peer's port, resends. A peer that reads nothing has the timer `persist` instead."""
+WAITER = re.compile(r"^([0-9]{1,12}) (.+)$", re.MULTILINE)
 MOUNTED = re.compile(r"mounted (\S+) ([\w-]+) (.+) ([0-9]{1,18})")
 
 
@@ -91,6 +92,7 @@ async def read_node_symptoms(
     to_peers = " or ".join(f"dst [{one}]" if ":" in one else f"dst {one}" for one in sorted(addresses))
     calls: list[tuple[str, ...]] = [("show_node_symptoms",)]
     calls += [("show_sockets", to_peers)] if peers else []
+    calls += [("show_lock_waiters",)] if config.filesystem else []
     calls += [("show_if_virtual",)] if thorough else []
     calls += [("show_file_systems", name, f"drbd{minor}") for name in minors for minor in minors[name]]
     volumes = {
@@ -115,6 +117,8 @@ async def read_node_symptoms(
         answer.get("virtual") is not None,
         tuple(volume for device, volume in volumes.items() if answer.get(f"busy {device}") is not None),
         has_answered=answer.whole,
+        lock_waiters=tuple((int(seconds), name) for seconds, name in WAITER.findall(answer.get("lock-waiters") or "")),
+        has_lost_lock_request=answer.get("lost-lock-request") is not None,
     )
 
 

@@ -84,3 +84,5 @@ class NodeSymptoms:
     busy: tuple[tuple[str, int], ...] = ()  # resource and number of each volume that had writes under way
     waiting: tuple[WaitingWrites, ...] = ()
     has_answered: bool = True
+    lock_waiters: tuple[tuple[int, str], ...] = ()  # seconds and name of each task that waits for a lock of GFS2
+    has_lost_lock_request: bool = False

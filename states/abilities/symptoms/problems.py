@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from states.abilities.history.recorded_step import read_step_key
 from states.abilities.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
 from states.abilities.symptoms.failed_step import task_if_disk_has_failed
+from states.abilities.symptoms.waiting_locks import LOCKS_WAIT, waiting_lock_problems
 from states.health.unserved import SHARE_REFUSES
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
@@ -38,6 +39,7 @@ MAYBE_RESTORED = ProblemKind("maybe-restored", Severity.NOTICE)
 WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
 ALARM_KINDS = (
     WRITES_WAIT,
+    LOCKS_WAIT,
     LARGE_PACKETS_LOST,
     PACKETS_LOST,
     BUFFERS_CHANGED,
@@ -62,6 +64,7 @@ def symptom_problems(
 ) -> tuple[Problem, ...]:
     """The worst first. `verified_ago`: seconds since the last complete verify of each resource began."""
     found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(nodes)]
+    found += waiting_lock_problems(goal, facts, nodes)
     for name in (wanted.name for wanted in goal.resources):
         lost = worst_first(_lost_packets(name, nodes))[:1]  # both ends see the same fault
         found += (*lost, *_waiting_writes(name, nodes, lost))
@@ -75,7 +78,7 @@ def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem])
     serious = [one for one in problems if one.severity is not Severity.NOTICE]
     blocking: tuple[ProblemKind, ...] = ()
     if planned is None or (planned.first is not None and planned.first.kind is ManualTaskKind.WAIT):
-        blocking = (WRITES_WAIT, LARGE_PACKETS_LOST, PACKETS_LOST, SHARE_REFUSES)
+        blocking = (WRITES_WAIT, LOCKS_WAIT, LARGE_PACKETS_LOST, PACKETS_LOST, SHARE_REFUSES)
     elif planned.first is None and planned.command == UP:
         blocking = (STEP_FAILED,)
     causes = [one for one in serious if one.kind.comes_first]
@@ -90,7 +93,7 @@ def is_explained_by_maintenance(storage_nodes: Sequence[str], facts: ClusterFact
         return problem.subject.node in kept
     if kept and problem.code == WRITES_WAIT.code:
         return all(facts.node(name).side(problem.about).role is not Role.PRIMARY for name in set(storage_nodes) - kept)
-    return bool(kept) and problem.code != ADDRESS_TAKEN.code
+    return bool(kept) and problem.code not in (ADDRESS_TAKEN.code, LOCKS_WAIT.code)
 
 
 def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:
