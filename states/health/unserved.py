@@ -13,7 +13,7 @@ from states.model.clients_network import advise_move_back, advise_network_repair
 from states.model.facts import ClusterFacts
 from states.model.layer_id import layer_id
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
-from states.model.remedy import CHECK, advise_repair, orchestrate_command
+from states.model.remedy import CHECK, Advice, advise_repair, orchestrate_command
 from states.model.service_checks import PartlyServingLayer, facts_with_unserved
 from states.model.state_enums import Layer
 
@@ -86,6 +86,17 @@ def refusing_share_problem(share: str, node: str, status: str, logged: str, *, s
         f"a client gets {status}" + (f'. Samba says: "{logged}"' if logged else ""),
         advise_repair(node, task, orchestrate_command("up", "--apply-config")),
         Severity.CRITICAL if serves else Severity.WARNING,
+    )
+
+
+def closed_folder_problem(share: str, node: str, folder: str) -> Problem:
+    """On a node that serves."""
+    return Problem(
+        SHARE_REFUSES,
+        LayerOnNode(f"share {share}", node),
+        f"the share {share} refuses its users on {node}",
+        f"only root may enter {folder}, which is above the share's folder",
+        Advice("to let users pass through that folder", ("chmod", "a+x", folder), node),
     )
 
 

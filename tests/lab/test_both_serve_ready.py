@@ -6,6 +6,7 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab import LabSpec
+from fixtures.torture.decay import all_decays
 from tests.lab.cluster import N1, N2, Cluster, booted
 from tests.lab.smb_client import writing_to
 
@@ -13,7 +14,8 @@ pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
 SPEC = LabSpec(nodes=2, disk=256, flavour="full", ctdb=True)
 A, B, SHARE = "10.99.0.50", "10.99.0.51", "share0"
-ON_NODES = {"[ssh]": "[supervise]\non_nodes = true\n\n[ssh]"}
+OFFERED = '[share.team]\npath = "team"\nguests = "write"\n\n[export.work]\npath = "work"\nwrite = ["10.99.0.0/24"]\n'
+ON_NODES = {"[ssh]": f"{OFFERED}\n[supervise]\non_nodes = true\n\n[ssh]"}
 HELPER = "$(find /usr/lib* -name 'ctdb_takeover_helper*')"
 MODULE = "$(modinfo -n gfs2)"
 
@@ -85,6 +87,41 @@ def test_decay_withdraws_the_forecast_and_a_lost_module_is_named(pair):
         pair.sh(N2, f"chmod +x {HELPER}; sync")
     typed(pair, "up")
     wait_for_promises(pair, True, True)
+
+
+@pytest.mark.parametrize(
+    ("name", "named"),
+    [
+        ("data-parent-root-only", "refuses its users"),
+        ("samba-loopback-option", "in /etc/default/samba"),
+        ("smbd-sandbox-hides-data", "80-baseline.conf"),
+        ("leftover-mount-helper", "cannot mount GFS2"),
+        ("nobody-account-removed", "nobody is not in /etc/passwd"),
+        ("test-listener-on-nfs-port", ":2049 is taken"),
+    ],
+)
+def test_decay_of_a_node_that_serves_is_named_until_it_is_undone(pair, name, named):
+    (decay,) = (one for one in all_decays() if one.name == name)
+    head = f"MOUNT=/srv/{SHARE} FSTYPE=gfs2 KEEP=/root/{name}; mkdir -p $KEEP\n"
+
+    def not_ready():
+        return [one["about"] for one in status(pair)["alarms"] if one["code"] == "not-ready"]
+
+    wait_for_promises(pair, True, True)
+    node = N2 if holders(pair)[A] == N1 else N1
+    pair.lab.run(node, "sh", stdin=head + decay.do, check=True)
+    try:
+        record = "sleep 3; cat /run/orchestrate/rehearsal"  # `status` would take the trials' processor
+        pair.until(lambda: '"failures": []' not in pair.sh(node, record), "a trial has failed", 150)
+        assert not_ready() == [node]
+        said = pair.run("status").out
+        print(said)
+        assert named in said
+        assert "type next" in said
+    finally:
+        pair.sh(node, head + decay.undo)
+    pair.up()
+    assert not_ready() == []
 
 
 def test_the_emptied_node_serves_through_a_drill_of_the_other_one_and_is_emptied_again(pair):

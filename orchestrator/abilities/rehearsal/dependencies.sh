@@ -12,7 +12,19 @@ print_files() { # FILE...: without comments. Our own files are compared with clu
 # shellcheck disable=SC2046 # lists of units and of files
 print_unit_files() { # UNIT...: also of the services that they require
 	set -- "$@" $(systemctl show -p Requires --value -- "$@" | tr ' ' '\n' | grep '[.]service$')
-	print_files $(systemctl show -p FragmentPath,DropInPaths,EnvironmentFiles --value -- "$@" | tr ' ' '\n' | grep '^/' | sort -u)
+	print_files $(files_of_units "$@")
+}
+files_of_units() { systemctl show -p FragmentPath,DropInPaths,EnvironmentFiles --value -- "$@" | tr ' ' '\n' | grep '^/' | sort -u; } # UNIT...
+
+# shellcheck disable=SC2046,SC2086 # lists of files
+print_files_changed_since_start() { # UNIT...: systemd makes a link for each one when it starts it
+	local unit started files
+	for unit; do
+		started=/run/systemd/units/invocation:$unit
+		[ -L "$started" ] && files=$(files_of_units "$unit") && [ -n "$files" ] || continue
+		files=$(find $files -maxdepth 0 -cnewer "$started" 2>/dev/null)
+		[ -z "$files" ] || print_files $files
+	done
 }
 
 print_folders_above() { # MOUNT: those that are not open to all users

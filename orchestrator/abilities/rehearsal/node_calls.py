@@ -31,7 +31,7 @@ RESULT = re.compile(r"^==trial (\d+)\n(.*?)^==code \1 (\d+)$", re.MULTILINE | re
 @cache
 def _functions() -> str:
     of_steps = ("node/lease.sh", "layers/service/look_mount.sh", "layers/service/look.sh")
-    of_users = ("file_server/users/accounts.sh", "file_server/users/act.sh")
+    of_users = ("file_server/users/accounts.sh", "file_server/users/act.sh", "file_server/shares/closed_folders.sh")
     own = read_scripts(
         *(f"abilities/rehearsal/{name}.sh" for name in ("trials", "units", "ctdb", "next_boot", "dependencies"))
     )

@@ -13,6 +13,7 @@ from typing import Any
 import anyio
 from attrs import Factory, define, frozen
 
+from orchestrator.abilities.rehearsal.changed_units import find_changed_units
 from orchestrator.abilities.rehearsal.dependencies import BEGAN, ENDED, DependencyComparer
 from orchestrator.abilities.rehearsal.marker import MarkerComparer, old_copy_failure
 from orchestrator.abilities.rehearsal.node_calls import TrialRunner
@@ -167,7 +168,7 @@ class Rehearser:
         if said is None:
             return False
         compares = self._untried or not moved.isdisjoint(situation.standing_by) or self.changes.may_have_firewall()
-        untried = await self._compare(situation, changed=thorough) if compares else {}
+        untried = await self._compare(situation, changed=thorough) if compares or thorough else {}
         new = [one for one, words in said.items() if words and one not in self._failures]
         if new or untried.keys() - self._untried.keys():
             await anyio.sleep(CONFIRM_SECONDS)
@@ -205,6 +206,10 @@ class Rehearser:
         return said
 
     async def _compare(self, situation: Situation, *, changed: bool) -> dict[str, FailedTrial]:
+        if self.runner.config.filesystem:
+            is_due = situation.peer_boot and (changed or self._untried)
+            found = await find_changed_units(self.runner, self.node, self.peer) if is_due else None
+            return {self.node: found} if found else {}
         names = sorted(situation.standing_by) if situation.peer_boot else []
         return {name: found for name in names if (found := await self._comparers[name].compare(changed=changed))}
 
@@ -264,7 +269,7 @@ class Rehearser:
         for one in trials_of_node(self.runner.config, self.node, standing_by) if self._failures else ():
             if one in self._failures:
                 yield FailedTrial(one.what, self._failures[one].said, one.task, one.freezes, at_boot=one.at_boot)
-        yield from (one for name, one in self._untried.items() if name in standing_by)
+        yield from (one for name, one in self._untried.items() if name in standing_by or one.at_boot)
 
     @contextmanager
     def _logging_os_errors(self) -> Iterator[None]:

@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
+from orchestrator.file_server.shares.trial import forces_root
 from orchestrator.file_server.users.settings import identity_arguments
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.layers.service.health_checks import NFS_PORT, PORT_OF_UNIT, SMB_PORT
@@ -118,17 +119,35 @@ def _of_shared_file_system(config: Config) -> Iterator[Trial]:
     if config.share and config.samba.clustering == "ctdb":
         what, task = "cannot take over the other node's clients", "install ctdb again"
         yield Trial(("try_ctdb",), what, task, rarely, inputs=CTDB_HELPERS)
+    if not all(map(forces_root, config.share.values())):
+        above = tuple(sorted({one for mount in config.mounts.values() for one in folders_down_to(mount)[1:]}))
+        what, task = "keeps users out of the shares", "let all users enter that folder, with `chmod a+x`"
+        yield Trial(("try_folders", *above), what, task, rarely, inputs=above)
+    if config.share:
+        call = ("try_guest_account", config.samba.smb_conf)
+        yield Trial(call, "lacks Samba's guest account", "put that account back", rarely)
     if config.nfs_address:
+        what, task = "cannot listen for NFS clients", "stop and disable the program that has the port"
+        yield Trial(("try_nfs_port", str(NFS_PORT)), what, task, rarely, inputs=LISTENERS)
         what, task = "cannot start the NFS server", "repair the NFS server's package or module"
         yield from (
             Trial(call, what, task, rarely) for call in (("try_nfs_server",), ("try_unit", "nfs-server.service"))
         )
 
 
+def _layers_of_node(config: Config, node: str) -> set[str]:
+    return {one.name for one in (config.build_layer_stack() or NO_STACK).layers if node in one.nodes}
+
+
+def units_of_layers(config: Config, node: str) -> list[tuple[str, ...]]:
+    """The names that distributions have for each one. The units of a service are not among them."""
+    layers = _layers_of_node(config, node)
+    return [tuple(map(full_systemd_unit_name, all_unit_names(kind))) for kind in UNITS if kind in layers]
+
+
 def _of_next_boot(config: Config, node: str, standing_by: Collection[str]) -> Iterator[Trial]:
     """What a standby would start is tried for the take-over, and DRBD's own module by the probe `next-kernel`."""
-    placed = [one for one in (config.build_layer_stack() or NO_STACK).layers if node in one.nodes]
-    layers, serving = {one.name for one in placed}, [name for name in config.service if name not in standing_by]
+    layers, serving = _layers_of_node(config, node), [name for name in config.service if name not in standing_by]
     ports = {port for name in config.service for port in ports_of_units(config, name)}
     modules = {"ext4" if one.type in ("ext2", "ext3") else one.type for one in config.service.values() if one.mount}
     modules |= {"gfs2", "dlm"} if config.filesystem else set()
@@ -139,12 +158,13 @@ def _of_next_boot(config: Config, node: str, standing_by: Collection[str]) -> It
     if modules:
         task = "install that kernel's modules again, and run `depmod`"
         yield Trial(("try_modules", *sorted(modules)), "lacks a kernel module", task, inputs=(*KERNELS, *inputs))
-    units = [tuple(map(full_systemd_unit_name, all_unit_names(kind))) for kind in UNITS if kind in layers]
+    units = units_of_layers(config, node)
     units += [(full_systemd_unit_name(unit),) for name in serving for unit in config.service[name].units]
     for names in units:
         yield Trial(("try_running_unit", *names), f"cannot start {names[0]}", f"put back what {names[0]} lacks")
     if config.filesystem:
         yield Trial(("need_programs", *PROGRAMS_OF_SHARED_FILE_SYSTEM), "lacks a program", "install it again")
+        yield Trial(("try_mount_helper", "/run", "gfs2"), "cannot mount GFS2", "repair or remove /sbin/mount.gfs2")
     if config.filesystem or any(config.service[name].vg for name in serving):
         yield Trial(("try_lvm",), "cannot activate its volumes", "repair LVM or /etc/lvm/lvm.conf")
     if "samba" in layers or any(SMB_PORT in ports_of_units(config, name) for name in serving):

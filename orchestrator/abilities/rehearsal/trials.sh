@@ -121,9 +121,11 @@ try_mount() { # MOUNT TYPE: in mounts of its own
 	real_place "$1"
 	! mounted_at "$place" || refuse "$source is mounted there"
 	[ -d "$place" ] || mkdir -p "$place" || return
-	unshare -m --propagation private mount -n -t tmpfs trial "$place" &&
-		unshare -m --propagation private mount -n --fake -t "$2" /dev/null "$place" # this runs a helper /sbin/mount.TYPE
+	unshare -m --propagation private mount -n -t tmpfs trial "$place" && try_mount_helper "$place" "$2"
 }
+try_mount_helper() { unshare -m --propagation private mount -n --fake -t "$2" /dev/null "$1"; } # FOLDER TYPE: runs /sbin/mount.TYPE
+
+try_folders() { local folder; for folder; do ! admits_only_root "$folder" || refuse "only root may enter $folder"; done; } # FOLDER...
 
 try_accounts() { # as use_identity
 	use_identity "$@"

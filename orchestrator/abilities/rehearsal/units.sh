@@ -93,6 +93,17 @@ try_smbd() {
 	unshare --mount --propagation private --net --ipc --pid --fork --kill-child sh -c "$smbd_script" sh "$conf" "$top" "$@"
 }
 
+try_guest_account() { # SMB_CONF: each of Samba's daemons needs it to start, also without guests
+	said=$(testparm -s --parameter-name='guest account' "$1" 2>/dev/null)
+	[ -z "$said" ] || need_account passwd "$said" ''
+}
+
+try_nfs_port() { # PORT: the kernel's own server may have it
+	local threads=0
+	[ ! -r /proc/fs/nfsd/threads ] || read -r threads </proc/fs/nfsd/threads
+	[ "$threads" != 0 ] || try_ports "$1"
+}
+
 try_nfs_server() {
 	need_file_system nfsd
 	need_programs exportfs rpc.nfsd rpc.mountd

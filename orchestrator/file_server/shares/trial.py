@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Container, Iterator, Mapping
+from pathlib import PurePath
 
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
@@ -20,12 +21,13 @@ from orchestrator.text.node_records import RUN
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
-from states.health.unserved import refusing_share_problem, untried_shares_problem
+from states.health.unserved import closed_folder_problem, refusing_share_problem, untried_shares_problem
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 from states.model.state_enums import DiskState, Layer, Role
 
-SCRIPT, SMBD_SCRIPT = read_scripts("file_server/shares/trial.sh"), read_scripts("file_server/shares/trial_smbd.sh")
+SCRIPT = read_scripts("file_server/shares/closed_folders.sh", "file_server/shares/trial.sh")
+SMBD_SCRIPT = read_scripts("file_server/shares/trial_smbd.sh")
 FOLDER = f"{RUN}/share-trial"
 LIMIT_SECONDS, SECONDS_FOR_A_SHARE = 50.0, 2.0
 QUOTED_LINES = 2
@@ -172,9 +174,22 @@ def parse_trial(config: Config, node: str, said: str, *, serves: bool) -> Iterat
     sections = OutputSections.parse(said)
     if why := _why_untried(sections):
         yield untried_shares_problem(node, why)
-    for name in config.share:
-        if found := _refusal(sections, name):
+    for name, share in config.share.items():
+        if folder := _closed_folder_above(config, share, sections):
+            yield closed_folder_problem(name, node, folder)
+        elif found := _refusal(sections, name):
             yield refusing_share_problem(name, node, *found, serves=serves)
+
+
+def forces_root(share: ShareSection) -> bool:
+    """No folder's rights keep its clients out."""
+    return any((option_id(key), value) == ("forceuser", "root") for key, value in share.options.items())
+
+
+def _closed_folder_above(config: Config, share: ShareSection, sections: OutputSections) -> str:
+    options = {option_id(key): value for key, value in share.options.items()}
+    above = () if forces_root(share) else PurePath(options.get("path", config.folder_of(share))).parents
+    return next((str(one) for one in above if sections.get(f"closed {one}") is not None), "")
 
 
 def _why_untried(sections: OutputSections) -> str:

@@ -21,12 +21,22 @@ try_shares() {
 }
 
 # [NAME PATH]..., into $inputs: all that can make a share refuse. Of a share's folder only that it is there, because its times change with its files.
+# It names the folders above them that keep all users out, because the guest of the trial is root.
 read_inputs() {
-	local left="$(($# / 2))" name times
-	while [ "$left" -gt 0 ]; do set -- "$@" "$2"; shift 2; left=$((left - 1)); done
+	local left="$(($# / 2))" name times above
+	while [ "$left" -gt 0 ]; do
+		set -- "$@" "$2"
+		case $2 in "$folder"/* | [!/]*) above='' ;; *) above=$2 ;; esac
+		while above=${above%/*} && [ -n "$above" ]; do
+			case " $* " in *" $above/ "*) ;; *) set -- "$@" "$above/" ;; esac
+		done
+		shift 2
+		left=$((left - 1))
+	done
 	timeout 3 flock -w 2 -E 124 "$folder.reading" stat -L -c '%i:%A:%.9Z %n' -- "$conf" /etc/samba/* /etc/passwd /etc/group \
 		/usr/lib*/samba/vfs /usr/lib/*/samba/vfs "$@" >"$folder.inputs.$$" 2>/dev/null </dev/null
 	[ $? != 124 ] && inputs=$version && while read -r times name; do
+		case $times:$name in *:d????????[-T]:*/) ! admits_only_root "$name" || printf '==closed %s\n' "${name%/}" ;; esac
 		case $times:$name in */samba/vfs) ;; *:d?????????:*) times=${times%%:*} ;; esac
 		inputs="$inputs,$times"
 	done <"$folder.inputs.$$"

@@ -187,6 +187,34 @@ def test_the_trial_finds_the_shares_that_refuse_a_real_user_and_only_those(samba
     assert [one.subject.layer for one in samba.refusals(shares, serves=False)] == ["share typo", "share module"]
 
 
+@pytest.mark.parametrize(
+    ("change", "refuses"),
+    [
+        ("chmod 700 /srv", True),
+        ("chmod 750 /srv", True),
+        ("chmod 700 /srv/files", True),
+        ("chmod 711 /srv", False),
+        ("chmod 750 /srv; chgrp $(id -g anna) /srv", False),
+        ("chmod 700 /srv; setfacl -m u:anna:x /srv", False),
+    ],
+)
+def test_the_trial_names_a_folder_above_a_share_only_if_it_keeps_users_out(samba, change, refuses):
+    shares = {"below": Share(write=["anna"]), "as-root": Share(write=["anna"], options={"force user": "root"})}
+    samba.serve(**shares)
+    assert not samba.refusals(shares)
+    samba.sh(f"getfacl -p /srv /srv/files >/root/rights; {change}")
+    try:
+        found = samba.refusals(shares)
+        refusing = [f"share {name}" for name in shares if samba.ask("anna", name, "ls")]
+        assert [one.subject.layer for one in found] == refusing == ["share below"] * refuses
+        for one in found:
+            samba.sh(shlex.join(one.advice.command))
+        assert not samba.ask("anna", "below", "ls")
+        assert not samba.refusals(shares)
+    finally:
+        samba.sh("setfacl --restore /root/rights")
+
+
 def test_shares_that_have_opened_are_tried_again_only_after_a_change(samba):
     shares = {"audited": Share(options={"vfs objects": "full_audit"})}
     samba.serve(**shares)
