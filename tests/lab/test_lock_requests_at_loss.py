@@ -20,7 +20,7 @@ threading.stack_size(64 * 1024)
 threads = [threading.Thread(target=os.stat, args=(name,)) for name in os.listdir()]
 open("/run/asking", "w").close()
 while "cs:Connected" in open("/proc/drbd").read():
-    time.sleep(0.1)
+    time.sleep(0.1)  # /proc/drbd can only be polled
 for thread in threads:
     thread.start()
     time.sleep(0.003)  # so the requests last until after corosync has lost the node

@@ -21,7 +21,7 @@ has_stopped_locks() { # dlm_controld answers only between two batches of events,
 await_stopped_locks() { # TIME: fails if the handler has ended without a fence, or after a minute without a result
 	local polls=60
 	while [ "$polls" -gt 0 ]; do
-		sleep 1
+		sleep 1 # no client waits for this, and each poll takes processor time from the take-over
 		case $(status_in_corosync) in
 		*left) ! has_stopped_locks || return 0 ;;
 		*joined) if [ -d "/proc/$$" ]; then polls=60; else off_since "$1" || return; fi ;;
