@@ -50,7 +50,7 @@ from states.health.problem_kinds import (
     WARNING,
 )
 from states.health.room import full_file_system_alarms
-from states.health.serving_summary import ServingState, ServingSummary
+from states.health.serving_summary import ServingSummary
 from states.health.unserved import address_alarms
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.resource import UNCERTAIN_STATES, classify_pair, worst_pair
@@ -200,7 +200,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
         )
     elif (
         name in facts.nodes_fenced
-        or (serving.services and serving.answer is ServingState.YES)
+        or (serving.services and serving.is_running)
         or _resources_survive_node_loss(goal, facts, name)
     ):
         yield Problem(

@@ -42,13 +42,20 @@ class ServingState(Enum):
 @frozen
 class ServingSummary:
     """The answer. `nodes`: those that serve all files, or run a service. `summary`: the answer in plain words.
-    `obstacles`: each node that is meant to serve, and why clients do not get everything from it; "" if they do."""
+    `obstacles`: each node that is meant to serve, and why clients do not get everything from it; "" if they do.
+    `only_hangs`: the answer would be YES if no files hung."""
 
     answer: ServingState
     nodes: tuple[str, ...]
     summary: str
     obstacles: Mapping[str, str]
     services: tuple[ServiceStatus, ...] = ()
+    only_hangs: bool = False
+
+    @property
+    def is_running(self) -> bool:
+        """Clients reach all files, although they may have to wait."""
+        return self.answer is ServingState.YES or self.only_hangs
 
 
 @frozen
@@ -124,6 +131,9 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
         if isinstance(fact, PartlyServingLayer)
         for name, _ in fact.unserved
     ]
+    if facts.waits and not unserved and found.answer is ServingState.YES:
+        summary = " ".join((*facts.waits, found.summary))
+        return evolve(found, answer=ServingState.PARTLY, summary=summary, only_hangs=True)
     if not unserved:
         return found
     answer = ServingState.PARTLY if found.answer is ServingState.YES else found.answer

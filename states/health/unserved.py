@@ -1,4 +1,4 @@
-"""What clients do not get although Samba runs: a silent address, NFS, or a share that refuses them."""
+"""What clients do not get although Samba runs: a silent address, NFS, a share that refuses them, or files that hang."""
 
 from __future__ import annotations
 
@@ -25,6 +25,9 @@ NFS_UNSERVED = ProblemKind("nfs-unserved", Severity.CRITICAL, must_last_seconds=
 """The NFS server starts with each move of its address, and a supervisor tries to start it again."""
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
+WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
+LOCKS_WAIT = ProblemKind("locks-wait", Severity.CRITICAL)
+HEADLINES_OF_WAITS = {WRITES_WAIT.code: "Writes hang.", LOCKS_WAIT.code: "Some files hang."}
 SEEN_BEFORE_MOVE = {
     Unreached.SMB: "Samba was running there, but the other node could not connect to it",
     Unreached.NFS: "the NFS server could not be started there",
@@ -114,10 +117,12 @@ def untried_shares_problem(node: str, why: str) -> Problem:
 
 
 def facts_with_probed_outages(facts: ClusterFacts, probed: Iterable[Problem]) -> ClusterFacts:
-    """The facts as people are to see them: the layer of a share that refuses its clients is not Up, and an address
-    that no node has is not served."""
+    """The facts as people are to see them: the layer of a share that refuses its clients is not Up, an address
+    that no node has is not served, and files that hang are named."""
     for one in probed:
-        if one.code == ADDRESS_ON_NO_NODE.code and one.about not in address_holders(facts):
+        if (headline := HEADLINES_OF_WAITS.get(one.code)) and headline not in facts.waits:
+            facts = evolve(facts, waits=(*facts.waits, headline))
+        elif one.code == ADDRESS_ON_NO_NODE.code and one.about not in address_holders(facts):
             facts = evolve(facts, addresses_on_no_node=(*facts.addresses_on_no_node, one.about))
         elif (
             one.code == SHARE_REFUSES.code

@@ -22,7 +22,7 @@ from states.abilities.repair.plan import FLAPPING, RepairPolicies, decide_repair
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.service_status import service_statuses
-from states.health.serving_summary import ServingState, summarize_serving
+from states.health.serving_summary import summarize_serving
 from states.health.unfit_disks import unfit_disk_problems
 from states.machines.addresses import unreached_node
 from states.model.clients_network import nodes_cut_off
@@ -293,7 +293,7 @@ class Forecaster:
     def _nodes_that_serve(self, facts: ClusterFacts) -> tuple[str, ...]:
         summary = summarize_serving(evolve(self.goal, degraded=True), facts)
         nodes = summary.nodes or tuple(dict.fromkeys(one.node for one in service_statuses(self.goal, facts)))
-        return nodes if summary.answer is ServingState.YES else ()
+        return nodes if summary.is_running else ()
 
     def _is_supervised_without(self, lost: str) -> bool:
         leads = (self.digest is None and not self.goal.on_nodes) or any(

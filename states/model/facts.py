@@ -268,10 +268,11 @@ class ClusterFacts:
     """The newest look at each node, in the order of the configuration. `pairs`, `views`, `volume_numbers`: what
     `states.machines.resource_pair` and `states.model.per_volume_facts` have worked out of these facts: they are asked
     many times. `addresses_on_no_node`: only in the facts that people see, because one look cannot tell such an address
-    from one that moves."""
+    from one that moves. `waits`: also only there. Sentences that say what clients wait for, although all layers run."""
 
     nodes: tuple[NodeFacts, ...] = field(default=(), converter=_keep_links_within_cluster)
     addresses_on_no_node: tuple[str, ...] = field(default=(), repr=False)
+    waits: tuple[str, ...] = field(default=(), repr=False)
     pairs: dict[str, Any] = field(factory=dict, init=False, eq=False, repr=False)
     views: dict[str, tuple[ClusterFacts, ...]] = field(factory=dict, init=False, eq=False, repr=False)
     volume_numbers: dict[str, tuple[int, ...]] = field(factory=dict, init=False, eq=False, repr=False)
@@ -333,7 +334,7 @@ class ClusterFacts:
     def with_node(self, node: NodeFacts) -> ClusterFacts:
         """The same cluster with a newer look at one node."""
         nodes = tuple([node if old.name == node.name else old for old in self.nodes])
-        return ClusterFacts(nodes, self.addresses_on_no_node)
+        return ClusterFacts(nodes, self.addresses_on_no_node, self.waits)
 
 
 def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:

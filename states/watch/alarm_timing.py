@@ -16,7 +16,6 @@ from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecis
 from states.health.assessment import Assessment
 from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT
 from states.health.room import is_still_nearly_full
-from states.health.serving_summary import ServingState
 from states.health.take_over_alarms import (
     cluster_fences_by_itself,
     lost_node_and_successor,
@@ -207,5 +206,5 @@ def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:
 def _is_disproved(health: Assessment, alarm: Problem) -> bool:
     """The alarm says that no node serves a resource, and one does."""
     if alarm.is_outage and health.goal.stack is not None:
-        return health.serving.answer is ServingState.YES
+        return health.serving.is_running
     return alarm.kind is NOT_SERVED and any(node.side(alarm.about).role is Role.PRIMARY for node in health.facts.nodes)

@@ -74,7 +74,7 @@ def whether_served(snapshot: ClusterSnapshot) -> tuple[Served, tuple[str, ...], 
     if not any(one.primaries for one in goal.resources):
         return Served.YES, (), ""
     found = snapshot.health.serving
-    if found.answer is ServingState.YES or (found.nodes and not found.services):
+    if found.is_running or (found.nodes and not found.services):
         return Served.YES, found.nodes, ""
     if not found.services and found.answer is not ServingState.PARTLY and (frozen := _frozen_nodes(snapshot)):
         silent = [name for name, _ in snapshot.silent if name in found.obstacles]

@@ -11,7 +11,9 @@ from fixtures.situations import ONE, OTHER, Situation, pair, situations
 from orchestrator.cli.status import status_to_json
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
 from states.health.serving_summary import ServingState, ServingSummary, summarize_serving
+from states.health.unserved import LOCKS_WAIT, facts_with_probed_outages
 from states.model.facts import ClusterFacts, PendingFenceFact
+from states.model.problem import Problem
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import PLAIN, away, blank, facts_of, goal_of, loaded, off, with_layer, with_side
 
@@ -38,6 +40,12 @@ def test_a_healthy_cluster_is_served_by_both(of_stack) -> None:
     found = of_stack()
     assert (found.answer, found.nodes) == (ServingState.YES, (ONE, OTHER))
     assert found.summary == f"Files are served by {ONE} and {OTHER}."
+
+
+def test_files_that_hang_are_named_first_and_once(of_stack) -> None:
+    found = of_stack(lambda seen: facts_with_probed_outages(seen, [Problem(LOCKS_WAIT, "nas", "")] * 2))
+    assert (found.answer, found.is_running) == (ServingState.PARTLY, True)
+    assert found.summary == f"Some files hang. Files are served by {ONE} and {OTHER}."
 
 
 def test_a_node_that_is_down_does_not_serve(of_stack) -> None:

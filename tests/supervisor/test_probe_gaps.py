@@ -22,9 +22,10 @@ from orchestrator.probes import all_probes, probe_alarms, viewer
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.render import print_findings
 from orchestrator.transport import CommandExited
-from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, PACKETS_LOST, WRITES_WAIT
+from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, PACKETS_LOST
 from states.health.cluster_findings import exit_code_for_findings
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
+from states.health.unserved import WRITES_WAIT
 from states.model.problem import Problem, SideOf
 from states.model.state_enums import Role
 from states.watch.cluster_snapshot import ClusterSnapshot

@@ -20,11 +20,11 @@ from orchestrator.probes.probe import Question
 from orchestrator.transport import CommandExited
 from states.abilities.backup.problems import RESTORE_UNFINISHED, SUBJECT
 from states.abilities.backup.record import BackupRecord
-from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, WRITES_WAIT
+from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS
 from states.abilities.versions.problems import NO_NEW_VERSIONS, THIN_POOL_FULL, VERSIONS_LOST, GuardReport
 from states.file_server.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_UNTRUSTED, AccountDifferences
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
-from states.health.unserved import facts_with_probed_outages, refusing_share_problem
+from states.health.unserved import WRITES_WAIT, facts_with_probed_outages, refusing_share_problem
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity, SideOf
 from states.model.state_enums import Node

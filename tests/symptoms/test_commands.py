@@ -166,7 +166,9 @@ def test_writes_that_wait_are_blamed_on_a_disk_only_if_that_stands_still(on_pair
         assert await pair.symptoms() == []
         keep_writes_waiting(pair.machines[0], "drbd1", repeat(7))
         assert await pair.symptoms() == ["writes-wait"]
-        assert not (await pair.type("status"))["advice"]["task"]["node"]
+        status = await pair.type("status")
+        assert (status["served"]["answer"], status["served"]["summary"][:12]) == ("partly", "Writes hang.")
+        assert not status["advice"]["task"]["node"]
         standby = pair.terminal.config.storage_nodes[1]
         disk = pair.terminal.config.resource_placement("r0", standby).volumes[0].disk
         keep_writes_waiting(pair.machines[1], disk.rpartition("/")[2], repeat(7))

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from states.abilities.history.recorded_step import read_step_key
 from states.abilities.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
 from states.abilities.symptoms.failed_step import task_if_disk_has_failed
-from states.abilities.symptoms.waiting_locks import LOCKS_WAIT, waiting_lock_problems
-from states.health.unserved import SHARE_REFUSES
+from states.abilities.symptoms.waiting_locks import waiting_lock_problems
+from states.health.unserved import LOCKS_WAIT, SHARE_REFUSES, WRITES_WAIT
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
@@ -36,7 +36,6 @@ CONNECTION_BREAKS = ProblemKind("connection-breaks", Severity.NOTICE)
 FILE_SYSTEM_ERRORS = ProblemKind("file-system-errors", Severity.WARNING)
 ADDRESS_TAKEN = ProblemKind("address-taken", Severity.WARNING)
 MAYBE_RESTORED = ProblemKind("maybe-restored", Severity.NOTICE)
-WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
 ALARM_KINDS = (
     WRITES_WAIT,
     LOCKS_WAIT,

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from states.abilities.symptoms.facts import NodeSymptoms
+from states.health.unserved import LOCKS_WAIT
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
-from states.model.problem import Problem, ProblemKind, Severity
+from states.model.problem import Problem
 from states.model.remedy import advise_decision
 from states.planning.reboot_advice import advise_power_cut
 
-LOCKS_WAIT = ProblemKind("locks-wait", Severity.CRITICAL)
 LOCK_WAIT_SECONDS = 60
 """After so long, an SMB client gives a request up."""
 
