@@ -5,6 +5,7 @@ With `-s`, the tests print how long the clients have waited.
 
 from __future__ import annotations
 
+import shlex
 from itertools import pairwise
 
 import pytest
@@ -12,7 +13,11 @@ import pytest
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
 from fixtures.lab.notes import ADDRESS
+from orchestrator.config.load import load
+from orchestrator.file_server.exports import SUBJECT, apply_exports_argv
+from orchestrator.text.read_shell_scripts import read_scripts
 from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.layers.service.scripts_support import SCRIPT
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -62,6 +67,19 @@ STOP_THAT_TIMES_OUT = """
 printf '[Service]\\nTimeoutStopSec=8\\nExecStop=\\nExecStop=/bin/sleep 600\\n' >/etc/systemd/system/nfs-server.service.d/slow.conf
 systemctl daemon-reload && systemctl stop nfs-server
 """
+HOLD_ADDRESS = """#!/bin/sh
+[ "$1" = takeip ] || exit 0
+until [ -e /run/go-on ]; do sleep 0.2; done
+"""
+"""An event script between the start of the server and the arrival of its address."""
+START_THAT_HANGS = """
+mv /usr/sbin/exportfs /root/exportfs
+printf '#!/bin/sh\\n[ "$1" != -au ] || cat /proc/fs/nfsd/threads >/run/threads\\nexec /root/exportfs "$@"\\n' >/usr/sbin/exportfs
+chmod +x /usr/sbin/exportfs
+printf '[Service]\\nExecStartPost=-/bin/sh -c "mkdir /run/hung && sleep 600"\\n' >/etc/systemd/system/nfs-server.service.d/slow.conf
+systemctl daemon-reload && systemctl restart --no-block nfs-server
+"""
+"""Only once. /run/threads gets the number of threads that run when the exports are removed."""
 
 
 def start_clients(pair):
@@ -178,3 +196,33 @@ def test_on_gfs2_the_server_follows_the_first_address(tmp_path):
         assert_locks_are_kept(pair, lost, "both nodes again")
         lab.power_off(lost)
         assert_locks_are_kept(pair, OTHER[lost], "power cut")
+
+
+def test_neither_a_step_during_a_move_nor_a_cancelled_start_gives_clients_an_error(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(memory=700, disk=128, flavour="full", client=True, ctdb=True)) as lab:
+        lab.config_path.write_text(lab.config_path.read_text() + EXPORT)
+        pair = Cluster(lab, tmp_path, {"token = 5000": "token = 10000"})
+        pair.up(timeout=900)
+        pair.until(lambda: all("10.99.0.5" in one for one in pair.both("ip -o addr").values()), "both have an address")
+        start_clients(pair)
+        old = serving_node(pair)
+        new = OTHER[old]
+        call = shlex.join(apply_exports_argv(load(lab.config_path), new, ""))
+        step = f"{SCRIPT}\n{read_scripts(*SUBJECT.layers['exports'].scripts)}\n{call}"
+        assert_locks_are_kept(pair, old, "at rest")
+
+        lab.run(new, "install /dev/stdin /etc/ctdb/events/legacy/09.wait.script", stdin=HOLD_ADDRESS, check=True)
+        lab.run(old, "systemd-run ctdb disable", check=True)
+        wait = "until grep -qs '[1-9]' /proc/fs/nfsd/threads; do sleep 0.1; done"
+        said = lab.run(new, f"{wait}; sh && ip -o addr && touch /run/go-on", stdin=step, check=True).stdout
+        assert (ADDRESS in said, serving_node(pair)) == (False, new)
+        assert_locks_are_kept(pair, new, "move")
+
+        lab.run(new, START_THAT_HANGS, check=True)
+        pair.until(lambda: "hung" in pair.sh(new, "ls /run").split(), "the start hangs")
+        assert lab.run(new, "rm /run/threads; systemctl stop nfs-server; cat /run/threads").stdout == "0\n"
+        lab.run(new, "sh", stdin=step, check=True)
+        assert_locks_are_kept(pair, new, "cancelled start")
+
+        lab.run(old, "systemctl start nfs-server && sh", stdin=step, check=True)
+        assert serving_node(pair) == new

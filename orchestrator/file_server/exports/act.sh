@@ -20,17 +20,26 @@ make_export_folder() { # MOUNT PATH open|leave. NFS lets machines in, so each of
 }
 
 reload_exports() { # clients keep their connections and locks, unless the server is older than the first export, or than the address
-	if [ "$followed" != - ] && [ -z "$(ip -o addr show to "$followed")" ]; then
-		! nfsd_runs || service stop nfs-server
-		return
+	if [ "$followed" != - ]; then
+		! has_nfs_address || serves_for "$followed" || start_nfs_for_address || return
+		# The address may have moved during that start.
+		has_nfs_address || is_given_nfs_address || { ! nfsd_runs || service stop nfs-server; return; }
 	fi
-	[ "$followed" = - ] || serves_for "$followed" || { systemctl daemon-reload && service restart nfs-server; } || return
 	local complaints code=0
 	complaints=$(timeout -k 1 30 exportfs -r 2>&1) || code=$?
 	[ -z "$complaints" ] || printf '%s\n' "$complaints" >&2
 	[ "$code" != 1 ] || ! are_owners_slips "$complaints" || return 0
 	return "$code"
 }
+has_nfs_address() { [ -n "$(ip -o addr show to "$followed")" ]; }
+is_given_nfs_address() { # ctdb chooses the interface, then starts the server, and adds the address last
+	case $(timeout -k 1 10 ctdb ipinfo "$followed" 2>/dev/null) in *'(active)'*) ;; *) return 1 ;; esac
+}
+start_nfs_for_address() { # `start` joins a start that is under way, and `restart` would kill it
+	systemctl daemon-reload && service start nfs-server || return
+	serves_for "$followed" || service restart nfs-server
+}
+
 # TEXT: exportfs fails for a slip in the owner's files, but exports all else, and `check` names that slip. If one of our folders is
 # missing, `make_export_folder` has failed. A second line for one of our exports is no such slip, because it wins over ours.
 are_owners_slips() {

@@ -50,8 +50,13 @@ ExecStart=
 ExecStart=/bin/sh {SERVER} serve
 ExecStop=
 ExecStop=/bin/sh {SERVER} stop-serving
+ExecStopPost=
 ExecStopPost=-/bin/sh {SERVER} release-state
+ExecStopPost=/usr/sbin/exportfs -au
+ExecStopPost=/usr/sbin/exportfs -f
 """
+"""systemd skips ExecStop if a start is cancelled, and the kernel's threads may run by then. `release-state` stops them
+before the exports go, because a server without exports answers "Permission denied", also to a `hard` mount."""
 
 
 def followed_address(config: Config) -> str:
