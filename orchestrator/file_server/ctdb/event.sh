@@ -1,9 +1,10 @@
 # What ctdb runs at its events, so that only a node whose smbd answers and that clients reach has addresses. It comes before ctdb's 10.interface.
 RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered FORGOTTEN=/run/ctdb/orchestrate.forgotten
+TICKLE_SECONDS=60 # twice as long as ctdb lets the move of an address last
 handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 	local network_failed
 	case $1 in
-	init) [ ! -s $CTDB_CONNECTIONS_FILE ] || cp $CTDB_CONNECTIONS_FILE $FORGOTTEN; return 0 ;; # ctdb would not start if this fails
+	init) [ ! -s $CTDB_CONNECTIONS_FILE ] || tickle_later $CTDB_CONNECTIONS_FILE; return 0 ;; # ctdb would not start if this fails
 	setup) set_our_tunables && { [ ! -e $ADDRESSES_MOVED_FILE ] || ctdb setvar NoIPFailback 1; } ;; # see move.sh
 	releaseip) note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
 	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_all $RELEASED; return 0 ;;
@@ -41,14 +42,22 @@ tickle_all() { # FILE, which is removed
 	ctdb tickle <"$1"
 	sleep 0.6 # the first answer may have gone to the old node, and Linux gives only two a second
 	ctdb tickle <"$1"
+	tickle_later "$1"
 	rm "$1"
 }
 
-# The connections that this node had before ctdb started (spare_monitors.sh). A client's answer needs a node that has the address.
+# The connections that this node has released, or had before ctdb started (spare_monitors.sh). A client's answer needs a node that has the
+# address, and ctdb names that node many seconds before the address is there. So each monitor event tries again. A live connection ignores it.
+tickle_later() { cat "$1" >>$FORGOTTEN; true >$FORGOTTEN.until; } # FILE
 tickle_forgotten() {
-	local placed
+	local placed uptime last=''
 	[ -s $FORGOTTEN ] && placed=$(timeout -k 1 5 ctdb -X ip all) || return 0
-	case $placed in *'|-1|'*) ;; *) tickle_all $FORGOTTEN ;; esac
+	ctdb tickle <$FORGOTTEN
+	case $placed in *'|-1|'*) true >$FORGOTTEN.until; return ;; esac
+	read -r uptime _ </proc/uptime
+	[ ! -s $FORGOTTEN.until ] || read -r last <$FORGOTTEN.until
+	[ -n "$last" ] || { echo $((${uptime%.*} + TICKLE_SECONDS)) >$FORGOTTEN.until; return; }
+	[ "${uptime%.*}" -lt "$last" ] || rm $FORGOTTEN $FORGOTTEN.until
 }
 
 drop_addresses() {

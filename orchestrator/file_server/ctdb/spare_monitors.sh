@@ -37,7 +37,8 @@ orchestrate_has_other_connections() { # 10.interface gives their list to the oth
 }
 
 orchestrate_record_connections() { # CONNECTION...: ctdb has them only in memory, which both nodes lose in a blackout
-	if [ $# = 0 ]; then true >$CTDB_CONNECTIONS_FILE; else printf '%s\n' "$@" >$CTDB_CONNECTIONS_FILE && sync $CTDB_CONNECTIONS_FILE; fi
+	[ $# != 0 ] || { true >$CTDB_CONNECTIONS_FILE; return; }
+	printf '%s\n' "$@" >$CTDB_CONNECTIONS_FILE.new && mv $CTDB_CONNECTIONS_FILE.new $CTDB_CONNECTIONS_FILE && sync $CTDB_CONNECTIONS_FILE
 }
 
 case ${0##*/}:${1:-} in

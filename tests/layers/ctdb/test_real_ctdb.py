@@ -141,7 +141,7 @@ def test_a_waiting_client_of_a_dead_node_is_told(machines):
 
 
 @pytest.mark.long
-def test_a_waiting_client_is_told_after_a_blackout(machines):
+def test_a_waiting_client_is_told_after_a_blackout_also_if_the_first_try_is_lost(machines):
     pair, client = machines
     pair.configure(with_ctdb(ADDRESSES[0]))
     pair.start("ctdb", "samba", "addresses")
@@ -153,8 +153,14 @@ def test_a_waiting_client_is_told_after_a_blackout(machines):
         node.power_off()
     for node in pair.nodes:
         node.power_on()
+    client.run('ip route add blackhole "${1%/*}"', ADDRESSES[0], check=True)
     pair.start("ctdb", "samba", "addresses")
+    until(lambda: holder.run("cat /run/ctdb/orchestrate.forgotten.until").stdout)
+    assert "lost" not in client.read("/root/said")
+    client.run('ip route del blackhole "${1%/*}"', ADDRESSES[0], check=True)
     until(lambda: "lost" in client.read("/root/said"))
+    holder.write("/run/ctdb/orchestrate.forgotten.until", "1\n")
+    until(lambda: holder.run("test -e /run/ctdb/orchestrate.forgotten").returncode)
 
 
 @pytest.mark.long
