@@ -23,10 +23,10 @@ async def install(remote):
     assert await install_cache_limit(remote.config, remote.transport, await look_at_all_nodes(remote)) == []
 
 
-async def nodes_without_limit(remote):
+async def nodes_with(code, remote):
     answer = await PROBES[0].ask(Question(remote, await look_at_all_nodes(remote), 0.0))
     assert not answer.unheard
-    return [one.where for one in answer.problems]
+    return [one.where for one in answer.problems if one.code == code]
 
 
 @pytest.mark.parametrize(("release", "is_slow"), [("6.9.12", False), ("6.12.48+deb13-amd64", True), ("7.2", True)])
@@ -35,10 +35,10 @@ def test_check_misses_the_limit_until_it_is_installed(release, is_slow):
         await scene.brought_up()
         machine, remote = scene.world.machines[0], remote_with(scene, 5000)
         machine.release = release
-        assert await nodes_without_limit(remote) == [machine.name] * is_slow
-        assert await nodes_without_limit(remote_with(scene, 0)) == []
+        assert await nodes_with("cache-limit-not-applied", remote) == [machine.name] * is_slow
+        assert await nodes_with("cache-limit-not-applied", remote_with(scene, 0)) == []
         await install(remote)
-        assert await nodes_without_limit(remote) == []
+        assert await nodes_with("cache-limit-not-applied", remote) == []
 
     assert not play(0, act).unknown()
 
@@ -51,5 +51,15 @@ def test_the_unit_follows_cluster_toml():
             assert f"{PROGRAM_PATH} {limit}\n" in files.read(PATH)
         await install(remote_with(scene, 0))
         assert not any(map(files.exists, (PATH, PROGRAM_PATH)))
+
+    assert not play(0, act).unknown()
+
+
+def test_check_names_a_kernel_that_leaks_also_without_a_limit():
+    async def act(scene):
+        await scene.brought_up()
+        first, second = scene.world.machines[:2]
+        first.release, second.release = "7.2.7+deb14-amd64", "7.20.1"
+        assert await nodes_with("kernel-leaks", remote_with(scene, 0)) == [first.name]
 
     assert not play(0, act).unknown()

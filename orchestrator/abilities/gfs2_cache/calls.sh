@@ -16,6 +16,7 @@ remove_cache_limit() {
 	systemctl -q disable --now "$unit" && rm -f "$PROGRAM_PATH" "$unit_path"
 }
 
-look_cache_limit() { # prints the kernel's release, unless the unit runs
-	[ ! -d /run/systemd/system ] || systemctl -q is-active "$unit" || cat /proc/sys/kernel/osrelease
+look_cache_limit() { # prints the kernel's release, and a second line unless the unit runs
+	cat /proc/sys/kernel/osrelease
+	[ ! -d /run/systemd/system ] || systemctl -q is-active "$unit" || echo stopped
 }

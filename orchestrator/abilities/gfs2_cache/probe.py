@@ -1,8 +1,9 @@
-"""Finds the nodes whose kernel needs the limit, and that lack it."""
+"""Finds the nodes that lack the limit although their kernel needs it, or whose kernel never frees what it caches."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
 from orchestrator.abilities.gfs2_cache.install import (
     CACHE_LIMIT_NOT_APPLIED,
@@ -11,12 +12,17 @@ from orchestrator.abilities.gfs2_cache.install import (
     UNIT,
     most_cached_files,
 )
+from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.probes.probe import Answer, Probe, Question
 from orchestrator.remote_command import CommandEffect
-from states.model.problem import Problem
-from states.model.remedy import UP, Advice
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, advise_decision
 from states.model.state_enums import Layer
+
+KERNEL_LEAKS = ProblemKind("kernel-leaks", Severity.NOTICE)
+LEAKING_LINUX = (7, 2)
+"""Its gfs2_meta_read (fs/gfs2/meta_io.c) takes a reference to each block that it reads, which nothing gives back."""
 
 
 async def _ask_cache_limit(question: Question) -> Answer:
@@ -30,19 +36,30 @@ async def _ask_cache_limit(question: Question) -> Answer:
         for node in question.facts.nodes
         if any(node.layer(f"mount {name}").state is Layer.UP for name in config.filesystem)
     ]
-    releases = await ask_each(mounting if most_cached_files(config) else (), ask)
-    problems = (
-        Problem(
+    answers = await ask_each(mounting, ask)
+    problems = (one for node, said in answers.items() if said for one in _problems_of_node(config, node, said))
+    return Answer(problems, unheard=frozenset(node for node, said in answers.items() if said is None))
+
+
+def _problems_of_node(config: Config, node: str, said: str) -> Iterator[Problem]:
+    release, _, stopped = said.strip().partition("\n")
+    version = tuple(map(int, re.findall(r"\d+", release)[:2]))
+    if stopped and most_cached_files(config) and version >= FIRST_SLOW_LINUX:
+        yield Problem(
             CACHE_LIMIT_NOT_APPLIED,
             node,
             "a take-over can last many minutes after clients have used many files",
-            f"{UNIT} does not run on Linux {release.strip()}",
+            f"{UNIT} does not run on Linux {release}",
             Advice("to start it", UP),
         )
-        for node, release in releases.items()
-        if release and tuple(map(int, re.findall(r"\d+", release)[:2])) >= FIRST_SLOW_LINUX
-    )
-    return Answer(problems, unheard=frozenset(node for node, release in releases.items() if release is None))
+    if version == LEAKING_LINUX:
+        yield Problem(
+            KERNEL_LEAKS,
+            node,
+            "this kernel may lose memory with each file that GFS2 reads, until the node hangs",
+            f"it is Linux {release}, and the fault is known in that series",
+            advise_decision("choose another kernel, or test this one", KERNEL_LEAKS.code),
+        )
 
 
 PROBES = (Probe("cache limit", _ask_cache_limit, slow=True),)
