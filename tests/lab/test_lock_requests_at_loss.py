@@ -1,4 +1,4 @@
-"""Programs ask for new locks all the time, also in the moment in which the lock manager loses the other node."""
+"""The lock manager loses the other node: its journal is replayed, and a request that is lost meanwhile is found."""
 
 import pytest
 
@@ -13,21 +13,6 @@ from pathlib import Path
 for number in range({FILES}):
     Path("/srv/share0/asked", str(number)).touch()
 """
-ASK_FOR_LOCKS = """
-import os, threading, time
-os.chdir("/srv/share0/asked")
-threading.stack_size(64 * 1024)
-threads = [threading.Thread(target=os.stat, args=(name,)) for name in os.listdir()]
-open("/run/asking", "w").close()
-while "cs:Connected" in open("/proc/drbd").read():
-    time.sleep(0.1)  # /proc/drbd can only be polled
-for thread in threads:
-    thread.start()
-    time.sleep(0.003)  # so the requests last until after corosync has lost the node
-for thread in threads:
-    thread.join()
-os.unlink("/run/asking")
-"""
 CONNECTIONS = "/sys/kernel/config/dlm/cluster/comms"
 
 
@@ -41,30 +26,19 @@ def pair(tmp_path_factory):
         yield pair
 
 
-def test_a_handler_that_ends_without_a_fence_leaves_the_connection_as_it_was(pair):
-    pair.lab.run(N2, "systemd-run -p KillMode=process -E DRBD_RESOURCE=r0 orchestrate-fence --drbd", check=True)
-    pair.until(lambda: CONNECTIONS in pair.sh(N2, "cat /proc/mounts"), "the connection is kept")
-    pair.until(lambda: CONNECTIONS not in pair.sh(N2, "sleep 1; cat /proc/mounts"), "it is released")
-    assert pair.sh(N2, f"ls {CONNECTIONS}").split() == ["1", "2"]
-    pair.assert_dual_primary()
-
-
 @pytest.mark.parametrize(("survivor", "lost"), [(N1, N2), (N2, N1)])
-def test_no_request_is_lost_and_the_node_can_return(pair, survivor, lost):
-    lab = pair.lab
-    pair.both("sync; echo 3 >/proc/sys/vm/drop_caches")
-    lab.run(survivor, "cat >/run/ask.py && systemd-run python3 /run/ask.py", stdin=ASK_FOR_LOCKS, check=True)
-    pair.until(lambda: "asking" in pair.sh(survivor, "ls /run"), "the program is ready")
+def test_the_journal_of_the_lost_node_is_replayed(pair, survivor, lost):
+    """DLM takes a node for failed only if its connection is gone (dlm_lsop_recover_slot in fs/dlm/member.c)."""
+    lab, file = pair.lab, f"/srv/share0/of-{lost}"
     pair.sh(survivor, "dmesg -C")
+    lab.run(lost, f"echo kept >{file} && sync {file}", check=True)
     lab.power_off(lost)
-    pair.until(lambda: "closing connection" in pair.sh(survivor, "sleep 2; dmesg"), "DLM has closed the connection")
-    assert not pair.sh(survivor, "dmesg | grep -e 'WARNING:' -e lm_lock")
-    assert "rmdir failed: 16" in pair.sh(survivor, "journalctl -u dlm -n 20")
-    pair.until(lambda: "asking" not in pair.sh(survivor, "sleep 2; ls /run"), "each request has its answer")
-    assert CONNECTIONS not in pair.sh(survivor, "cat /proc/mounts")
+    pair.until(lambda: pair.sh(survivor, "dmesg | grep 'gfs2:.*recover generation.*done'"), "GFS2 has recovered")
+    assert "rmdir failed" not in pair.sh(survivor, "journalctl -b -u dlm")
+    assert "Journal replayed" in pair.sh(survivor, "dmesg")
+    assert pair.sh(survivor, f"cat {file}") == "kept\n"
     lab.power_on(lost)
     pair.up(timeout=900)
-    assert int(pair.sh(lost, "find /srv/share0/asked -empty | wc -l")) == FILES
 
 
 def symptoms(pair):
@@ -72,7 +46,7 @@ def symptoms(pair):
 
 
 def test_status_finds_a_lost_request_and_its_advice_helps(pair):
-    lab, lose = pair.lab, f"umount {CONNECTIONS}/2; rmdir {CONNECTIONS}/2"
+    lab, lose = pair.lab, f"rmdir {CONNECTIONS}/2"
     assert pair.run("down").code == 0  # a request whose master is still known would crash the kernel
     pair.up(timeout=900)
     pair.sh(N1, "dmesg -C; echo /srv/share0/asked/*")

@@ -55,17 +55,13 @@ still_needs_fence() { # fails if DRBD has its peer again, and the lock manager d
 	case $(timeout 2 dlm_tool status 2>/dev/null) in *"${NEWLINE}fence $victim_id "*) ;; *) return 1 ;; esac
 }
 
-is_of_one_moment() { # TEXT of `dlm_tool status`: its quorum and its members
-	local ring="${1#*ring seq }"
-	ring=${ring%%"$NEWLINE"*}
-	[ "${ring%% *}" = "${ring##* }" ]
-}
-
 lacks_majority() { # TIME: a third node votes, and it is not yet known to be on this node's side
-	local members
+	local members ring
 	grep -q ' votes$' "$LISTS/nodes" || return 1
 	members=$(timeout 2 dlm_tool status 2>/dev/null)
-	is_of_one_moment "$members" || return 0
+	ring=${members#*ring seq }
+	ring=${ring%%"$NEWLINE"*}
+	[ "${ring%% *}" = "${ring##* }" ] || return 0 # quorum and members are not of one moment
 	case $members in
 	*"quorate 1"*"node $victim_id X "* | *"quorate 1"*"fence $victim_id "*) return 1 ;;
 	*"quorate 1"*) read_clock; [ $((now - $1)) -lt 6000 ] ;; # only the link of DRBD is dead. After a minute the delay decides
@@ -120,7 +116,6 @@ mode_drbd() {
 	record_request "DRBD ${DRBD_RESOURCE:-?}"
 	read_clock
 	since=$((now - 1000)) # DRBD notices a dead peer late, so the lock manager may have had it switched off already
-	keep_lock_connection "$since"
 	[ "$victim_method" = manual ] || give_head_start "$since" "$victim_delay"
 	read_clock
 	began=$now
