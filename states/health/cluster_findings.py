@@ -454,7 +454,10 @@ def _advice_for_failed_layer(goal: Goal, facts: ClusterFacts, node: NodeFacts, f
     """A layer that hangs for another reason than a lost node may never answer, so waiting is not enough."""
     unexplained = fact.state is Layer.HUNG and not fact.needs_reboot and not node.fencing
     if unexplained and all(one.reachable for one in facts.nodes):
-        return advise_decision("if it stays so, switch the node that causes it off and on again", "fencing")
+        words = (
+            "if it stays so, remove the cause. If nothing else helps, switch the node that causes it off and on again"
+        )
+        return advise_decision(words, "a hung layer")
     return _with_task(next_step(goal, facts) or advise_repair_on_node(node.name))
 
 

@@ -7,20 +7,23 @@ from attrs import evolve
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.diagnosis import Cause, Diagnosis, diagnose
+from states.diagnosis.formatting import describe_awaited_event
 from states.machines.addresses import recorded_move
 from states.machines.resource import worst_pair
 from states.model.clients_network import advice_for_cut_off_node, advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
+from states.model.layer_names import plain_name
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
 from states.model.service_checks import failed_check_advice
-from states.model.state_enums import Role
+from states.model.state_enums import Layer, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
-from states.planning.plan import build_plan
+from states.planning.plan import PlanItem, build_plan
 from states.planning.plan_summary import describe_plan_purpose
 from states.planning.reboot_advice import advice_if_only_a_reboot_helps
+from states.planning.stack_layers import REMEDY_BY_LAYER_STATE
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
@@ -69,7 +72,7 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
     if any(item.step is not None for item in found.items):
         return Advice(describe_plan_purpose(found), UP)
     if found.items:
-        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, found.items[0].what))
+        return Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, _describe_wait(found.items[0], facts)))
     if found.refused is not None and found.refused.rule == OTHER_MANAGER and is_split:
         return next(one.advice for one in troubles if one.kind in SPLIT_BRAIN_CAUSES)
     if found.refused is not None and not _is_healthy_under_other_manager(found.refused, troubles, goal, facts):
@@ -113,6 +116,16 @@ def _is_healthy_under_other_manager(
         and not troubles
         and not any(_has_no_primary(one, facts) for one in goal.resources)
     )
+
+
+def _describe_wait(item: PlanItem, facts: ClusterFacts) -> str:
+    waiting = item.waiting
+    if waiting is None or not waiting.layer:
+        return item.what
+    words = f"wait until {describe_awaited_event(waiting.event, plain_name(waiting.layer, waiting.nodes[0]))}"
+    if facts.node(waiting.nodes[0]).layer(waiting.layer).state is not Layer.HUNG:
+        return words
+    return f"{words}. If that takes minutes, {REMEDY_BY_LAYER_STATE[Layer.HUNG][1]}"
 
 
 def _advice_if_wait_cannot_end(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:

@@ -2,6 +2,7 @@
 commands beside a running supervisor."""
 
 import io
+import re
 from contextlib import redirect_stdout
 
 import pytest
@@ -28,6 +29,7 @@ from states.model.fullness import Fullness
 from states.model.goal import RunLedger
 from states.model.problem import Severity
 from states.model.state_enums import Layer, Role
+from states.planning.next_step_advice import next_step
 from states.watch.alarm_timing import MAX_ALARM_HOLD_SECONDS, AlarmTimer, Moment
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
@@ -179,3 +181,19 @@ def test_the_alarm_of_new_disks_advises_the_first_copy(name):
 )
 def test_a_full_file_system_with_many_free_blocks_names_its_inodes(percent, free, named):
     assert ("inodes" in FileSystemRoom("files", OTHER, Fullness(percent, free, 1000)).summary) is named
+
+
+def test_a_frozen_mount_leads_to_its_page_and_not_only_to_a_wait_or_a_power_cut():
+    case = load(HERE / "service-serves")
+    node, mount = next(
+        (n, one) for n in case.facts.nodes for one in n.layers if (one.kind, one.state) == ("mount", Layer.UP)
+    )
+    goal, facts = plain_goal(case), case.facts.with_node(node.with_layer(evolve(mount, state=Layer.HUNG)))
+    facts = facts.with_node(facts.node(OTHER).with_layer(node.layer("sealed opt")))
+    found = [
+        one
+        for one in (*Assessment(goal, facts).problems, *collect_findings(goal, facts, ()))
+        if one.code == "layer-hung"
+    ]
+    assert ["a hung layer" in one.remedy for one in found] == [True, True]
+    assert re.search(f"wait until the mount of .* on {node.name} answers.*a hung layer", str(next_step(goal, facts)))
