@@ -25,7 +25,7 @@ end_hung_ctdb() {
 	systemctl kill -s KILL ctdb && service stop ctdb
 }
 
-# The other node misses a leader only after five seconds (ctdb.conf(5), "leader timeout"). If this node has stopped by then, all SMB
+# The other node misses a leader only after 5 to 10 s (ctdb.conf(5), "leader timeout"). If this node has stopped by then, all SMB
 # clients wait that long for its records. While it still runs, they notice only the recovery that follows the election.
 give_up_lead() {
 	local own suppressed

@@ -22,6 +22,8 @@ INTERFACE_OPTIONS = f"""\
 kill_tcp_connections() {{ :; }}
 """
 WATCH_FUNCTIONS = ("file_server/samba/answers.sh", "file_server/ctdb/held_addresses.sh")
+LONGEST_LEADER_TIMEOUT_SECONDS = 10
+"""Clients wait that long if only the leader's ctdb is killed."""
 WHY_NOT_REALTIME = (
     "# with it, a starting ctdb was seen to stall a small node for two seconds, long enough for corosync to lose it"
 )
@@ -33,12 +35,23 @@ def ctdb_recovery_lock_path(config: Config) -> str:
     return f"{config.filesystem[first.filesystem].mount}/.ctdb/recovery"
 
 
-def render_ctdb_conf(config: Config) -> str:
+def _keepalive_seconds(config: Config) -> int:
+    return max(5, math.ceil(config.node_loss_seconds))  # GFS2 waits for corosync anyway
+
+
+def _leader_timeout_lines(config: Config) -> tuple[str, ...]:
+    """An election fails while ctdb still counts the dead leader as connected, and the next one comes a whole time-out
+    later. So the first one has to begin after the keepalives have ended. Each of the two can be off by a second."""
+    seconds = _keepalive_seconds(config) + 2
+    return (f"leader timeout = {seconds}",) if seconds <= LONGEST_LEADER_TIMEOUT_SECONDS else ()
+
+
+def render_ctdb_conf(config: Config, *cluster_lines: str) -> str:
     """ctdb's configuration: the recovery lock, and the services that ctdb leaves to `orchestrate`."""
     return join_nonempty_lines(
         f"# {GENERATED_FILE_NOTICE}",
         ini_section("logging", "location = syslog"),
-        ini_section("cluster", f"recovery lock = {ctdb_recovery_lock_path(config)}"),
+        ini_section("cluster", f"recovery lock = {ctdb_recovery_lock_path(config)}", *cluster_lines),
         ini_section("legacy", WHY_NOT_REALTIME, "realtime scheduling = false"),
     )
 
@@ -58,7 +71,7 @@ def _tunables(config: Config) -> dict[str, int]:
     return {
         "DatabaseHashSize": 10007,  # as smbd's own for open files. Clients wait while a recovery locks each chain
         "KeepaliveInterval": 1,
-        "KeepaliveLimit": max(5, math.ceil(config.node_loss_seconds)),  # GFS2 waits for corosync anyway
+        "KeepaliveLimit": _keepalive_seconds(config),
         "MonitorInterval": 12,  # each time, it starts a process for each event script
         "RecoveryBanPeriod": 30,  # recoveries fail while GFS2 waits for a fence, and the node may be the only one left
         "RerecoveryTimeout": 2,  # each start waits for it
@@ -93,7 +106,8 @@ def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
     if runs_ctdb(config, node):
         addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
         yield NodeFile(CTDB_NODES, addresses)
-        yield NodeFile(CTDB_CONF, render_ctdb_conf(config))
+        timeout = _leader_timeout_lines(config) if config.samba.addresses else ()  # only then the tunables are ours
+        yield NodeFile(CTDB_CONF, render_ctdb_conf(config, *timeout), earlier=(render_ctdb_conf(config),))
     if runs_ctdb(config, node) and config.samba.addresses:
         # ctdb's own list needs the node's interfaces. This one makes a change wait for --apply-config.
         wished = join_nonempty_lines(*sorted(wished_addresses(config)), config.samba.interface)
