@@ -36,7 +36,7 @@ from smbprotocol.open import (
     RequestedOplockLevel,
     ShareAccess,
 )
-from smbprotocol.session import Session
+from smbprotocol.session import Session, SMB2SessionSetupRequest
 from smbprotocol.tree import TreeConnect
 
 from tests.bench.sessions_crowd import DAMAGED, LOST, OPENED, RESUMED, WROTE, Login, Report
@@ -54,6 +54,17 @@ OWN_PORTS = range(10000, 32768)
 PRINTING = threading.Lock()
 
 
+class Reconnection(Connection):
+    """Names the lost session, as Windows and Linux do. The server then waits until that one has put its handles aside."""
+
+    previous_session = 0
+
+    def send(self, message, *arguments, **options):
+        if isinstance(message, SMB2SessionSetupRequest):
+            message["previous_session_id"] = self.previous_session
+        return super().send(message, *arguments, **options)
+
+
 @define
 class Client:
     """One user. It asks for a durable handle, and comes back by itself, as Windows does."""
@@ -66,13 +77,15 @@ class Client:
     _guid: uuid.UUID = field(factory=uuid.uuid4)
     _handle: tuple[bytes, uuid.UUID] | None = None
     _confirmed: int = 0
+    _session: int = 0
     _connection: Connection | None = None
     _asked_at: float = inf
 
     def run(self) -> None:
         chance = Random(self.number)
         while True:
-            self._connection = connection = Connection(self._guid, self.address, 445)
+            self._connection = connection = Reconnection(self._guid, self.address, 445)
+            connection.previous_session = self._session
             try:
                 self._work(connection, chance)
             except (SMBException, OSError, ValueError) as error:  # smbprotocol's ValueError: it cannot connect
@@ -92,6 +105,7 @@ class Client:
         self._asked_at = time.time()
         session = Session(connection, self.login.user, self.login.password, False, auth_protocol="ntlm")
         session.connect()
+        self._session = session.session_id
         self._asked_at = time.time()
         tree = TreeConnect(session, rf"\\{self.address}\{self.login.share}")
         tree.connect()
