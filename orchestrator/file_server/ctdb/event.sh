@@ -1,13 +1,12 @@
 # What ctdb runs at its events, so that only a node whose smbd answers and that clients reach has addresses. It comes before ctdb's 10.interface.
 RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered FORGOTTEN=/run/ctdb/orchestrate.forgotten
-FEW_CONNECTIONS=20
 TICKLE_SECONDS=60 # twice as long as ctdb lets the move of an address last
 handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 	local network_failed
 	case $1 in
 	init) [ ! -s $CTDB_CONNECTIONS_FILE ] || tickle_later $CTDB_CONNECTIONS_FILE; return 0 ;; # ctdb would not start if this fails
 	setup) set_our_tunables && { [ ! -e $ADDRESSES_MOVED_FILE ] || ctdb setvar NoIPFailback 1; } ;; # see move.sh
-	releaseip) note_connections "$3"; renice_leaving_smbd "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
+	releaseip) note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
 	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_all $RELEASED; return 0 ;;
 	monitor) tickle_forgotten; monitor_network; network_failed=$?; monitor_smbd && return "$network_failed" ;;
 	ended) drop_addresses ;; # from systemd. A ctdb that was killed leaves its addresses behind, and the other node takes them
@@ -59,12 +58,6 @@ tickle_forgotten() {
 	[ ! -s $FORGOTTEN.until ] || read -r last <$FORGOTTEN.until
 	[ -n "$last" ] || { echo $((${uptime%.*} + TICKLE_SECONDS)) >$FORGOTTEN.until; return; }
 	[ "${uptime%.*}" -lt "$last" ] || rm $FORGOTTEN $FORGOTTEN.until
-}
-
-# Each client's smbd ends when its address goes. Hundreds of them at once would keep the clients that stay from the processor.
-renice_leaving_smbd() { # ADDRESS
-	[ -s $RELEASED ] && [ "$(wc -l <$RELEASED)" -gt $FEW_CONNECTIONS ] && find_smbd || return 0
-	timeout -k 1 5 ss -Htnp state established "src [$1]:445" | grep -o 'pid=[0-9]*' | sed "s/pid=//; /^$smbd_pid\$/d" | xargs -r renice 15 -p >/dev/null 2>&1
 }
 
 drop_addresses() {
