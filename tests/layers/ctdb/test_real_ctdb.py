@@ -165,7 +165,7 @@ def test_a_waiting_client_is_told_after_a_blackout_also_if_the_first_try_is_lost
 
 @pytest.mark.long
 def test_a_leader_gives_up_its_lead_before_it_stops(machines):
-    """Otherwise the other node's clients wait for its records until the election, five seconds later."""
+    """Otherwise the other node's clients wait for its records until the election, many seconds later."""
     pair, _ = machines
     pair.configure(with_ctdb(*ADDRESSES))
     pair.start("ctdb", "samba", "addresses")
@@ -196,3 +196,19 @@ def test_a_leader_that_hangs_is_started_again(machines):
     until(lambda: [len(held(node)) for node in pair.nodes] == [1, 1])
     for address in ADDRESSES:
         client.run('smbclient -N "//${1%/*}/public" -c ls', address, check=True)
+
+
+@pytest.mark.long
+def test_the_first_election_after_the_death_of_the_leader_succeeds(machines):
+    pair, _ = machines
+    pair.configure(with_ctdb(*ADDRESSES))
+    pair.start("ctdb", "samba", "addresses")
+    number = int(pair.nodes[0].run("ctdb leader", check=True).stdout)
+    survivor = pair.nodes[1 - number]
+    before = len(survivor.read(LOG))
+    pair.nodes[number].power_off()
+    until(lambda: held(survivor) == set(ADDRESSES))
+    assert re.findall("dead count reached|Start election", survivor.read(LOG)[before:]) == [
+        "dead count reached",
+        "Start election",
+    ]
