@@ -14,6 +14,7 @@ from attrs import evolve
 
 from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.preparation.look import read_preparation_plan
+from orchestrator.abilities.versions.full_copy import full_copy_findings
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, look_at_all_nodes, read_config
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
@@ -101,7 +102,12 @@ def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> P
 async def _read_facts_and_preparation(config: Config, down: bool) -> tuple[ClusterFacts, Plan]:
     async with connect_to_nodes(config) as remote:
         facts = await look_at_all_nodes(remote, zeros=True)
-        return facts, Plan() if down else await read_preparation_plan(config, remote.transport)
+        if down:
+            return facts, Plan()
+        first = await read_preparation_plan(config, remote.transport)
+        pools = await full_copy_findings(config, remote.transport, (one.name for one in facts.nodes if one.reachable))
+        warnings = (f"{one.what}: {one.evidence}; {one.advice}" for one in pools)
+        return facts, evolve(first, warnings=(*first.warnings, *warnings))
 
 
 SECRET = re.compile(r'(\bshared-secret\s+)("(?:[^"\\\n]|\\.)*"|[^\s;]+)')

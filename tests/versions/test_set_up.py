@@ -12,6 +12,7 @@ from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.abilities.versions import take
 from orchestrator.abilities.versions.convert import parse_backing_volume
 from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.full_copy import parse_full_copy_problems
 from orchestrator.abilities.versions.paths import PathInMount, parse_path, version_at
 from orchestrator.abilities.versions.reports import SCRIPT, parse_answer
 from orchestrator.abilities.versions.settings import GuardSettings
@@ -123,6 +124,16 @@ def test_a_pool_is_read_from_device_mapper_and_a_damaged_answer_is_none():
     (pool,) = parse_answer("nas01", said).pools
     assert (pool.name, pool.use.data_percent) == ("my-group/pool", 90)
     assert parse_answer("nas01", 'report {"volume": 3}\n') is None
+
+
+def test_volumes_that_fit_into_their_pool_only_one_by_one_are_named():
+    pool = "pool vg-pool-tpool 0 204800 thin-pool 1 20/2048 320/1600 - rw discard_passdown queue_if_no_space - 512\n"
+    first = f"{pool}volume r0 vg-pool-tpool 0 204800 thin 40960 204799\n"
+    second = f"{pool}volume r1 vg-pool-tpool 0 20480 thin 0 -\n"
+    assert parse_full_copy_problems("nas01", first) == parse_full_copy_problems("nas01", second) == []
+    (problem,) = parse_full_copy_problems("nas01", first + second)
+    assert problem.evidence == "the copy needs 90.0 MiB, and 80.0 MiB are free"
+    assert "[resource.r0] and [resource.r1]" in problem.remedy
 
 
 @pytest.mark.parametrize(("age", "said"), [(0, "report {}\n"), (100, "")])

@@ -8,13 +8,16 @@ show_report() { # sets $has_report
 	printf 'report %s\n' "$report"
 }
 
-show_pool() { # DISK: starts a process only for a thin volume. Device mapper is asked, because lvs reads every disk
+show_pool() { # DISK [RESOURCE]: starts a process only for a thin volume. Device mapper is asked, because lvs reads every disk
 	local device below name
 	for device in /sys/block/dm-*; do
 		[ "$1" -ef "/dev/${device##*/}" ] || continue
 		for below in "$device"/slaves/*; do
 			[ -r "$below/dm/name" ] && read -r name <"$below/dm/name" || continue
-			case $name in *-tpool) printf 'pool %s ' "$name" && dmsetup status --noflush "$name" || echo ;; esac
+			case $name in *-tpool) ;; *) continue ;; esac
+			printf 'pool %s ' "$name" && dmsetup status --noflush "$name" || echo
+			[ -n "${2:-}" ] || continue
+			printf 'volume %s %s ' "$2" "$name" && dmsetup status --noflush "$1" || echo
 		done
 	done
 }
@@ -25,6 +28,13 @@ show_pools() { # GUARDED-DISK [DISK]...: the first one may be empty
 	[ $has_report = yes ] || [ -z "$1" ] || show_pool "$1"
 	shift
 	for disk; do show_pool "$disk"; done
+}
+
+show_thin_volumes() { # [RESOURCE found|described DISK]...: without those that a resource file of the owner keeps thin
+	while [ $# -ge 3 ]; do
+		[ "$2" = found ] && drbdadm dump "$1" 2>/dev/null | grep -Eq 'csums-alg|rs-discard-granularity[[:space:]]+0*[1-9]' || show_pool "$3" "$1"
+		shift 3
+	done
 }
 
 describe_volume() { # GROUP/VOLUME

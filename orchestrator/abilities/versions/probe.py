@@ -1,7 +1,8 @@
-"""The probes for thin pools and for versions. Only one of the two asks a pair."""
+"""The probes for thin pools and for versions. Only one of them raises the alarms of a pair."""
 
 from __future__ import annotations
 
+from orchestrator.abilities.versions.full_copy import full_copy_findings
 from orchestrator.abilities.versions.reports import possibly_thin_disks, read_reports
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
@@ -41,6 +42,10 @@ async def _ask_pools(question: Question) -> Answer:
     return Answer(filter(None, map(pool_problem, pools)), frozenset(question.config.storage_nodes) - answers.keys())
 
 
+async def _ask_room_for_copy(question: Question) -> Answer:
+    return Answer(await full_copy_findings(question.config, question.remote.transport, question.reachable))
+
+
 def _missed_versions(question: Question, resource: str, reports: list[GuardReport]) -> list[Problem]:
     uptimes = {one.node: question.facts.node(one.node).uptime for one in reports}
     if not (found := list(missed_version_problems(reports, question.now, uptimes))):
@@ -75,6 +80,7 @@ async def _ask_versions(question: Question) -> Answer:
 
 
 PROBES = (
+    Probe("room for a full copy", _ask_room_for_copy, slow=True),
     Probe(
         "thin pools",
         _ask_pools,

@@ -10,9 +10,11 @@ from states.abilities.versions.layout import holds_versions
 from states.abilities.versions.room import DAY_SECONDS, PoolUse, Room
 from states.abilities.versions.schedule import HOUR_SECONDS
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, Advice, advise_decision, advise_repair, orchestrate_command
+from states.model.remedy import UP, Advice, advise_decision, advise_edit, advise_repair, orchestrate_command
+from states.model.size_format import format_size
 
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
+THIN_POOL_SMALL = ProblemKind("thin-pool-small", Severity.NOTICE)
 WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True)
 VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
@@ -77,6 +79,20 @@ def pool_problem(pool: NamedPool) -> Problem | None:
     severity = Severity.CRITICAL if is_full else Severity.WARNING
     kind = evolve(THIN_POOL_FULL, comes_first=pool.use.mode in ("out_of_data_space", "ro"))  # no disk attaches before
     return Problem(kind, pool.node, what, f"it {pool.use}", _how_to_enlarge(pool), severity)
+
+
+def full_copy_problem(pool: NamedPool, unmapped_bytes: Mapping[str, int], csums_alg: str) -> Problem | None:
+    """`unmapped_bytes`: what each resource that does not stay thin has not yet taken from the pool."""
+    needed = sum(unmapped_bytes.values())
+    if needed <= pool.use.free_bytes or pool.use.is_broken:
+        return None
+    what = f"the thin pool {pool.name} on {pool.node} has no room for a full copy, which also writes the empty blocks"
+    seen = f"the copy needs {format_size(needed / 1024)}, and {format_size(pool.use.free_bytes / 1024)} are free"
+    sections = " and ".join(f"[resource.{name}]" for name in unmapped_bytes)
+    advice = advise_edit(
+        f'write csums_alg = "{csums_alg}" in {sections}, so that DRBD skips them', (*UP, "--apply-config")
+    )
+    return Problem(THIN_POOL_SMALL, pool.node, what, seen, advice)
 
 
 def _how_to_enlarge(pool: NamedPool) -> Advice:
