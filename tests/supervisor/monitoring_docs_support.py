@@ -15,6 +15,7 @@ ONLY_FOR_CHECK = re.compile(
 WEAK_SET_UPS = {
     "mount-top-open",
     "shares-untried",
+    "thin-pool-small",
     "witness-depends-on-node",
     "witness-forgets-keys",
     "weak-watchdog",
