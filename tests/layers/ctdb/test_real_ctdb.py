@@ -205,6 +205,7 @@ def test_the_first_election_after_the_death_of_the_leader_succeeds(machines):
     pair.start("ctdb", "samba", "addresses")
     number = int(pair.nodes[0].run("ctdb leader", check=True).stdout)
     survivor = pair.nodes[1 - number]
+    until(lambda: [len(held(node)) for node in pair.nodes] == [1, 1])
     before = len(survivor.read(LOG))
     pair.nodes[number].power_off()
     until(lambda: held(survivor) == set(ADDRESSES))
