@@ -135,15 +135,16 @@ class SshConfigShim:
                 if "%" in kept[-1] and self._tokens is None:
                     self.waiting = True
                     return "Host !*"
-                kept[-1] = _escape_equals_signs(expand_percent_tokens(kept[-1], self._tokens or {}))
+                kept[-1] = _escape_match_command(expand_percent_tokens(kept[-1], self._tokens or {}))
         return f"Match {shlex.join(kept or ['all'])}"
 
 
-def _escape_equals_signs(command: str) -> str:
-    """The same for a shell, without =: asyncssh splits the words of Match there."""
-    if "=" not in command:
+def _escape_match_command(command: str) -> str:
+    """The same for a shell, without = and %: asyncssh splits the words of Match at =, and from 2.26 on expands %."""
+    if "=" not in command and "%" not in command:
         return command
-    return f'eval "$(printf %b {shlex.quote(command.replace(chr(92), chr(92) * 2).replace("=", chr(92) + "0075"))})"'
+    in_octal = re.sub(r"[=%\\]", lambda found: f"\\{ord(found[0]):03o}", command)
+    return f'eval "$(printf -- {shlex.quote(in_octal)})"'
 
 
 def expand_percent_tokens(text: str, tokens: Mapping[str, str]) -> str:

@@ -361,8 +361,20 @@ def test_names_of_jump_hosts(home: Home, text: str, jump: tuple[str, int]) -> No
         "Host nas\nHostName real\nHost real\nUser again\nMatch final host other\nPort 99\n",
         "Host nas,other\nUser wrong\n",
         "Port ssh\n",
+        'Match exec "test $(printf %%s 1) -eq 1"\nPort 99\n',
+        'Match exec "test $(echo %%h%%0 | wc -c) -eq 5"\nPort 99\n',
+        'Match exec "test ${NOT_SET:-1} -eq 1"\nPort 99\n',
     ],
-    ids=["final comes last", "not final", "Host in the second pass", "a comma", "a port by name"],
+    ids=[
+        "final comes last",
+        "not final",
+        "Host in the second pass",
+        "a comma",
+        "a port by name",
+        "a percent sign in a command",
+        "tokens are expanded once",
+        "a variable of the shell",
+    ],
 )
 def test_user_and_port_are_those_of_ssh_itself(home: Home, text: str) -> None:
     from orchestrator.ssh.openssh_config import apply_ssh_config
