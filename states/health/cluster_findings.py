@@ -455,7 +455,8 @@ def _advice_for_failed_layer(goal: Goal, facts: ClusterFacts, node: NodeFacts, f
     unexplained = fact.state is Layer.HUNG and not fact.needs_reboot and not node.fencing
     if unexplained and all(one.reachable for one in facts.nodes):
         words = (
-            "if it stays so, remove the cause. If nothing else helps, switch the node that causes it off and on again"
+            "if it stays so, look in `dmesg` on both nodes for the cause. "
+            "If nothing else helps, switch the node that causes it off and on again"
         )
         return advise_decision(words, "a hung layer")
     return _with_task(next_step(goal, facts) or advise_repair_on_node(node.name))

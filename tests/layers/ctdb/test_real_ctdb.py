@@ -163,13 +163,17 @@ def test_a_waiting_client_is_told_after_a_blackout_also_if_the_first_try_is_lost
     until(lambda: holder.run("test -e /run/ctdb/orchestrate.forgotten").returncode)
 
 
+def start_and_find_leader(pair):
+    pair.configure(with_ctdb(*ADDRESSES))
+    pair.start("ctdb", "samba", "addresses")
+    return int(pair.nodes[0].run("ctdb leader", check=True).stdout)
+
+
 @pytest.mark.long
 def test_a_leader_gives_up_its_lead_before_it_stops(machines):
     """Otherwise the other node's clients wait for its records until the election, many seconds later."""
     pair, _ = machines
-    pair.configure(with_ctdb(*ADDRESSES))
-    pair.start("ctdb", "samba", "addresses")
-    number = int(pair.nodes[0].run("ctdb leader", check=True).stdout)
+    number = start_and_find_leader(pair)
     leader = pair.nodes[number]
     pair.stop("addresses", "samba", "ctdb", on=leader)
     before_stop, stopped, _ = leader.read(LOG).partition("Stopping node")
@@ -180,9 +184,7 @@ def test_a_leader_gives_up_its_lead_before_it_stops(machines):
 @pytest.mark.long
 def test_a_leader_that_hangs_is_started_again(machines):
     pair, client = machines
-    pair.configure(with_ctdb(*ADDRESSES))
-    pair.start("ctdb", "samba", "addresses")
-    leader = pair.nodes[int(pair.nodes[0].run("ctdb leader", check=True).stdout)]
+    leader = pair.nodes[start_and_find_leader(pair)]
     signal = 'kill -s "$1" "$(cat /run/ctdb/ctdbd.pid)"'
     leader.run(signal, "STOP", check=True)
     assert pair.layer(leader, "ctdb").state is Layer.STARTING
@@ -201,9 +203,7 @@ def test_a_leader_that_hangs_is_started_again(machines):
 @pytest.mark.long
 def test_the_first_election_after_the_death_of_the_leader_succeeds(machines):
     pair, _ = machines
-    pair.configure(with_ctdb(*ADDRESSES))
-    pair.start("ctdb", "samba", "addresses")
-    number = int(pair.nodes[0].run("ctdb leader", check=True).stdout)
+    number = start_and_find_leader(pair)
     survivor = pair.nodes[1 - number]
     until(lambda: [len(held(node)) for node in pair.nodes] == [1, 1])
     before = len(survivor.read(LOG))
