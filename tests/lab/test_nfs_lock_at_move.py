@@ -64,3 +64,22 @@ def test_the_old_server_stops_and_the_lock_stays_with_its_holder(pair, event):
     pair.sh("client", "touch /run/go-on")
     pair.until(lambda: len(said()) >= 4, "both clients have ended", 150)
     assert said() == ["holder locked", "holder wrote", "waiter locked", "waiter wrote"]
+
+
+def test_a_lock_that_is_granted_while_lockd_stops_does_not_keep_the_mount(pair):
+    """With two addresses, lockd sees two clients. It drops them in a fixed order, so each one waits for the other."""
+    pair.up(timeout=900)
+    assert pair.run("move", "--from", N2, timeout=300).code == 0
+    pair.until(lambda: pair.sh(N1, "pgrep -x nfsd"), "the server runs")
+    pair.sh("client", "rm -f /run/said /run/go-on; cd /mnt/holder && mkdir -p a b")
+    for role, servers in (("holds", (ADDRESS, "10.99.0.11")), ("waits", ("10.99.0.11", ADDRESS))):
+        for folder, server in zip("ab", servers, strict=True):
+            mount = f"mount --mkdir -t nfs -o vers=3 {server}:/srv/share0/work/{folder} /mnt/{role}-{folder}"
+            pair.lab.run("client", mount, timeout=200, check=True)
+            pair.sh("client", f"python3 /run/lock.py {role}-{folder} >>/run/said 2>&1 </dev/null &")
+        pair.until(lambda: pair.sh("client", "cat /run/said").count("locked") == 2, "both files are locked", 150)
+    pair.until(lambda: pair.sh(N1, "dlm_tool plocks share0").count("WAITING") == 2, "both clients wait")
+    assert pair.run("move", "--back", timeout=300).code == 0
+    said = pair.run("down", "--node", N1, timeout=300)
+    assert "dangling lock" in pair.sh(N1, "dmesg")
+    assert said.code == 0, said

@@ -104,14 +104,22 @@ stop_serving() { # a lockd that stops has statd forget its clients, although the
 	stop_nfsd && keep_monitored_clients
 }
 
+# They would keep the mount busy. lockd may still run, and GFS2 can grant it a lock while it stops ("dangling lock").
+# unlock_filesystem is not used: from Linux 6.9 on it also reads the state of NFS 4, and some kernels crash if the server has freed that.
+drop_locks_of_lockd() {
+	local own
+	echo "$address" >/proc/fs/nfsd/unlock_ip
+	ip -o addr | while read -r _ _ _ own _; do echo "${own%/*}" >/proc/fs/nfsd/unlock_ip; done
+}
+
 release_state() { # a node that mounts NFSv3 itself keeps its lockd, and needs statd again
 	[ -e $NFS_SETTINGS_FILE ] || return 0
 	! nfsd_runs || stop_nfsd # systemd has given up stop_serving, which waited for the disk. The server would hold the mount
 	restore_leases
 	rm -f $NFS_SETTINGS_FILE $NFS_LEASES_OFF_FILE
 	at_once stop nfsdcld rpc-statd "$NOTIFIER*"
+	! grep -qF -e " $mount gfs2 " -e ' nfs ' /proc/mounts || drop_locks_of_lockd
 	grep -q '^[^ ]* [^ ]* nfs ' /proc/mounts || return 0
-	echo "$mount" >/proc/fs/nfsd/unlock_filesystem
 	systemctl start --no-block rpc-statd
 }
 
