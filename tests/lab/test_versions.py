@@ -220,6 +220,39 @@ def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
     until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
 
 
+def test_a_pool_whose_check_fails_once_at_a_boot_comes_back_by_itself(pair):
+    fails_once = '[ -e /run/checked ] && exec /usr/sbin/thin_check "$@"; : >/run/checked; exit 64'
+    pair.sh(N2, f"printf '#!/bin/sh\\n%s\\n' '{fails_once}' >/root/check; chmod +x /root/check")
+    pair.sh(N2, """echo 'global { thin_check_executable = "/root/check" }' >>/etc/lvm/lvmlocal.conf; sync""")
+    pair.lab.power_off(N2)
+    until(lambda: can_write(pair), "the client writes again")
+    pair.lab.power_on(N2)
+    until(lambda: "ds:UpToDate/UpToDate" in pair.sh(N1, "cat /proc/drbd"), "both are in sync")
+    pair.sh(N2, "sed -i '$d' /etc/lvm/lvmlocal.conf")
+    assert "0 logical volume(s)" in pair.sh(N2, "journalctl -b -u lvm-activate-pair")
+    until_whole(pair)
+
+
+def test_a_damaged_pool_is_named_and_made_again_by_the_manual(pair):
+    wanted = describe_files(pair)
+    run_well(pair, "down", "--node", N2)
+    damage = "dd if=/dev/urandom of=/dev/mapper/pair-r0_pool_tmeta bs=4k count=1 oflag=direct"
+    pair.lab.run(N2, f"sync; dmsetup suspend pair-r0_pool-tpool && {damage}", check=True)
+    pair.lab.power_off(N2)
+    pair.lab.power_on(N2)
+    until(lambda: "thin-pool-inactive" in alarms(pair), "the pool is named")
+    print(said := pair.run("status").out)
+    assert "explain thin-pool-inactive" in said
+    assert "--convert-volumes" not in said
+    disk = pair.sh(N2, "pvs --noheadings -o pv_name --select vg_name=pair 2>/dev/null").strip()
+    pair.lab.run(N2, f"vgremove -ff -y pair && wipefs -a {disk}", check=True)
+    run_well(pair, "up")
+    until_whole(pair)
+    until(lambda: "thin-pool-inactive" not in alarms(pair), "the alarm clears")
+    take(pair)
+    assert describe_files(pair) == wanted
+
+
 def has_lost_a_disk(pair):
     """Both nodes are asked, because GFS2 can crash the kernel of one at once."""
     return any("ds:Diskless/" in pair.lab.run(node, "cat /proc/drbd").stdout for node in (N1, N2))

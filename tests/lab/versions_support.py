@@ -138,6 +138,7 @@ def until_stopped(pair: Cluster) -> None:
     until(lambda: all(pair.both(f"cat {STOPPED} 2>/dev/null").values()), "writes are stopped on both nodes")
     refusals = "journalctl -q -I -u ransomware | grep -ciE 'permission denied|read-only'"
     until(lambda: int(pair.sh(CLIENT, refusals)) > 50, "the client is refused")
+    until(lambda: "writes-stopped" in alarms(pair), "`status` has the alarm")
 
 
 def can_write(pair: Cluster) -> bool:

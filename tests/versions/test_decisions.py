@@ -136,6 +136,8 @@ def test_a_pool_without_a_guard_is_named_by_what_fills():
     [
         (report(), []),
         (report(pool=use(8)), ["thin-pool-full"]),
+        (GuardReport(ONE, is_inactive=True), []),
+        (GuardReport(ONE, is_inactive=True, activation_failure="damaged"), ["thin-pool-inactive"]),
         (report(pool=use(4), stopped_by=OTHER), ["writes-stopped"]),
         (report(pool=use(0.5), versions=(), lost_at=NOW - HOUR), ["thin-pool-full", "versions-lost"]),
         (report(lost_at=NOW - 2 * DAY), []),

@@ -46,7 +46,7 @@ def store(tmp_path, monkeypatch):
     found = Mock(VersionStore)
     found.read_volume.return_value, found.list_snapshots.return_value = volume(use(50)), ([], [])
     found.active_versions.return_value, found.mounted_versions.return_value = [], []
-    found.is_released.return_value = False
+    found.is_released.return_value = found.is_inactive.return_value = False
     return found
 
 
@@ -162,3 +162,20 @@ def test_a_slip_in_the_owners_exports_does_not_keep_writes_stopped(store, monkey
     with pytest.raises(NodeError):
         writers.let_writes_go_on(["/files"])
     assert writers.reload_shares.call_count == 2
+
+
+@pytest.mark.parametrize("was_active", [False, True])
+def test_only_a_volume_that_the_boot_left_inactive_is_activated_and_only_once(store, monkeypatch, was_active):
+    monkeypatch.setattr(guard.Job, "start", lambda job, work: job.is_free and job._run(work))
+    monkeypatch.setattr(guard, "ACTIVATION_SECONDS", 0)
+    monkeypatch.setattr(guard, "write_lvm_settings", Mock())
+    one = guard.Guard(SETTINGS, ONE, store)
+    if was_active:
+        turn(one, monkeypatch)
+    store.read_volume.return_value, store.is_inactive.return_value = None, True
+    store.activate_volume.side_effect = NodeError("Manual repair required!")
+    for _ in range(2):
+        assert turn(one, monkeypatch)["activation_failure"] == ("" if was_active else "Manual repair required!")
+    assert store.activate_volume.call_count == (not was_active)
+    store.read_volume.return_value = volume(use(50))
+    assert turn(one, monkeypatch)["activation_failure"] == ""

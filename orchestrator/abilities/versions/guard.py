@@ -49,6 +49,8 @@ REPORT_SECONDS = 10.0
 TIDY_SECONDS = 1500.0
 FIRST_TAKE_SECONDS = 60.0
 """After its start, so that the guard of the other node runs, too."""
+ACTIVATION_SECONDS = 20.0
+"""After its start, so that the boot has its own try first."""
 SECOND_NODE_SECONDS = 120.0
 """Where both nodes serve, the second one leaves a version to the first for so long."""
 
@@ -123,6 +125,7 @@ class Guard:
     _telling: Job = Factory(lambda: Job(2))
     _tidying: Job = Factory(lambda: Job(30))
     _taking: Job = Factory(lambda: Job(300, rests_until=time.monotonic() + FIRST_TAKE_SECONDS))
+    _activating: Job = Factory(lambda: Job(math.inf, rests_until=time.monotonic() + ACTIVATION_SECONDS))
     _stop_failure: str = ""
     _are_shares_closed: bool = False
     _has_told: bool = False
@@ -239,6 +242,10 @@ class Guard:
                 self._report_at = now + MOST_PAUSE_SECONDS
         if volume is not None and self._is_due():
             self._taking.start(self._take)
+        if volume is None and self.store.is_inactive():
+            self._activating.start(self._activate_volume)
+        else:
+            self._activating.failure, self._activating.rests_until = "", math.inf
         self._write_report(volume)
 
     def _is_due(self) -> bool:
@@ -271,6 +278,8 @@ class Guard:
             "stopped_by": writers.stopped_by(),
             "lost_at": self._lost_at or read_time(places.LOST_FILE),
             "take_failure": self._taking.failure,
+            "is_inactive": volume is None and self.store.is_inactive(),
+            "activation_failure": self._activating.failure,
             "own_failure": self._stop_failure or next((job.failure for job in jobs if job.failure), ""),
         }
         uptime = Path("/proc/uptime").read_text().partition(".")[0]
@@ -280,6 +289,13 @@ class Guard:
             log(f"the report cannot be written: {error}")
 
     # -- jobs ------------------------------------------------------------------------------------------------------------
+
+    def _activate_volume(self) -> None:
+        """LVM tries only once at a boot. So does this job, because a person may be repairing the pool later."""
+        self._activating.rests_until = math.inf
+        log(f"{self.store.volume} is not active, so LVM is asked to activate it")
+        write_lvm_settings()
+        self.store.activate_volume()
 
     def _release_one(self) -> None:
         """Decides again, because the loop may have read the pool before the last version had given its room back."""

@@ -74,5 +74,7 @@ def _parse_report(node: str, text: str) -> GuardReport:
         volume["size_bytes"] if volume else 0,
         volume["mapped_bytes"] if volume else 0,
         tuple(found["versions"]),
-        *(found[key] for key in ("last", "stopped_by", "lost_at", "take_failure", "own_failure")),
+        **{key: found[key] for key in ("last", "stopped_by", "lost_at", "take_failure", "own_failure")},
+        activation_failure=found.get("activation_failure", ""),
+        is_inactive=found.get("is_inactive", False),
     )

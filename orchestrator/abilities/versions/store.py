@@ -144,6 +144,11 @@ class VersionStore:
         use = parse_pool_status(pool.sectors, pool.words)
         return ThinVolume(table.sectors * 512, int(mapped) * 512 if mapped.isdecimal() else 0, pool.name, use)
 
+    def is_inactive(self) -> bool:
+        """Also if LVM does not know the volume."""
+        name = places.mapper_name(self.volume)
+        return bool(name) and ask_device(name) is None
+
     def active_versions(self) -> list[int]:
         """Those that take room in the pool, the oldest first."""
         prefix = places.mapper_name(self.volume) + places.INFIX
@@ -235,6 +240,11 @@ class VersionStore:
                 self.release(at)
             return False
         return True
+
+    def activate_volume(self) -> None:
+        """As a boot does, which includes the check of the pool. A new disk has no such volume, which is no error."""
+        if self.volume in self._lvm("lvs", "--noheadings", "-o", "lv_full_name", "--select", "segtype=thin").split():
+            self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
 
     def activate(self, versions: Sequence[int]) -> None:
         """A boot skips them, so that it reaches DRBD's volume sooner."""

@@ -15,11 +15,12 @@ from states.model.size_format import format_size
 
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
 THIN_POOL_SMALL = ProblemKind("thin-pool-small", Severity.NOTICE)
+THIN_POOL_INACTIVE = ProblemKind("thin-pool-inactive", Severity.WARNING, comes_first=True)
 WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True)
 VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
 NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
-VERSION_KINDS = (WRITES_STOPPED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS)
+VERSION_KINDS = (WRITES_STOPPED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS, THIN_POOL_INACTIVE)
 
 NEARLY_FULL_PERCENT, FULL_PERCENT = 85, 97
 MISSED_FOR_ALARM = 2
@@ -41,7 +42,8 @@ class GuardReport:
     """What the guard of a node says. Times are seconds since the epoch. `pool`: None if the volume is not thin.
     `mapped_bytes`: what the volume itself takes of it. `versions`: those that are mounted. `last`: the newest one
     that was ever taken here. `stopped_by`: the node whose pool has stopped the clients' writes. `lost_at`: when a
-    protected version was last deleted. `take_failure`, `own_failure`: of the last try."""
+    protected version was last deleted. `take_failure`, `own_failure`, `activation_failure`: of the last try.
+    `is_inactive`: the volume is missing, so it is not known whether it is thin."""
 
     node: str
     pool: NamedPool | None = None
@@ -53,6 +55,8 @@ class GuardReport:
     lost_at: int | None = None
     take_failure: str = ""
     own_failure: str = ""
+    activation_failure: str = ""
+    is_inactive: bool = False
 
     @property
     def holds_versions(self) -> bool:
@@ -159,7 +163,11 @@ def _describe_lateness(lasts: Sequence[int], now: float) -> str:
 
 def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> Iterator[Problem]:
     node, pool = report.node, report.pool
-    if not report.holds_versions:
+    if report.activation_failure:
+        what = f"LVM cannot activate the thin pool on {node}, so DRBD has no disk there"
+        advice = advise_decision(f"make the pool on {node} again, from the other node's copy", "thin-pool-inactive")
+        yield Problem(THIN_POOL_INACTIVE, node, what, report.activation_failure, advice)
+    elif not report.holds_versions and not report.is_inactive:
         seen = "its volume is not thin" if pool is None else f"its pool {pool.name} is too small for its volume"
         yield Problem(NO_NEW_VERSIONS, node, "it cannot have versions yet", seen, Advice("to change that", CONVERT))
     if pool is not None and (not report.versions or pool.use.mode != "rw"):
