@@ -66,20 +66,38 @@ def test_the_old_server_stops_and_the_lock_stays_with_its_holder(pair, event):
     assert said() == ["holder locked", "holder wrote", "waiter locked", "waiter wrote"]
 
 
-def test_a_lock_that_is_granted_while_lockd_stops_does_not_keep_the_mount(pair):
-    """With two addresses, lockd sees two clients. It drops them in a fixed order, so each one waits for the other."""
+def serve_from_first_node(pair):
     pair.up(timeout=900)
     assert pair.run("move", "--from", N2, timeout=300).code == 0
     pair.until(lambda: pair.sh(N1, "pgrep -x nfsd"), "the server runs")
-    pair.sh("client", "rm -f /run/said /run/go-on; cd /mnt/holder && mkdir -p a b")
-    for role, servers in (("holds", (ADDRESS, "10.99.0.11")), ("waits", ("10.99.0.11", ADDRESS))):
-        for folder, server in zip("ab", servers, strict=True):
-            mount = f"mount --mkdir -t nfs -o vers=3 {server}:/srv/share0/work/{folder} /mnt/{role}-{folder}"
-            pair.lab.run("client", mount, timeout=200, check=True)
-            pair.sh("client", f"python3 /run/lock.py {role}-{folder} >>/run/said 2>&1 </dev/null &")
-        pair.until(lambda: pair.sh("client", "cat /run/said").count("locked") == 2, "both files are locked", 150)
-    pair.until(lambda: pair.sh(N1, "dlm_tool plocks share0").count("WAITING") == 2, "both clients wait")
-    assert pair.run("move", "--back", timeout=300).code == 0
-    said = pair.run("down", "--node", N1, timeout=300)
+
+
+def hold_and_wait_with_nfs3(pair, folder, servers):
+    """With two addresses of the server, lockd sees two clients."""
+
+    def waiters():
+        return pair.sh(N1, "dlm_tool plocks share0").count("WAITING")
+
+    before = waiters()
+    pair.sh("client", "rm -f /run/go-on")
+    pair.sh(N1, f"mkdir -m 777 /srv/share0/work/{folder}")
+    for role, server in zip(("holds", "waits"), servers, strict=True):
+        mount = f"mount --mkdir -t nfs -o vers=3 {server}:/srv/share0/work/{folder} /mnt/{role}-{folder}"
+        pair.lab.run("client", mount, timeout=200, check=True)
+        pair.sh("client", f"python3 /run/lock.py {role}-{folder} >>/run/said-{folder} 2>&1 </dev/null &")
+        pair.until(lambda: "locked" in pair.sh("client", f"cat /run/said-{folder}"), "the file is locked", 150)
+    pair.until(lambda: waiters() > before, "the second client waits")
+
+
+def test_a_lock_that_is_granted_while_lockd_stops_does_not_keep_the_mount(pair):
+    """That happens if lockd drops the waiting client first, so both orders are tried."""
+    for folder, servers in (("a", (ADDRESS, "10.99.0.11")), ("b", ("10.99.0.11", ADDRESS))):
+        serve_from_first_node(pair)
+        hold_and_wait_with_nfs3(pair, folder, servers)
+        pair.lab.power_off("client")
+        assert pair.run("move", "--back", timeout=300).code == 0
+        said = pair.run("down", "--node", N1, timeout=300)
+        assert said.code == 0, said
+        pair.lab.power_on("client")
+        pair.lab.run("client", "cat >/run/lock.py", stdin=LOCK, check=True)
     assert "dangling lock" in pair.sh(N1, "dmesg")
-    assert said.code == 0, said

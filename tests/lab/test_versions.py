@@ -220,9 +220,9 @@ def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
     until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
 
 
-def test_a_pool_whose_check_fails_once_at_a_boot_comes_back_by_itself(pair):
-    fails_once = '[ -e /run/checked ] && exec /usr/sbin/thin_check "$@"; : >/run/checked; exit 64'
-    pair.sh(N2, f"printf '#!/bin/sh\\n%s\\n' '{fails_once}' >/root/check; chmod +x /root/check")
+def test_a_pool_whose_check_fails_only_during_the_boot_comes_back_by_itself(pair):
+    fails_at_boot = 'grep -q lvm-activate /proc/self/cgroup && exit 64; exec /usr/sbin/thin_check "$@"'
+    pair.sh(N2, f"printf '#!/bin/sh\\n%s\\n' '{fails_at_boot}' >/root/check; chmod +x /root/check")
     pair.sh(N2, """echo 'global { thin_check_executable = "/root/check" }' >>/etc/lvm/lvmlocal.conf; sync""")
     pair.lab.power_off(N2)
     until(lambda: can_write(pair), "the client writes again")

@@ -291,7 +291,7 @@ class Guard:
     # -- jobs ------------------------------------------------------------------------------------------------------------
 
     def _activate_volume(self) -> None:
-        """LVM tries only once at a boot. So does this job, because a person may be repairing the pool later."""
+        """LVM does not try again after the boot. This job runs only once, because a person may be repairing the pool later."""
         self._activating.rests_until = math.inf
         log(f"{self.store.volume} is not active, so LVM is asked to activate it")
         write_lvm_settings()
