@@ -245,7 +245,7 @@ def test_a_damaged_pool_is_named_and_made_again_by_the_manual(pair):
     assert "explain thin-pool-inactive" in said
     assert "--convert-volumes" not in said
     disk = pair.sh(N2, "pvs --noheadings -o pv_name --select vg_name=pair 2>/dev/null").strip()
-    pair.lab.run(N2, f"vgremove -ff -y pair && wipefs -a {disk}", check=True)
+    pair.lab.run(N2, f"vgremove -ff -y --config global/use_lvmlockd=0 pair && wipefs -a {disk}", check=True)
     run_well(pair, "up")
     until_whole(pair)
     until(lambda: "thin-pool-inactive" not in alarms(pair), "the alarm clears")
