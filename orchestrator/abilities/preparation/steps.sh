@@ -77,17 +77,20 @@ make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the vol
 	if ! is_unfinished "$1" "$2"; then
 		used=$(why_disk_is_used "$1")
 		[ -z "$used" ] || { printf '%s %s\n' "$1" "$used"; return 76; }
-		vgcreate -q --addtag "$UNFINISHED" "$2" "$1" || return
+		local_lvm vgcreate -q --addtag "$UNFINISHED" "$2" "$1" || return
 	fi
 	# An earlier try ended just before the tag was removed. The volume may have got files since then.
-	if lvs "$2/$3" >/dev/null 2>&1; then vgchange -q --deltag "$UNFINISHED" "$2"; return; fi
-	lvchange -q -ay "$2/$3-new" 2>/dev/null || create_volume "$@" || return
-	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && lvrename -q "$2" "$3-new" "$3" && vgchange -q --deltag "$UNFINISHED" "$2"
+	if lvs "$2/$3" >/dev/null 2>&1; then local_lvm vgchange -q --deltag "$UNFINISHED" "$2"; return; fi
+	local_lvm lvchange -q -ay "$2/$3-new" 2>/dev/null || create_volume "$@" || return
+	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && local_lvm lvrename -q "$2" "$3-new" "$3" && local_lvm vgchange -q --deltag "$UNFINISHED" "$2"
 }
 
+# On a node of a GFS2, LVM would ask lvmlockd, which may not run yet. No other node sees this disk.
+local_lvm() { "$@" --config global/use_lvmlockd=0; } # COMMAND...
+
 create_volume() { # as make_volume. A pool zeroes its new chunks, or the two copies would differ where nothing was written
-	[ $# -gt 4 ] || { lvcreate -q -y -L "$4k" -n "$3-new" "$2"; return; }
-	lvremove -q -y "$2" && # the half of a pool that an earlier try has left
-		lvcreate -q -y --type thin-pool -L "$5k" --poolmetadatasize "$6k" --chunksize "$7k" --zero y -n "$3_pool" "$2" &&
-		lvcreate -q -y --type thin -V "$4k" --thinpool "$3_pool" -n "$3-new" "$2"
+	[ $# -gt 4 ] || { local_lvm lvcreate -q -y -L "$4k" -n "$3-new" "$2"; return; }
+	local_lvm lvremove -q -y "$2" && # the half of a pool that an earlier try has left
+		local_lvm lvcreate -q -y --type thin-pool -L "$5k" --poolmetadatasize "$6k" --chunksize "$7k" --zero y -n "$3_pool" "$2" &&
+		local_lvm lvcreate -q -y --type thin -V "$4k" --thinpool "$3_pool" -n "$3-new" "$2"
 }
