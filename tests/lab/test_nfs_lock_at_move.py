@@ -11,6 +11,7 @@ from tests.lab.office import reboot
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
 ADDRESS, EXPORT = "10.99.0.50", '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
+EXPORTED = "/srv/share0/work"
 LOCK = """
 import fcntl, os, sys, time
 name = sys.argv[1]
@@ -32,7 +33,7 @@ def pair(tmp_path_factory):
         pair.up(timeout=900)
         lab.run("client", "cat >/run/lock.py", stdin=LOCK, check=True)
         for name, version in (("holder", "4.2"), ("waiter", "4.1")):  # with two versions they are two clients
-            mount = f"mount --mkdir -t nfs -o vers={version},nosharecache {ADDRESS}:/srv/share0/work /mnt/{name}"
+            mount = f"mount --mkdir -t nfs -o vers={version},nosharecache {ADDRESS}:{EXPORTED} /mnt/{name}"
             lab.run("client", mount, timeout=200, check=True)
         yield pair
 
@@ -80,9 +81,9 @@ def hold_and_wait_with_nfs3(pair, folder, servers):
 
     before = waiters()
     pair.sh("client", "rm -f /run/go-on")
-    pair.sh(N1, f"mkdir -m 777 /srv/share0/work/{folder}")
+    pair.sh(N1, f"mkdir -m 777 {EXPORTED}/{folder}")
     for role, server in zip(("holds", "waits"), servers, strict=True):
-        mount = f"mount --mkdir -t nfs -o vers=3 {server}:/srv/share0/work/{folder} /mnt/{role}-{folder}"
+        mount = f"mount --mkdir -t nfs -o vers=3 {server}:{EXPORTED}/{folder} /mnt/{role}-{folder}"
         pair.lab.run("client", mount, timeout=200, check=True)
         pair.sh("client", f"python3 /run/lock.py {role}-{folder} >>/run/said-{folder} 2>&1 </dev/null &")
         pair.until(lambda: "locked" in pair.sh("client", f"cat /run/said-{folder}"), "the file is locked", 150)
