@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 from contextlib import contextmanager
 
@@ -34,6 +35,11 @@ from tests.lab.versions_support import (
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 POOL = "$(dmsetup ls | grep -o '^pair-.*-tpool')"
 SLOW_LVCREATE = """printf '#!/bin/sh\\n%s\\n' '{}' >/usr/local/sbin/lvcreate; chmod +x /usr/local/sbin/lvcreate"""
+
+
+@pytest.fixture(params=range(int(os.environ.get("ORCHESTRATE_RANSOMWARE_ROUNDS", "1"))))
+def ransomware_round():
+    """Repeats a test on the same pair."""
 
 
 @pytest.fixture(scope="module", params=[ONE_SERVES, BOTH_SERVE])
@@ -106,6 +112,19 @@ def test_a_restore_can_be_undone(pair):
         at = max(listed(pair))
 
 
+@pytest.mark.usefixtures("ransomware_round")
+def test_ransomware_is_stopped_and_a_supervisor_raises_the_alarm(pair):
+    wanted, at = describe_files(pair), only_version(pair)
+    log = f"journalctl -u orchestrate-node --since @{at}"
+    with ransomware(pair, "in-place"):
+        until_stopped(pair)
+        until(lambda: "writes-stopped" in "".join(pair.both(log).values()), "the alarm")
+    assert describe_files(pair) != wanted
+    restore_and_resume(pair, at, wanted)
+    assert_disks_are_attached(pair)
+
+
+@pytest.mark.usefixtures("ransomware_round")
 def test_ransomware_is_stopped_without_a_supervisor_also_after_a_power_cut(pair):
     wanted, at = describe_files(pair), only_version(pair)
     pair.both("systemctl stop orchestrate-node")
@@ -132,6 +151,7 @@ def test_ransomware_is_stopped_without_a_supervisor_also_after_a_power_cut(pair)
     assert_disks_are_attached(pair)
 
 
+@pytest.mark.usefixtures("ransomware_round")
 def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
     wanted, at = describe_files(pair), only_version(pair)
     other = N1 if "10.99.0.50/" in pair.sh(N2, "ip -o address") else N2
@@ -144,6 +164,7 @@ def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
     assert_disks_are_attached(pair)
 
 
+@pytest.mark.usefixtures("ransomware_round")
 def test_ransomware_is_stopped_during_a_resync_that_ends_in_the_nearly_full_pool(pair):
     wanted, at = describe_files(pair), only_version(pair)
     target = N1 if "10.99.0.50/" in pair.sh(N2, "ip -o address") else N2
@@ -159,6 +180,7 @@ def test_ransomware_is_stopped_during_a_resync_that_ends_in_the_nearly_full_pool
     restore_and_resume(pair, at, wanted)
 
 
+@pytest.mark.usefixtures("ransomware_round")
 def test_ransomware_is_stopped_by_the_metadata(pair):
     wanted, at = describe_files(pair), only_version(pair)
     used, blocks, *_ = pool_status(pair, N1)
