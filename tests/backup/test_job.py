@@ -126,6 +126,7 @@ def test_of_two_first_backups_into_one_repository_only_the_faster_one_counts(tmp
             hear({"message_type": "summary", "snapshot_id": "2", **dict.fromkeys(counts, 1)})
 
     monkeypatch.setattr(Restic, "run", run)
+    monkeypatch.setattr(Restic, "version", lambda _: (0, 14))
     record = recorded_backup(tmp_path, pair="ours", cluster="nas", upload_kib=0)
     assert not [tags for tags in stored if "pair=ours" in tags]
     assert diagnose(record.backup_failure)[0] is Cause.OTHER_PAIR

@@ -141,6 +141,20 @@ def test_backups_through_a_take_over_and_the_fire(tmp_path):
             assert new.alarms() == []
 
 
+def test_a_snapshot_with_another_device_number_adds_nothing(tmp_path):
+    with started_office(tmp_path) as office:
+        office.serve(office.first)
+        office.second.run("mkdir /run/files /run/empty && cd /run/files && seq 100 | xargs touch", check=True)
+        added = []
+        for device in ("/run/one", "/run/two"):
+            mount = 'mkdir "$1" && mount -t overlay -o lowerdir=/run/files:/run/empty overlay "$1"'
+            office.second.run(mount, device, check=True)
+            office.shared = device
+            added.append(office.type("backups now")["last_backup"]["added_bytes"])
+        assert added[0] > 0
+        assert added[1] == 0
+
+
 def test_each_failure_is_an_alarm_with_its_cause(tmp_path):
     with started_office(tmp_path) as office:
         office.serve(office.first)

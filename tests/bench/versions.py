@@ -119,6 +119,7 @@ class Office:
         restic = f"RESTIC_PASSWORD={PASSWORD} restic -q -r {server}/alone"
         alone = f"{restic} backup {MOUNT}/{SHARE}"
         pair.lab.run(node, f"{restic} init && {alone}", check=True, timeout=3600)
+        self.type("versions", "take")  # as between any two backups of an office
         seconds = []
         for work in (lambda: self.type("backups", "now"), lambda: pair.lab.run(node, alone, check=True, timeout=3600)):
             pair.both(FORGET_CACHES)

@@ -80,6 +80,7 @@ class Backup(Job):
     def _back_up(self) -> dict[str, Any]:
         self._gather_settings()
         self.restic.run("open", "unlock")  # only those whose restic has died
+        self.restic.omit_device_numbers()
         snapshots = self.restic.snapshots()
         totals, sizes = {"files": 0, "bytes": 0, "read_files": 0, "added_bytes": 0}, {}
         for name, view in self.views.items():

@@ -26,6 +26,7 @@ MANIFEST_FORMAT = 1
 TAG = "orchestrate"
 OPEN_SECONDS, OPEN_RETRIES, END_SECONDS = 90, 3, 15
 NOT_FOUND = 127
+FIRST_RESTIC_WITH_FEATURES, DEVICE_FEATURE = (0, 17), "device-id-for-hardlinks"
 PROGRESS_LINE = re.compile(r"\[\d+(:\d+)+\] ")
 """`check` prints one every two seconds for hours, and these would push its errors out."""
 STACK_LINE = re.compile(r"\t\S+\.(go|s):\d+$|(github\.com/|golang\.org/|main\.|runtime\.)\S+$")
@@ -43,6 +44,13 @@ class Restic:
         """Such as (0, 18)."""
         found = re.search(r"(\d+)\.(\d+)", run_tool("restic", "version"))
         return tuple(map(int, found.groups())) if found else (0, 0)
+
+    def omit_device_numbers(self) -> None:
+        """A snapshot's device number changes with each new version, and restic would then store all folders again.
+
+        restic is asked first, because it refuses a feature that it does not know. The owner's own features stay."""
+        if self.version() >= FIRST_RESTIC_WITH_FEATURES and DEVICE_FEATURE in run_tool("restic", "features").split():
+            self.environment.setdefault("RESTIC_FEATURES", DEVICE_FEATURE)
 
     def run(
         self, stage: str, *words: str, folder: str = "/", hear: Callable[[Any], None] = lambda _: None, limit: int = 0
