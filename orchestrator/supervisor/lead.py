@@ -68,9 +68,10 @@ class LeadWaiter:
             self.snapshot = snapshot
             self._news.set()
             self.history.on_snapshot(snapshot)
-            leaders = " and ".join(sorted(one.where for one in leaders_seen(snapshot.facts))) or "no supervisor"
+            hosts = " and ".join(sorted(one.host for one in leaders_seen(snapshot.facts)))
+            leader = f"the supervisor on {hosts}" if hosts else "no supervisor"
             alarmed = snapshot_with_alarms(self.remote.config, snapshot, observer.ledger)
-            self.show(evolve(alarmed, doing=f"standing by: {leaders} leads"))
+            self.show(evolve(alarmed, doing=f"{leader} is in charge, and this one stands by"))
 
         async with anyio.create_task_group() as group:
             group.start_soon(observer.run, take)
