@@ -21,7 +21,7 @@ from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.history.file import read_history
 from orchestrator.abilities.history.on_nodes import FOLDER
-from orchestrator.abilities.history.standby import StandbyHistory
+from orchestrator.abilities.history.standby import READ_SECONDS, StandbyHistory
 from orchestrator.config.health_check_section import CheckSection
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
@@ -34,7 +34,7 @@ from orchestrator.supervisor.supervisor import Supervisor
 from states.abilities.history.incident_words import describe_cause, incident_events, summarize_incident
 from states.abilities.history.incidents import IncidentKind, history_from_records
 from states.abilities.history.periods import start_of_open_outage
-from states.abilities.history.records import WRITES_WAITED, Served, SignOfLife
+from states.abilities.history.records import WRITES_WAITED, Condition, Served, SignOfLife
 from states.model.facts import LayerFact
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
@@ -362,6 +362,27 @@ def test_a_supervisor_that_does_not_lead_shows_the_history_and_tells_what_the_lo
         assert describe_cause(found[-1]) == f"{OTHER} was lost."
 
     served(1, act, with_fencing(service_config()))
+
+
+@pytest.mark.parametrize(("severity", "is_read_soon"), [("critical", True), ("notice", False)])
+def test_a_standby_soon_shows_the_end_of_a_critical_alarm_that_only_the_leader_saw(severity, is_read_soon):
+    async def act(scene):
+        world = scene.world
+        remote = NodeScriptRunner(world.config, SimTransport(world, "standby:1:0"), world.now)
+        history = StandbyHistory(world.config, remote.transport, world.now, mock.Mock(), ONE)
+        stored = [Condition(world.now(), "leader", 1, Served.YES, alarms=("it is full",), severities=(severity,))]
+        observer = Observer(remote, world.config.build_goal(Direction.UP), world.now, stands_by=True, host=ONE)
+        with mock.patch("orchestrator.abilities.history.standby.read_history_on_node", return_value=stored):
+            async with anyio.create_task_group() as group:
+                group.start_soon(observer.run, history.on_snapshot)
+                group.start_soon(history.run)
+                await sleep(150)
+                stored.append(Condition(world.now(), "leader", 2, Served.YES))
+                await sleep(READ_SECONDS + 1)
+                group.cancel_scope.cancel()
+        assert [one in history.recent.records for one in stored] == [True, is_read_soon]
+
+    served(1, act, service_config())
 
 
 def test_an_outage_that_ends_while_no_supervisor_runs_is_dated_by_the_start_of_its_units(tmp_path):

@@ -21,6 +21,7 @@ from orchestrator.transport import Transport
 from states.abilities.history.periods import BRIDGE_SECONDS
 from states.abilities.history.records import SIGN_ON_NODE_SECONDS, Condition, HistoryRecord, SignOfLife
 from states.abilities.installation.leadership import leaders_seen
+from states.model.problem import Severity
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 READ_SECONDS = 20.0
@@ -76,6 +77,13 @@ class StandbyHistory:
             for node in self.config.storage_nodes:
                 group.start_soon(self._read_copy_forever, node)
 
+    def _is_at_rest(self, now: float) -> bool:
+        """This supervisor probes less often than the leader, so it may see neither the start nor the end of an alarm."""
+        conditions = (one for one in self.recent.records if isinstance(one, Condition))
+        last = max(conditions, key=lambda one: one.at, default=None)
+        is_critical = last is not None and Severity.CRITICAL.value in last.severities
+        return now - self._news_at > AFTER_NEWS_SECONDS and not is_critical
+
     async def _read_copy_forever(self, node: str) -> None:
         known = failing = False
         name, read_at = self.config.cluster.name, -math.inf
@@ -85,7 +93,7 @@ class StandbyHistory:
             else:
                 now = anyio.current_time()
                 try:
-                    if known and now - self._news_at > AFTER_NEWS_SECONDS and now - read_at < AT_REST_SECONDS:
+                    if known and now - read_at < AT_REST_SECONDS and self._is_at_rest(now):
                         found = await read_sign_of_life_on_node(self.transport, node, name)
                     else:
                         found, read_at = await read_history_on_node(self.transport, node, name, recent=known), now
