@@ -10,6 +10,7 @@ from fixtures.lab.notes import ADDRESS
 from tests.lab.office import Writer, until
 
 WAIT = ": >/run/waiting; until [ -e /run/go-on ]; do sleep 0.2; done"
+FAILED = (3, 4, 5, 6)
 
 
 def start_writer(pair):
@@ -22,9 +23,9 @@ def start_writer(pair):
 
 
 @contextmanager
-def held_command(pair, words, node, program, script):
+def held_command(pair, words, node, program, script, codes=FAILED):
     """Types the command, and yields when `script`, which stands in for `program` on that node, has reached WAIT.
-    The yielded list gets the command's output, after that command has failed."""
+    The yielded list gets the command's output, after that command has ended with one of the `codes`."""
     link, output = f"/usr/local/sbin/{program}", []
     install = f"cat >/run/{program} && chmod +x /run/{program} && ln -sf /run/{program} {link}"  # gone after a boot
     pair.lab.run(node, install, stdin=f"#!/bin/sh\n{script}\n", check=True)
@@ -41,7 +42,7 @@ def held_command(pair, words, node, program, script):
     if pair.lab.is_on(node):
         pair.sh(node, "rm /run/go-on")
     print(f"--- {program} on {node}: exit {typed.returncode}\n{output[0]}")
-    assert typed.returncode in (3, 4, 5, 6), output
+    assert typed.returncode in codes, output
 
 
 def switch_on_and_wait(pair, node):
