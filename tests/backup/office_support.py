@@ -33,6 +33,11 @@ REPOSITORY = f"rest:http://nas:{LOGIN}@10.99.0.13:8000/nas"
 BACKUP = f'[backup]\nrepository = "{REPOSITORY}"\npassword = "{PASSWORD}"\ntrial_percent = 100\n'
 VIEW = "/run/orchestrate/backup/r0"
 SERVE = f"[ ! -e /run/server ] || {{ {STOP_REPOSITORY}; }}{START_REPOSITORY}"
+DAMAGE_REPOSITORY = """
+pack=$(ls -S /root/store/nas/data/*/* | head -n 1)
+chmod u+w $pack
+echo damage | dd of=$pack bs=1 seek=999 conv=notrunc
+"""
 LIST_FILES = """
 import hashlib, os, pathlib, sys
 top = pathlib.Path(sys.argv[1])

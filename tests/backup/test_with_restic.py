@@ -21,7 +21,15 @@ from orchestrator.config import load
 from orchestrator.config.backup import BackupSection
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
-from tests.backup.office_support import BACKUP, LOGIN, ODD_FILES, PASSWORD, REPOSITORY, started_office
+from tests.backup.office_support import (
+    BACKUP,
+    DAMAGE_REPOSITORY,
+    LOGIN,
+    ODD_FILES,
+    PASSWORD,
+    REPOSITORY,
+    started_office,
+)
 from tests.lab.task_pages import DOCS
 from tests.layers.ctdb import pair_support as ctdb
 from tests.preparation.servers_support import SERVERS, TYPED
@@ -201,8 +209,7 @@ def test_each_failure_is_an_alarm_with_its_cause(tmp_path):
         assert len(office.type("backups list")["backups"]) == 1
         office.second.run("rm /run/overflowed", check=True)
 
-        spoil = "pack=$(ls -S /root/store/nas/data/*/* | head -n 1); chmod u+w $pack; echo damage | dd of=$pack bs=1 seek=999 conv=notrunc"
-        office.vault.run(spoil, check=True)
+        office.vault.run(DAMAGE_REPOSITORY, check=True)
         assert failure("backups now --trial") == [("trial-restore-failed", "damaged")]
 
 

@@ -2,12 +2,10 @@
 
 import pytest
 
-from fixtures.lab.layout import CLIENT
-from orchestrator.abilities.versions.places import stamp_of
 from tests.lab.cluster import N1, N2
 from tests.lab.office import Writer
 from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
-from tests.lab.versions_support import smbclient, take
+from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
 
 pytestmark = pytest.mark.timeout(2400)
 
@@ -20,19 +18,10 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         writer = Writer(pair, "/mnt")
         writer.start()
         until_status_says(pair, f"{N2} serves after")
-        pair.lab.run(CLIENT, "cd /mnt && echo first draft >letter && echo minutes >notes && sync", check=True)
-        version = f"@GMT-{stamp_of(take(pair))}"
-        pair.lab.run(CLIENT, "cd /mnt && echo a slip >letter && rm notes && sync", check=True)
-        assert_user_gets_both_back(pair, version)
+        version = overwrite_and_delete_after_a_version(pair)
+        assert_user_gets_both_back(pair, N2, version)
         pair.lab.power_off(N1)
         until_status_says(pair, f"files runs on {N2}")
         print(f"power cut: the client waited for {writer.longest_pause():.1f} s")
         writer.assert_nothing_is_lost(N2)
-        assert_user_gets_both_back(pair, version)
-
-
-def assert_user_gets_both_back(pair, version):
-    """Over SMB, as Windows does: it lists the versions of a file, and opens the file in one of them."""
-    said = smbclient(pair, N2, f"allinfo letter; get {version}/letter -; get {version}/notes -; get letter -; ls notes")
-    for words in (f"{version}\n", "first draft\n", "minutes\n", "a slip\n", "NT_STATUS_NO_SUCH_FILE"):
-        assert words in said, said
+        assert_user_gets_both_back(pair, N2, version)

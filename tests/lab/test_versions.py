@@ -18,10 +18,12 @@ from tests.lab.versions_support import (
     STOPPED,
     alarms,
     assert_disks_are_attached,
+    assert_user_gets_both_back,
     can_write,
     describe_files,
     fill,
     listed,
+    overwrite_and_delete_after_a_version,
     previous_versions,
     ransomware,
     restore_and_resume,
@@ -100,6 +102,17 @@ def test_no_client_changes_a_version_or_reaches_the_passwords(pair):
     assert "NT_STATUS" in smbclient(pair, node, f"get {version}/../.orchestrate/users/accounts /dev/null")
     assert "first" in smbclient(pair, node, f"get {version}/letter -")
     assert len(run_well(pair, "versions", "list", "files/letter").splitlines()) >= 2
+
+
+def test_a_user_gets_files_back_before_and_after_a_power_cut(pair):
+    at = overwrite_and_delete_after_a_version(pair)
+    lost, left = (N1, N2) if "10.99.0.50/" in pair.sh(N1, "ip -o address") else (N2, N1)
+    assert_user_gets_both_back(pair, left, at)
+    pair.lab.power_off(lost)
+    until(lambda: can_write(pair), "the client writes again")
+    assert_user_gets_both_back(pair, left, at)
+    pair.lab.power_on(lost)
+    until_whole(pair)
 
 
 def test_a_restore_can_be_undone(pair):

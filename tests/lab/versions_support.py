@@ -9,6 +9,7 @@ from contextlib import contextmanager
 
 from fixtures.lab.layout import CLIENT
 from orchestrator.abilities.versions.paths import format_time
+from orchestrator.abilities.versions.places import stamp_of
 from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.office import until
 
@@ -101,6 +102,23 @@ def smbclient(pair: Cluster, node: str, commands: str, user: str = "anna%her-wor
 def previous_versions(pair: Cluster, node: str, name: str) -> list[str]:
     """As Windows lists them, the newest first."""
     return list(dict.fromkeys(re.findall(r"@GMT-[\d.-]+", smbclient(pair, node, f"allinfo {name}"))))
+
+
+def overwrite_and_delete_after_a_version(pair: Cluster) -> int:
+    """The client does that to two new files. Returns the version that has them."""
+    pair.lab.run(CLIENT, "cd /mnt && echo first draft >letter && echo minutes >notes && sync", check=True)
+    at = take(pair)
+    pair.lab.run(CLIENT, "cd /mnt && echo a slip >letter && rm notes && sync", check=True)
+    return at
+
+
+def assert_user_gets_both_back(pair: Cluster, node: str, at: int) -> None:
+    """Over SMB, as Windows does: it lists the versions of a file, and opens the file in one of them."""
+    version = f"@GMT-{stamp_of(at)}"
+    commands = f"allinfo letter; get {version}/letter -; get {version}/notes -; get letter -; ls notes"
+    said = smbclient(pair, node, commands)
+    for words in (f"{version}\n", "first draft\n", "minutes\n", "a slip\n", "NT_STATUS_NO_SUCH_FILE"):
+        assert words in said, said
 
 
 def serving(pair: Cluster) -> str:

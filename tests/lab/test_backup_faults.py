@@ -1,4 +1,4 @@
-"""The power is cut at each step of a backup, in both layouts, while a client writes."""
+"""The power is cut at each step of a backup, or its repository fails, in both layouts, while a client writes."""
 
 from __future__ import annotations
 
@@ -7,7 +7,15 @@ import pytest
 from fixtures.clients.crowd import SHARE
 from fixtures.lab import LabSpec
 from fixtures.lab.containers import containers
-from fixtures.torture.versioned_server import BACKUP, READ_FROM_BACKUP, START_REPOSITORY, SUSPENDED, VERSIONS
+from fixtures.torture.versioned_server import (
+    BACKUP,
+    READ_FROM_BACKUP,
+    START_REPOSITORY,
+    STOP_REPOSITORY,
+    SUSPENDED,
+    VERSIONS,
+)
+from tests.backup.office_support import DAMAGE_REPOSITORY, SERVE
 from tests.bench.shares_pairs import DescribedGfs2, DescribedPair
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.office import keep_logs, until
@@ -32,7 +40,9 @@ def office(request, tmp_path):
         vault.run(START_REPOSITORY, check=True)
         pair, table = request.param(lab, tmp_path), BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas")
         try:
-            pair.make("/dev/pair/r0", f"{VERSIONS}every_hours = 0\n{table}at = []\ntrial_days = 0\n")
+            pair.make(
+                "/dev/pair/r0", f"{VERSIONS}every_hours = 0\n{table}at = []\ntrial_days = 0\ntrial_percent = 100\n"
+            )
             until(lambda: pair.whole() and pair.ready(), "the pair is ready")
             yield pair, vault
         finally:
@@ -66,3 +76,28 @@ def test_clients_go_on_and_only_whole_backups_count(office, writer):
     until(lambda: not any(pair.both(LEFT).values()), "no snapshot is left, and nothing is suspended")
     writer.assert_nothing_is_lost(pair.serving())
     assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, True]
+
+
+def test_a_repository_that_fails_is_an_alarm_with_its_cause_and_the_client_goes_on(office, writer):
+    pair, vault = office
+    boots = [pair.lab.boots(node) for node in (N1, N2)]
+
+    def alarm_after_backup(code, *options):
+        said = pair.run("backups", "now", *options, timeout=900)
+        assert said.code == 4, said
+        print(f"{said.err}the client waited for {writer.longest_pause():.1f} s")
+        (alarm,) = (one for one in pair.run("status", "--json").json()["alarms"] if one["code"] == code)
+        return alarm["what"]
+
+    vault.run(SERVE, "--max-size", "4000000", check=True)
+    assert "is full" in alarm_after_backup("backup-failed")
+    vault.run(STOP_REPOSITORY, check=True)
+    assert "cannot reach the repository" in alarm_after_backup("backup-failed")
+    vault.run(START_REPOSITORY, check=True)
+    run_well(pair, "backups", "now")
+    vault.run(DAMAGE_REPOSITORY, check=True)
+    assert "is damaged" in alarm_after_backup("trial-restore-failed", "--trial")
+
+    until(lambda: not any(pair.both(LEFT).values()), "no snapshot is left, and nothing is suspended")
+    writer.assert_nothing_is_lost(pair.serving())
+    assert [pair.lab.boots(node) for node in (N1, N2)] == boots
