@@ -5,15 +5,21 @@ from __future__ import annotations
 import pytest
 
 from fixtures.clients.crowd import SHARE
-from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import SUSPENDED
 from orchestrator.abilities.versions.paths import format_time
 from orchestrator.abilities.versions.places import version_folder
 from tests.bench.shares_pairs import MOUNT, DescribedGfs2, DescribedPair
-from tests.lab.cluster import DISK, N1, N2, booted
-from tests.lab.office import keep_logs, until
-from tests.lab.power_cut_support import FAILED, WAIT, held_command, start_writer, switch_on_and_wait
+from tests.lab.cluster import DISK, N1, N2
+from tests.lab.office import until
+from tests.lab.power_cut_support import (
+    FAILED,
+    WAIT,
+    held_command,
+    pair_on_own_volumes,
+    start_writer,
+    switch_on_and_wait,
+)
 from tests.lab.service_events import other
 from tests.lab.versions_support import listed, run_well, take
 
@@ -34,18 +40,11 @@ WAITING_PROGRAMS = {
 
 @pytest.fixture(params=[DescribedPair, DescribedGfs2])
 def pair(request, tmp_path):
-    with booted(tmp_path / "lab", LabSpec(memory=700, disk=1024, flavour="full", client=True)) as lab:
-        for node in (N1, N2):
-            lab.run(node, THIN_VOLUME, check=True)
-        made = request.param(lab, tmp_path)
-        try:
-            made.make(disk="/dev/pair/r0")
-            made.at.write_text(f"{made.at.read_text()}\n[versions]\nevery_hours = 0\n")
-            made.up("--apply-config", timeout=900)
-            until(lambda: made.whole() and made.ready(), "the pair is ready")
-            yield made
-        finally:
-            keep_logs(made)
+    with pair_on_own_volumes(request.param, tmp_path, THIN_VOLUME) as made:
+        made.at.write_text(f"{made.at.read_text()}\n[versions]\nevery_hours = 0\n")
+        made.up("--apply-config", timeout=900)
+        until(lambda: made.whole() and made.ready(), "the pair is ready")
+        yield made
 
 
 def checksum(pair, node, top=MOUNT):
