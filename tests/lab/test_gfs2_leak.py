@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab import LabSpec
+from fixtures.lab.unstable_kernel import provide_without_gfs2_leak
 from orchestrator.abilities.gfs2_cache.probe import LEAKING_LINUX
 from tests.lab.cluster import N1, booted
 
@@ -42,8 +43,15 @@ def test_only_the_kernel_that_check_names_loses_a_page_for_each_file_that_is_rea
         lab.run(N1, MOUNT, check=True)
         version = tuple(map(int, lab.run(N1, "uname -r", check=True).stdout.split(".")[:2]))
         pages_per_file = float(lab.run(N1, "python3", stdin=MEASURE, timeout=600, check=True).stdout)
-        assert pages_per_file == pytest.approx(1 if version == LEAKING_LINUX else 0, abs=0.1)
+        assert pages_per_file == pytest.approx(1 if version in LEAKING_LINUX else 0, abs=0.1)
 
         typed = re.search(r"find /srv/files .*buffer_head.*", HAZARDS.read_text())[0].replace("/srv/files", "/mnt")
         _, second, third = (int(lab.run(N1, typed, check=True).stdout.split()[1]) for _ in range(3))
         assert (third - second) / FILES == pytest.approx(pages_per_file, abs=0.4)
+
+
+def test_the_kernel_of_the_long_runs_loses_nothing(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(disk=128, flavour="full", kernel=str(provide_without_gfs2_leak()))) as lab:
+        lab.run(N1, MOUNT, check=True)
+        pages_per_file = float(lab.run(N1, "python3", stdin=MEASURE, timeout=600, check=True).stdout)
+        assert pages_per_file == pytest.approx(0, abs=0.1)

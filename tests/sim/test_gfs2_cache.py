@@ -55,11 +55,12 @@ def test_the_unit_follows_cluster_toml():
     assert not play(0, act).unknown()
 
 
-def test_check_names_a_kernel_that_leaks_also_without_a_limit():
+@pytest.mark.parametrize("release", ["7.2.7+deb14-amd64", "7.3.8+deb13-amd64"])
+def test_check_names_a_kernel_that_leaks_also_without_a_limit(release):
     async def act(scene):
         await scene.brought_up()
         first, second = scene.world.machines[:2]
-        first.release, second.release = "7.2.7+deb14-amd64", "7.20.1"
+        first.release, second.release = release, "7.20.1"
         assert await nodes_with("kernel-leaks", remote_with(scene, 0)) == [first.name]
 
     assert not play(0, act).unknown()

@@ -21,8 +21,8 @@ from states.model.remedy import UP, Advice, advise_decision
 from states.model.state_enums import Layer
 
 KERNEL_LEAKS = ProblemKind("kernel-leaks", Severity.NOTICE)
-LEAKING_LINUX = (7, 2)
-"""Its gfs2_meta_read (fs/gfs2/meta_io.c) takes a reference to each block that it reads, which nothing gives back."""
+LEAKING_LINUX = ((7, 2), (7, 3))
+"""Their gfs2_meta_read (fs/gfs2/meta_io.c) takes a reference to each block that it reads, which nothing gives back."""
 
 
 async def _ask_cache_limit(question: Question) -> Answer:
@@ -52,7 +52,7 @@ def _problems_of_node(config: Config, node: str, said: str) -> Iterator[Problem]
             f"{UNIT} does not run on Linux {release}",
             Advice("to start it", UP),
         )
-    if version == LEAKING_LINUX:
+    if version in LEAKING_LINUX:
         yield Problem(
             KERNEL_LEAKS,
             node,
