@@ -157,7 +157,7 @@ async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -
 def _describe_taken(taken: TakenVersion) -> str:
     """For people."""
     lines = [f"Took the version of {format_time(taken.at)}. Clients waited for {taken.frozen_seconds:.1f} s."]
-    return "\n".join((*lines, *(f"{node} has not got it: {why}" for node, why in taken.left_out.items())))
+    return "\n".join((*lines, *(f"This version is missing on {node}. The cause: {why}" for node, why in taken.left_out.items())))
 
 
 # -- list --------------------------------------------------------------------------------------------------------------
