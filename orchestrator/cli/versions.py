@@ -157,7 +157,9 @@ async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -
 def _describe_taken(taken: TakenVersion) -> str:
     """For people."""
     lines = [f"Took the version of {format_time(taken.at)}. Clients waited for {taken.frozen_seconds:.1f} s."]
-    return "\n".join((*lines, *(f"This version is missing on {node}. The cause: {why}" for node, why in taken.left_out.items())))
+    return "\n".join(
+        (*lines, *(f"This version is missing on {node}. The cause: {why}" for node, why in taken.left_out.items()))
+    )
 
 
 # -- list --------------------------------------------------------------------------------------------------------------
@@ -212,6 +214,11 @@ async def _read_history(pair: _Pair, place: PathInMount) -> Any:
     return await call(mount=place.mount, names=place.names)
 
 
+def _similar_lines(place: PathInMount, paths: Iterable[str]) -> list[str]:
+    lines = [f"  {shlex.quote(_shown(place.as_typed(path)))}" for path in paths if path.count("/") >= place.share_depth]
+    return ["These names are similar:", *lines] if lines else []
+
+
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
     async with _open_pair(config) as pair:
         rows = await _read_history(pair, place)
@@ -222,6 +229,7 @@ async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[st
         lines.append(
             f"{'now' if at is None else format_time(at):19}  {f'{what}, written {format_time(written)}' if kind else 'missing'}"
         )
+    lines += _similar_lines(place, rows[-1].pop("similar", ()))
     return {"versions": rows[:-1], "now": rows[-1]}, lines
 
 
@@ -270,7 +278,8 @@ class _Restore:
         *earlier, now = await _read_history(pair, self.source)
         having: list[int] = [row["at"] for row in earlier if row["kind"]]
         if not having:
-            raise ConfigError(f"no version has {_shown(typed)}.\n  Check how it is spelled")
+            hint = _similar_lines(self.source, now.get("similar", ())) or ["Check how it is spelled"]
+            raise ConfigError("\n  ".join((f"no version has {_shown(typed)}.", *hint)))
         if now["kind"]:
             raise ConfigError(
                 f"{_shown(typed)} still exists, so name the version that you want with --at TIME.\n"
@@ -410,7 +419,8 @@ def restore(
     if count and not only_plan:
         if not yes:
             things = "1 file or folder" if count == 1 else f"{count} files and folders"
-            confirm_or_abort(f"Change {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
+            verb = "Change" if _destroys(changes) else "Restore"
+            confirm_or_abort(f"{verb} {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
         changes = anyio.run(work.carry_out, at, changes)
     if as_json:
         click.echo(json.dumps({"done": not only_plan, "at": at, **_changes_to_json(changes)}))

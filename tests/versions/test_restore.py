@@ -110,6 +110,23 @@ def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_resto
     assert removed_by_guard() == [AT - 3600, AT]
 
 
+@pytest.mark.parametrize(
+    ("path", "meant"),
+    [
+        ("office/Briefe/müller", "'office/Briefe/Angebot Müller.odt'"),
+        ("office/Briefe/Angebot Mueller.doc", "'office/Briefe/Angebot Müller.odt'"),
+        ("office/Breife/Angebot Müller.odt", "office/Briefe"),
+    ],
+)
+def test_a_deleted_name_that_is_remembered_only_roughly_is_suggested(office, path, meant):
+    shutil.rmtree(office.now / "Briefe")
+    with pytest.raises(ConfigError) as refused:
+        typed("restore", path, "--yes")
+    assert str(refused.value).endswith(f"These names are similar:\n    {meant}")
+    assert typed("list", path).output.endswith(f"These names are similar:\n  {meant}\n")
+    assert not (office.now / "Briefe").exists()
+
+
 def test_only_a_deleted_path_needs_no_time(office):
     with pytest.raises(ConfigError, match=r"(?s)still exists.*versions list 'office/Briefe/Angebot Müller\.odt'"):
         typed("restore", "office/Briefe/Angebot Müller.odt", "--yes")

@@ -10,7 +10,6 @@ from __future__ import annotations
 import errno
 import os
 import stat
-import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -18,7 +17,7 @@ from typing import Protocol
 
 from attrs import Factory, define
 
-from orchestrator.abilities.placing.on_node import fold_case, opened
+from orchestrator.abilities.placing.on_node import opened
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
@@ -75,29 +74,6 @@ def status_of(folder: int | None, name: str) -> os.stat_result | None:
         return None if folder is None else os.stat(name, dir_fd=folder, follow_symlinks=False)
     except FileNotFoundError:
         return None
-
-
-def other_spelling(top: int, names: Sequence[str]) -> str:
-    """How a missing path is spelled below `top`, from its first wrong name on; "" if it exists, or has no spelling.
-
-    Windows ignores letter case and writes backslashes, and a Mac may write an umlaut as two characters."""
-
-    def folded(name: str) -> str:
-        return fold_case(unicodedata.normalize("NFC", name))
-
-    with folder_at(top, names[:-1]) as folder:
-        if not names or status_of(folder, names[-1]) is not None:
-            return ""
-    spelled: list[str] = []
-    for name in (part for typed in names for part in typed.split("\\") if part):
-        with folder_at(top, spelled) as folder:
-            there = [] if folder is None else os.listdir(folder)  # noqa: PTH208 - pathlib takes no descriptor
-        alike = [one for one in there if folded(one) == folded(name)]
-        if not alike:
-            return ""
-        spelled.append(name if name in alike else min(alike))
-    right = next((index for index, (one, typed) in enumerate(zip(spelled, names, strict=False)) if one != typed), 0)
-    return "/".join(spelled[right:])
 
 
 def _rights(file: int) -> tuple[int, int, int, dict[str, bytes]]:

@@ -20,9 +20,10 @@ from attrs import asdict, define
 
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.versions import places, writers
-from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, other_spelling, status_of
+from orchestrator.abilities.versions.copy_back import Changes, CopyBack, folder_at, status_of
 from orchestrator.abilities.versions.guard import Guard
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.abilities.versions.spelling import other_spelling, similar_paths
 from orchestrator.abilities.versions.store import (
     NodeError,
     VersionStore,
@@ -110,7 +111,8 @@ class Commands:
         return found
 
     def history(self, mount: str, names: list[str]) -> list[dict[str, object]]:
-        """One name in each version, and last in the mount, whose time is None."""
+        """One name in each version, and last in the mount, whose time is None. If the name is nowhere, that last
+        row may have `similar` paths."""
         tops: dict[int | None, str] = {
             at: str(places.version_folder(mount, at)) for at in self.store.mounted_versions()
         }
@@ -124,9 +126,11 @@ class Commands:
                     {"at": at, "kind": kind, "bytes": found and found.st_size, "written": found and found.st_mtime}
                 )
         if not any(row["kind"] for row in rows):
-            _check_spelling(
-                (path for path in (self._mount(mount).real_path, *tops.values()) if path in mount_points()), names
-            )
+            mounted = [path for path in (self._mount(mount).real_path, *tops.values()) if path in mount_points()]
+            _check_spelling(mounted, names)
+            with ExitStack() as stack:
+                if similar := similar_paths([stack.enter_context(opened(path, FOLDER)) for path in mounted], names):
+                    rows[-1]["similar"] = similar
         return rows
 
     def restore(

@@ -1,0 +1,52 @@
+"""Finds what a person may have meant by a path that no version has. Runs on a node."""
+
+from __future__ import annotations
+
+import difflib
+import os
+import unicodedata
+from collections.abc import Sequence
+
+from orchestrator.abilities.placing.on_node import fold_case
+from orchestrator.abilities.versions.copy_back import folder_at, status_of
+from orchestrator.config.share import HIDDEN_FOLDERS
+
+MOST_SIMILAR = 5
+
+
+def _folded(name: str) -> str:
+    return fold_case(unicodedata.normalize("NFC", name))
+
+
+def _names_in(top: int, names: Sequence[str]) -> list[str]:
+    with folder_at(top, names) as folder:
+        return [] if folder is None else os.listdir(folder)  # noqa: PTH208 - pathlib takes no descriptor
+
+
+def other_spelling(top: int, names: Sequence[str]) -> str:
+    """How a missing path is spelled below `top`, from its first wrong name on; "" if it exists, or has no spelling.
+
+    Windows ignores letter case and writes backslashes, and a Mac may write an umlaut as two characters."""
+    with folder_at(top, names[:-1]) as folder:
+        if not names or status_of(folder, names[-1]) is not None:
+            return ""
+    spelled: list[str] = []
+    for name in (part for typed in names for part in typed.split("\\") if part):
+        alike = [one for one in _names_in(top, spelled) if _folded(one) == _folded(name)]
+        if not alike:
+            return ""
+        spelled.append(name if name in alike else min(alike))
+    right = next((index for index, (one, typed) in enumerate(zip(spelled, names, strict=False)) if one != typed), 0)
+    return "/".join(spelled[right:])
+
+
+def similar_paths(tops: Sequence[int], names: Sequence[str]) -> list[str]:
+    """Paths that end with a name like the first one that is missing below all `tops`. Nobody can look up the name of a
+    deleted folder, and people often remember only a part of it."""
+    for depth, name in enumerate(names):
+        there = {one for top in tops for one in _names_in(top, names[:depth]) if depth or one not in HIDDEN_FOLDERS}
+        if name not in there:
+            typed, by_folded = _folded(name), {_folded(one): one for one in sorted(there)}
+            alike = [one for one in by_folded if typed in one] or difflib.get_close_matches(typed, by_folded)
+            return ["/".join((*names[:depth], by_folded[one])) for one in alike[:MOST_SIMILAR]]
+    return []
