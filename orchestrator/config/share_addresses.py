@@ -61,7 +61,7 @@ def share_address_lines(config: Config) -> list[str]:
         f"To open the share {share}:",
         f"  Windows  \\\\{windows}\\{share}",
         f"  macOS    smb://{mac}/{quote(share)}",
-        f"  Linux    sudo mount -t cifs -o user=USER,hard {shlex.quote(f'//{address}/{share}')} /mnt",
+        f"  Linux    sudo mount -t cifs -o user=USER,hard,iocharset=utf8 {shlex.quote(f'//{address}/{share}')} /mnt",
         *(["To add a user: orchestrate user add NAME"] if config.server_name and not config.domain.realm else []),
     ]
 

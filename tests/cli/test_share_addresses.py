@@ -64,7 +64,7 @@ def test_each_system_gets_the_name_in_its_own_spelling(tmp_path):
     assert [line.split(maxsplit=1)[1] for line in share_address_lines(config)[1:]] == [
         r"\\fd00--5.ipv6-literal.net\R&D Büro",
         "smb://[fd00::5]/R%26D%20B%C3%BCro",
-        "sudo mount -t cifs -o user=USER,hard '//fd00::5/R&D Büro' /mnt",
+        "sudo mount -t cifs -o user=USER,hard,iocharset=utf8 '//fd00::5/R&D Büro' /mnt",
     ]
 
 
