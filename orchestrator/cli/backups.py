@@ -287,7 +287,7 @@ def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBac
 
 def _describe(known: KnownBackups) -> Iterator[str]:
     if (backup := known.record.backup) is None:
-        yield "This pair has made no backup yet."
+        yield "This pair has made no backup yet." + ("" if known.job else " To make one: orchestrate backups now")
     else:
         yield (
             f"Last backup: {_local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "

@@ -143,6 +143,8 @@ def print_status(
         print_wrapped(
             make_console(sys.stdout), " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items())
         )
+    if config.backup.repository and "backup" not in successes and any(node.records for node in facts.nodes):
+        click.echo("The nodes have no record of a backup yet.")
     for activity in activities:
         print_wrapped(make_console(sys.stdout), f"{activity}.")
     print_problems_of_status(alarms, probed, sys.stdout)

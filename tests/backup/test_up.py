@@ -53,7 +53,9 @@ def test_status_shows_a_backup_while_it_runs(tmp_path, monkeypatch, layout):
 
     async def act(_, typed):
         await typed("up", "--no-wait")
-        assert "backs up" not in (await typed("status")).out
+        said = (await typed("status")).out
+        assert "backs up" not in said
+        assert "no record of a backup yet" in said
         jobs.append(Job("linux-nas02", True, False, Stage.BACKUP, 1, 1 << 40, 4 << 40, 7200))
         assert "linux-nas02 backs up: 25 % of 4.0 TiB, 2 h" in (await typed("status")).out
 

@@ -22,7 +22,7 @@ HEADING = """\
 # Keep this sheet away from the servers. Whoever has it can read all files.
 #
 # If both servers are lost, you need two with Debian, an unused disk in each{size},
-# and a machine with orchestrate (the Python package drbd-orchestrate).{access}
+# and a machine with orchestrate (the Python package drbd-orchestrate).{fencing}{access}
 # Save the lines below as sheet.toml, and type:
 #
 #     orchestrate init --from-sheet sheet.toml USER@SERVER1 USER@SERVER2
@@ -44,6 +44,7 @@ def render_sheet(config: Config, used_bytes: int | None) -> str:
     heading = HEADING.format(
         name=config.cluster.name,
         size=f" (the files take {format_size(used_bytes / 1024)})" if used_bytes else "",
+        fencing="\n# If both are to serve again, each one needs a BMC." if config.filesystem else "",
         access=f"\n# On both servers, {needs[section.repository[0]]}." if by_hand else "",
         addresses=" and ".join(config.samba_addresses) or "the addresses of the servers",
     )
@@ -58,7 +59,9 @@ def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
         return []
     by_itself = config.supervise.on_nodes and config.backup.at
     first = (
-        "The supervisor begins the first backup by itself. To follow it" if by_itself else "To make the first backup"
+        "The supervisor begins the first backup when the pair is at rest. To begin or follow it now"
+        if by_itself
+        else "To make the first backup"
     )
     return [
         f"{first}: orchestrate backups now",
