@@ -51,6 +51,7 @@ def test_a_state_without_a_way_back_is_found(monkeypatch):
 @pytest.mark.parametrize("witness", [False, True])
 def test_a_replayed_handler_names_no_path_of_this_machine(witness):
     text = moved(fence_script(config_of(witness)), Path("stage"))
+    text = re.sub(r'"(\$\w+)"', r"\1", text)  # a path that goes on after a quoted variable does not begin there
     assert set(re.findall(r"""(?<=[\s=<>:"'(])/[a-z][\w/-]*""", text)) == {"/dev/null"}
 
 
