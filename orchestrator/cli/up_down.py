@@ -17,6 +17,7 @@ from attrs import asdict
 from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.backup.sheet import lines_for_first_backup
 from orchestrator.abilities.gfs2_cache.install import install_cache_limit
+from orchestrator.abilities.gfs2_cache.probe import find_leaking_kernels
 from orchestrator.abilities.installation.in_force import (
     REPLACE_FLAG,
     FileInForce,
@@ -60,6 +61,7 @@ from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import find_account_problems
 from orchestrator.layers.connections.catch_up import record_connections
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.probe import Question
 from orchestrator.render import (
     make_console,
     print_status_and_next_step,
@@ -474,14 +476,15 @@ async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, 
 
 async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
     """Give the standby the pair's users, have connections recorded, finish the shares, and limit GFS2's cache. Find
-    addresses and numbers that are taken, and shares that do not open."""
+    addresses and numbers that are taken, shares that do not open, and kernels that leak."""
     accounts = await find_account_problems(AccountNodes(remote.config, remote.transport), facts, repair=True)
     unrecorded = await record_connections(remote.config, remote.transport, facts)
     unfinished = await finish_shares(remote.config, remote.transport, facts)
     unfinished += await install_cache_limit(remote.config, remote.transport, facts)
     shares = await find_refusing_shares(remote.config, remote.transport, facts)
     refusing = (one for one in shares if one.kind is SHARE_REFUSES)
-    return [*refusing, *await find_taken_addresses(remote, facts), *accounts, *unrecorded, *unfinished]
+    leaking = await find_leaking_kernels(Question(remote, facts, wall_clock()))
+    return [*refusing, *await find_taken_addresses(remote, facts), *accounts, *unrecorded, *unfinished, *leaking]
 
 
 async def _run_engine(config: Config, engine: Engine) -> GoalReached:

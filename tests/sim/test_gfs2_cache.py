@@ -1,8 +1,11 @@
 """`up` gives the nodes the limit for GFS2's cache, and `check` misses it where the kernel needs it."""
 
+import json
+
 import pytest
 from attrs import evolve
 
+from fixtures.obedient.terminal import Terminal
 from fixtures.sim.layers.gfs2.cache_unit import PATH
 from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
@@ -62,5 +65,17 @@ def test_check_names_a_kernel_that_leaks_also_without_a_limit(release):
         first, second = scene.world.machines[:2]
         first.release, second.release = release, "7.20.1"
         assert await nodes_with("kernel-leaks", remote_with(scene, 0)) == [first.name]
+
+    assert not play(0, act).unknown()
+
+
+def test_up_warns_of_a_kernel_that_leaks(tmp_path):
+    async def act(scene):
+        terminal, machine = Terminal(scene.world, scene.world.config, tmp_path), scene.world.machines[0]
+        machine.release = "7.2.7"
+        done = await terminal.type("-c", str(terminal.file), "up", "--json")
+        (warning,) = [one for one in json.loads(done.out)["warnings"] if "kernel-leaks" in one]
+        assert done.code == 0
+        assert f"{machine.name} runs Linux 7.2.7" in warning
 
     assert not play(0, act).unknown()

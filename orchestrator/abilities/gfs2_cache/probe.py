@@ -25,6 +25,11 @@ LEAKING_LINUX = ((7, 2), (7, 3))
 """Their gfs2_meta_read (fs/gfs2/meta_io.c) takes a reference to each block that it reads, which nothing gives back."""
 
 
+async def find_leaking_kernels(question: Question) -> list[Problem]:
+    """For `up`, so that the owner hears of it before the office depends on that kernel."""
+    return [one for one in (await _ask_cache_limit(question)).problems if one.kind is KERNEL_LEAKS]
+
+
 async def _ask_cache_limit(question: Question) -> Answer:
     config, transport = question.config, question.remote.transport
 
@@ -57,7 +62,7 @@ def _problems_of_node(config: Config, node: str, said: str) -> Iterator[Problem]
             KERNEL_LEAKS,
             node,
             "this kernel may lose memory with each file that GFS2 reads, until the node hangs",
-            f"it is Linux {release}, and the fault is known in that series",
+            f"{node} runs Linux {release}, and the fault is known in that series",
             advise_decision("choose another kernel, or test this one", KERNEL_LEAKS.code),
         )
 
