@@ -48,6 +48,10 @@ NOT_STARTED = (
     "warning: No backup was started, because one is running already. It lacks what has changed since it began.\n"
     "  To wait for it, and then make another one: orchestrate backups now"
 )
+MAY_LEAVE_BACKUP = "You may leave with Ctrl-C. The backup goes on, and `orchestrate backups list` shows it."
+MAY_LEAVE_RESTORE = (
+    "You may leave with Ctrl-C, and the restore goes on. Then type `orchestrate up` again: only that starts the shares."
+)
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 
@@ -92,7 +96,7 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
                 if not has_started:
                     click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
                 return known
-            with job_progress(quiet=as_json) as show:
+            with job_progress(MAY_LEAVE_BACKUP, quiet=as_json) as show:
                 await follow_job(nodes, known.job.node, show)
         known = await nodes.keep(await nodes.read(known.copies))
         _raise_if_failed(known)
@@ -149,7 +153,8 @@ def list_backups(obj: Options, as_json: bool) -> int:
     if as_json:
         click.echo(json.dumps({"backups": [asdict(one) for one in stored], **_known_to_json(known)}))
     else:
-        click.echo("\n".join((*([table_of_backups(stored)] if stored else ()), *_describe(known))))
+        table = [table_of_backups(stored)] if stored else []
+        click.echo("\n".join((*table, *_describe(known, has_stored=bool(stored)))))
     return 0
 
 
@@ -211,14 +216,15 @@ def _make_output_file_private() -> None:
 def restore_before_serving(config: Config, facts: ClusterFacts, screen: ProgressScreen, *, quiet: bool) -> None:
     """For `up`, with the file systems mounted. Raises what `restore_backup` does."""
 
-    async def restore(_: NodeScriptRunner, nodes: BackupNodes, __: KnownBackups) -> None:
-        with job_progress(quiet=quiet) as show:
-            await restore_backup(config, nodes, facts, show)
+    async def restore(_: NodeScriptRunner, nodes: BackupNodes, __: KnownBackups) -> bool:
+        with job_progress(f"Restoring the backup of {chosen}.\n{MAY_LEAVE_RESTORE}", quiet=quiet) as show:
+            return await restore_backup(config, nodes, facts, show)
 
-    _run(config, restore)
+    chosen = config.backup.restore
+    result = "is restored, with its files, users and passwords" if _run(config, restore) else "is restored already"
     screen.show_message(
-        f"The backup of {config.backup.restore} is restored, with its files, users and passwords. "
-        "Nothing is restored twice. When you next change cluster.toml, delete `restore` from [backup] before `up`."
+        f"The backup of {chosen} {result}. `up` will not restore it again. "
+        "You can delete the line `restore` from cluster.toml with your next change to that file."
     )
 
 
@@ -241,7 +247,7 @@ def _local_time(at: float) -> str:
 
 
 @contextmanager
-def job_progress(*, quiet: bool) -> Iterator[Callable[[Job], None]]:
+def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[Job], None]]:
     """On stderr: one line that is written anew on a terminal, else a line every ten seconds."""
     in_place, last = sys.stderr.isatty(), list[float]()
 
@@ -249,7 +255,7 @@ def job_progress(*, quiet: bool) -> Iterator[Callable[[Job], None]]:
         if quiet:
             return
         if not last:
-            click.echo("You may leave with Ctrl-C. The work goes on, and the same command shows it again.", err=True)
+            click.echo(add_current_config_flag(introduction), err=True)
         if in_place or not last or time.monotonic() - last[0] >= LINE_SECONDS:
             last[:] = [time.monotonic()]
             click.echo(f"\r\x1b[K{describe_job(job)}" if in_place else describe_job(job), err=True, nl=not in_place)
@@ -285,9 +291,12 @@ def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBac
     return anyio.run(connect_and_work)
 
 
-def _describe(known: KnownBackups) -> Iterator[str]:
+def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]:
     if (backup := known.record.backup) is None:
-        yield "This pair has made no backup yet." + ("" if known.job else " To make one: orchestrate backups now")
+        none = "The repository has these backups, but the nodes have no record of making one."
+        yield (none if has_stored else "This pair has made no backup yet.") + (
+            "" if known.job else " To make one: orchestrate backups now"
+        )
     else:
         yield (
             f"Last backup: {_local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "

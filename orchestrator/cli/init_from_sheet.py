@@ -61,7 +61,8 @@ def write_rebuilt_pair(
     for name, content in files.items():
         _write_beside(path, name, content)
     another = f"To choose another one, delete {path} and {former}, and type `init` with --backup TIME."
-    remarks = [f"`up` will restore the backup of {chosen.time}. {another}"]
+    remarks = [f"The lost pair's settings are in {former}, for you to compare. No command reads that file."]
+    remarks.append(f"`up` will restore the backup of {chosen.time}. {another}")
     remarks += filter(None, [shrinking_warning(stored, chosen)])
     if further := further_mounts(saved, first):
         remarks.append(f"Before `up`, add {', '.join(further)} with its disk and shares, as in {former}.")

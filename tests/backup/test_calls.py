@@ -105,3 +105,13 @@ def test_a_sheet_that_is_sent_to_a_file_is_private(tmp_path, monkeypatch):
 def test_a_backup_of_a_few_bytes_does_not_look_empty():
     stored = [SimpleNamespace(time="2026-01-31T21:00:00Z", files=3, bytes={"files": size}) for size in (0, 32)]
     assert [line.split()[2] for line in cli.table_of_backups(stored).splitlines()[1:]] == ["0", "1"]
+
+
+@pytest.mark.parametrize("count", [0, 1])
+def test_a_list_with_the_backups_of_a_lost_pair_does_not_say_that_there_is_none(monkeypatch, count):
+    stored = [SimpleNamespace(time="2026-01-31T21:00:00Z", files=3, bytes={"files": 32})] * count
+    monkeypatch.setattr(cli, "_read_config_with_backup", mock.Mock())
+    monkeypatch.setattr(cli, "_run", lambda *_: (KnownBackups(BackupRecord(), {}, None), stored))
+    ran = CliRunner().invoke(cli.list_backups, obj={}, catch_exceptions=False)
+    assert ("no backup" in ran.stdout) == (count == 0)
+    assert "orchestrate backups now" in ran.stdout
