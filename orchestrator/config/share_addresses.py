@@ -62,6 +62,7 @@ def share_address_lines(config: Config) -> list[str]:
         f"  Windows  \\\\{windows}\\{share}",
         f"  macOS    smb://{mac}/{quote(share)}",
         f"  Linux    sudo mount -t cifs -o user=USER,hard,iocharset=utf8 {shlex.quote(f'//{address}/{share}')} /mnt",
+        *(["The other shares open in the same way, each under its own name."] if len(config.share) > 1 else []),
         *(["To add a user: orchestrate user add NAME"] if config.server_name and not config.domain.realm else []),
     ]
 

@@ -66,6 +66,8 @@ def test_each_system_gets_the_name_in_its_own_spelling(tmp_path):
         "smb://[fd00::5]/R%26D%20B%C3%BCro",
         "sudo mount -t cifs -o user=USER,hard,iocharset=utf8 '//fd00::5/R&D Büro' /mnt",
     ]
+    two = evolve(config, share=config.share | {"second": config.share["R&D Büro"]})
+    assert "other shares" in share_address_lines(two)[-1]
 
 
 @pytest.mark.parametrize(("kind", "is_told"), [(RUN_SUPERVISOR, True), (Action.CONNECT, False)])
