@@ -15,7 +15,7 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.abilities.versions import guard, on_node, places
+from orchestrator.abilities.versions import guard, on_node, places, spelling
 from orchestrator.abilities.versions.files import guard_settings
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
@@ -303,3 +303,15 @@ def test_a_restore_names_files_as_they_are_typed(office):
 def test_a_folder_above_the_share_is_named_by_its_path_on_the_node(office):
     office.now.parent.rename(office.now.parent.with_name("moved"))
     assert restore("office", "--plan").output.splitlines()[2:4] == ["  /srv/files/a", "  office"]
+
+
+@pytest.mark.parametrize("number", [100, 150, 199])
+def test_in_a_large_folder_only_neighbours_are_compared(office, monkeypatch, number):
+    monkeypatch.setattr(spelling, "MOST_COMPARED", 10)
+    monkeypatch.setattr(
+        spelling.difflib, "get_close_matches", compare := Mock(wraps=spelling.difflib.get_close_matches)
+    )
+    for one in range(100, 200):
+        (office.now / "Briefe" / f"{one}-invoice").touch()
+    assert f"similar:\n  office/Briefe/{number}-invoice\n" in typed("list", f"office/Briefe/{number}-invoise").output
+    assert len(compare.call_args.args[1]) == 10

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import difflib
 import os
 import unicodedata
@@ -12,6 +13,8 @@ from orchestrator.abilities.versions.copy_back import folder_at, status_of
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 MOST_SIMILAR = 5
+MOST_COMPARED = 5000
+"""difflib needs several seconds for 100,000 names."""
 
 
 def _folded(name: str) -> str:
@@ -47,6 +50,12 @@ def similar_paths(tops: Sequence[int], names: Sequence[str]) -> list[str]:
         there = {one for top in tops for one in _names_in(top, names[:depth]) if depth or one not in HIDDEN_FOLDERS}
         if name not in there:
             typed, by_folded = _folded(name), {_folded(one): one for one in sorted(there)}
-            alike = [one for one in by_folded if typed in one] or difflib.get_close_matches(typed, by_folded)
+            alike = [one for one in by_folded if typed in one] or _close_matches(typed, sorted(by_folded))
             return ["/".join((*names[:depth], by_folded[one])) for one in alike[:MOST_SIMILAR]]
     return []
+
+
+def _close_matches(typed: str, names: Sequence[str]) -> list[str]:
+    """`names` are sorted. In a large folder, only the neighbours in the alphabet are compared."""
+    first = max(0, min(bisect.bisect(names, typed) - MOST_COMPARED // 2, len(names) - MOST_COMPARED))
+    return difflib.get_close_matches(typed, names[first : first + MOST_COMPARED])
