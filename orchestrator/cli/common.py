@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 SUDO_PASSWORD = SudoPassword()
 """For every transport of this process, so that a command that makes several asks once."""
 
-VERBOSE = "verbose"
+VERBOSE, ALWAYS_STAGES = "verbose", "always stages"
 verbose_option = click.option(
     "-v",
     "--verbose",
@@ -218,6 +218,7 @@ def add_next_step_to_refusal(error: RefusedError, config: Config, facts: Cluster
 
 
 def shows_stages(config: Config) -> bool:
-    """The running command has --verbose, which was not typed, and the cluster is a file server."""
+    """The running command has --verbose, which was not typed, and the cluster is a file server. Or it is the demo."""
     context = click.get_current_context(silent=True)
-    return context is not None and context.meta.get(VERBOSE) is False and bool(config.share or config.export)
+    meta = context.meta if context else {}
+    return ALWAYS_STAGES in meta or (meta.get(VERBOSE) is False and bool(config.share or config.export))

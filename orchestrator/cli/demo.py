@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import anyio
 import click
 
-from orchestrator.cli.common import connect_and_look_at_nodes
+from orchestrator.cli.common import ALWAYS_STAGES, connect_and_look_at_nodes
 from orchestrator.cli.move import move
 from orchestrator.cli.plan import plan
 from orchestrator.cli.status import status
@@ -245,6 +245,7 @@ def _disturb_service_while_writing(ctx: click.Context, lab: Lab, *, power_cut: b
     config = lab.config_path.with_name(WITH_SERVICE)
     config.write_text(notes.cluster_toml(lab))
     ctx.obj = {**ctx.obj, "config": config}
+    ctx.meta[ALWAYS_STAGES] = True
     _print_demo_message("`orchestrate up`")
     ctx.invoke(up)
     _print_demo_message(f"a client writes to {notes.ADDRESS}, line after line")
