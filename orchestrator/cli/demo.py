@@ -88,6 +88,7 @@ def demo(
     if power_cut and simulated:
         raise click.UsageError("--power-cut needs a lab, because simulated nodes have no clients")
     service = service or power_cut
+    ctx.meta[ALWAYS_STAGES] = True
     if not simulated:
         why = _run_demo_in_lab(
             ctx, folder, keep is not False, insist=simulated is False, service=service, power_cut=power_cut
@@ -245,7 +246,6 @@ def _disturb_service_while_writing(ctx: click.Context, lab: Lab, *, power_cut: b
     config = lab.config_path.with_name(WITH_SERVICE)
     config.write_text(notes.cluster_toml(lab))
     ctx.obj = {**ctx.obj, "config": config}
-    ctx.meta[ALWAYS_STAGES] = True
     _print_demo_message("`orchestrate up`")
     ctx.invoke(up)
     _print_demo_message(f"a client writes to {notes.ADDRESS}, line after line")

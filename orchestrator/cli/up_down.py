@@ -362,7 +362,8 @@ def open_journal_and_screen(
 
     with ExitStack() as stack:
         stack.enter_context(owner_only_umask())
-        screen = kind(quiet=quiet, log=open_log(obj["log"]), in_stages=shows_stages(config))
+        has_shares = bool(config.share or config.export)
+        screen = kind(quiet=quiet, log=open_log(obj["log"]), in_stages=shows_stages(config), has_shares=has_shares)
         journal = stack.enter_context(Journal(journal_path(config), wall_clock))
         if left := close_unfinished_steps(journal):
             steps = ", ".join(intent.key for intent in left)

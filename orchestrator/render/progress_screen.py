@@ -51,8 +51,9 @@ class ProgressScreen:
     terminal). `in_stages`: usual steps get one line for each stage, and changes of state get none. A terminal also
     shows how long the stage has lasted, because nobody knows how long it will."""
 
-    def __init__(self, *, quiet: bool, log: Any, in_stages: bool = False) -> None:
+    def __init__(self, *, quiet: bool, log: Any, in_stages: bool = False, has_shares: bool = True) -> None:
         self._in_stages = in_stages
+        self._has_shares = has_shares
         self._stages_told: set[str] = set()
         self._is_open = False
         self._steps: dict[str, Step] = {}
@@ -107,7 +108,7 @@ class ProgressScreen:
         """See ProgressListener."""
         self._log.info("step", key=step.key, because=step.because)
         self._steps[step.key] = step
-        stage = stage_of(step) if self._in_stages else None
+        stage = stage_of(step, has_shares=self._has_shares) if self._in_stages else None
         if stage is None:
             about = step.resource or (plain_label(step.layer) if self._in_stages else step.layer)
             self._print_unless_quiet(f"  {step.node}: {about}: {describe_step(step)}: {step.because}")

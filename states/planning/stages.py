@@ -12,6 +12,7 @@ REPLICATION = ("Starting the replication", "Stopping the replication on {node}")
 NEW_FILE_SYSTEM = ("Making the file system",) * 2
 MOUNT = ("Mounting the file system on {node}", "Unmounting the file system on {node}")
 SHARES = ("Starting the shares on {node}", "Stopping the shares on {node}")
+SERVICE = ("Starting the service on {node}", "Stopping the service on {node}")
 """Each has the words for the way up, and for the way down. What both nodes do together names no node."""
 
 STAGE_OF_LAYER = {
@@ -32,11 +33,12 @@ STAGE_OF_KIND = {
 }
 
 
-def stage_of(step: Step) -> str | None:
+def stage_of(step: Step, *, has_shares: bool = True) -> str | None:
     """Empty for a step that is not worth a line. None for an unusual one, which is told with its reason."""
     kind = step.kind
     if kind in (Action.START_LAYER, Action.STOP_LAYER):
         both = STAGE_OF_LAYER.get(layer_id(step.layer).kind)
+        both = SERVICE if both is SHARES and not has_shares else both
         words = both[kind is Action.STOP_LAYER] if both else None
     else:
         words = STAGE_OF_KIND.get(kind, kind.stage or ("" if kind.only_records and not kind.destructive else None))

@@ -99,13 +99,15 @@ def test_a_service_is_shown_and_moved(tmp_path: Path) -> None:
     with start(tmp_path, "--simulated", "--service") as demo:
         stdout, said = demo.communicate(timeout=100)
     assert demo.returncode == 0, said
+    assert "Stopping the service on linux-nas01 ...\n" in said
+    assert "force primary" not in said
     assert "files runs on linux-nas01." in stdout
     assert "files runs on linux-nas02. The address was away for" in stdout
 
 
 def test_ctrl_c_ends_the_demo_and_its_nodes(tmp_path: Path) -> None:
     with start(tmp_path, "--simulated", "--dir", "here") as demo:
-        said = read_until(demo, "force primary")
+        said = read_until(demo, "Starting the first copy")
         assert "no lab can run" not in said
         demo.send_signal(signal.SIGINT)
         _, rest = demo.communicate(timeout=60)
