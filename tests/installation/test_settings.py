@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import tarfile
+import tomllib
 from io import BytesIO
 from unittest.mock import Mock
 
@@ -47,9 +48,17 @@ def test_a_node_wishes_what_the_owner_wishes(tmp_path, text):
 @settings(derandomize=True, max_examples=200)
 @given(st.text())
 def test_any_text_stays_text(text):
-    import tomllib
-
     assert tomllib.loads(f"key = {toml_value({text: [text]})}") == {"key": {text: [text]}}
+
+
+@pytest.mark.parametrize("days", ["30", "0.5", "10.05"])
+def test_a_number_is_written_as_the_owner_typed_it(tmp_path, days):
+    written(tmp_path, SERVICE)
+    file = tmp_path / "cluster.toml"
+    file.write_text(file.read_text().replace("[supervise]\n", f"[supervise]\nverify_days = {days}\n"))
+    there = on_a_node(tmp_path / "node", load(file))
+    assert f"verify_days = {days}\n" in (tmp_path / "node/cluster.toml").read_text()
+    assert config_digest(there) == config_digest(load(file))
 
 
 def test_shared_settings_are_part_of_the_nodes_file(tmp_path):

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from pathlib import Path
 
@@ -14,6 +13,7 @@ import pytest
 from attrs import NOTHING, fields, frozen
 
 from orchestrator import config
+from orchestrator.abilities.installation.settings import toml_value
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
@@ -84,11 +84,7 @@ def section(page: str, heading: str) -> str:
 
 def default_words(value: object) -> str:
     """A default as the tables write it."""
-    if value is None:
-        return "not set"
-    if isinstance(value, bool):
-        return f"`{str(value).lower()}`"
-    return f'`"{value}"`' if isinstance(value, str) else f"`{value}`"
+    return "not set" if value is None else f"`{toml_value(value)}`"
 
 
 @pytest.mark.parametrize("kind", SECTIONS, ids=lambda kind: kind.__name__)
@@ -110,8 +106,7 @@ def key_tables() -> str:
         lines += ["", f"## {one.heading}", "", one.text, ""]
         lines += ["| key | default | unit, values | meaning |", "|---|---|---|---|"]
         for name, key in one.keys.items():
-            default = "required" if key.default is NOTHING else f"`{json.dumps(key.default)}`"
-            default = default_words(None) if key.default is None else default
+            default = "required" if key.default is NOTHING else default_words(key.default)
             lines.append(f"| `{name}` | {default} | {key.values} | {key.meaning} |")
     return "\n".join(lines) + "\n"
 
