@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from orchestrator.drbd.adopt.generate_config import quote_toml_string
 from orchestrator.errors import ConfigError
+from orchestrator.text.write_toml import toml_value
 
 NOWHERE = "nowhere"
 MAIL_URL = "mailtos://USER:PASSWORD@HOST:587?from=nas@example.com&to=you@example.com"
@@ -25,7 +25,7 @@ def alerts_table(answer: str) -> str:
         raise ConfigError(f"a new server has no program that sends mail. Name your mail server: {MAIL_URL}")
     if not re.fullmatch(r"[A-Za-z0-9]{1,32}://\S+", answer):
         raise ConfigError("a URL without spaces, such as ntfys://HOST/TOPIC, or `nowhere` was expected")
-    url = quote_toml_string(answer)
+    url = toml_value(answer)
     line = f"webhook = {url}" if answer.startswith(("http://", "https://")) else f"apprise = [{url}]"
     return f"\n[supervise.alerts]\n{line}\n"
 

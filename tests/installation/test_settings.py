@@ -17,12 +17,13 @@ from hypothesis import strategies as st
 
 from orchestrator.abilities.installation.hand_over import hand_over_files
 from orchestrator.abilities.installation.program import packed_program, program_digest
-from orchestrator.abilities.installation.settings import settings_files, toml_value
+from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
 from orchestrator.layers.profiles import profile_of
 from orchestrator.supervisor import config_change_alarm
+from orchestrator.text.write_toml import toml_value
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
 
 ADOPTED = "[resource.r0]\n"

@@ -13,7 +13,6 @@ import pytest
 from attrs import NOTHING, fields, frozen
 
 from orchestrator import config
-from orchestrator.abilities.installation.settings import toml_value
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
@@ -23,6 +22,7 @@ from orchestrator.config.export import ExportSection
 from orchestrator.config.key_descriptions import describe_section
 from orchestrator.config.section_introspection import section_classes_by_heading
 from orchestrator.config.share import ShareSection
+from orchestrator.text.write_toml import toml_value
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.model import distributions
 from states.model.goal import RefusalKind

@@ -9,9 +9,9 @@ import tomllib
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.abilities.installation.settings import toml_key, toml_value
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.stack_sections import server_name_from
+from orchestrator.text.write_toml import toml_key, toml_value
 
 HEADING = "# Written by `orchestrate init`, from the backup of {time}. All keys: orchestrate explain configuration\n"
 OF_THE_SERVERS = (

@@ -8,10 +8,10 @@ import tomllib
 from pathlib import Path
 from typing import Any
 
-from orchestrator.abilities.installation.settings import toml_key, toml_value
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError
+from orchestrator.text.write_toml import toml_key, toml_value
 from states.health.last_tests import last_successes
 from states.model.facts import ClusterFacts
 from states.model.size_format import format_size

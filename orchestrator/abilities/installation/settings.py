@@ -6,8 +6,6 @@ Written from a node's own copy, it stays the same.
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
@@ -22,6 +20,7 @@ from orchestrator.config.section_introspection import section_key_types
 from orchestrator.config.supervise import UNREAD_PREFIX
 from orchestrator.errors import ConfigError
 from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.write_toml import toml_key, toml_value
 
 HEADING = """\
 # Written by `orchestrate up`, which replaces this file on both nodes.
@@ -126,19 +125,3 @@ def _tables(
 def _default_of(default: Any) -> Any:
     # attrs declares Factory as a function for type checkers, but it is a class
     return default.factory() if default is not NOTHING and isinstance(default, Factory) else default  # type: ignore[arg-type]
-
-
-def toml_key(name: str) -> str:
-    """In quotes if it needs them."""
-    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else toml_value(name)
-
-
-def toml_value(value: object) -> str:
-    """On one line. A whole number has no decimal point, as people type it."""
-    if isinstance(value, dict):
-        return "{" + ", ".join(f"{toml_key(key)} = {toml_value(one)}" for key, one in value.items()) + "}"
-    if isinstance(value, list | tuple):
-        return f"[{', '.join(map(toml_value, value))}]"
-    if isinstance(value, float):
-        return repr(value).removesuffix(".0")
-    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")  # TOML's texts are JSON's, except for DEL

@@ -13,7 +13,8 @@ from attrs import field, frozen
 from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Network, has_own_cards
 from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.config.stack_sections import server_name_from
-from orchestrator.drbd.adopt.generate_config import SshDestination, quote_toml_key, quote_toml_string
+from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.text.write_toml import toml_key, toml_value
 from states.abilities.preparation.plan import EXTENT_KIB, new_volume_kib
 from states.abilities.versions.layout import LEAST_DISK_KIB
 from states.model.sizes import MIB, internal_metadata_kib
@@ -93,7 +94,7 @@ def default_name(nodes: list[str]) -> str:
 
 def render_new_pair(pair: NewPair) -> str:
     """The whole file."""
-    disks = {f"disks.{quote_toml_key(node)}": disk.stable_name for node, disk in pair.disks.items()}
+    disks = {f"disks.{toml_key(node)}": disk.stable_name for node, disk in pair.disks.items()}
     asks, witness = any(one.sudo_asks for one in pair.servers), pair.protection.witness
     tables = [
         "# Written by `orchestrate init`. All keys: orchestrate explain configuration\n",
@@ -150,7 +151,7 @@ def _samba_table(**keys: Value) -> str:
 
 def _share_table(pair: NewPair, **keys: Value) -> str:
     rights = 'write = ["*"]  # every user of `orchestrate user add`\n'
-    return _table(f"share.{quote_toml_key(pair.share)}", **keys) + rights
+    return _table(f"share.{toml_key(pair.share)}", **keys) + rights
 
 
 def _unusual_ssh_port(server: Hardware) -> int:
@@ -161,7 +162,7 @@ def _unusual_ssh_port(server: Hardware) -> int:
 def _node_table(pair: NewPair, server: Hardware) -> str:
     typed, own = pair.typed[server.node], str(server.address_in(pair.clients).address.ip)
     text = _table(
-        f"node.{quote_toml_key(server.node)}",
+        f"node.{toml_key(server.node)}",
         address=typed.host,
         port=typed.port or _unusual_ssh_port(server),
         address_on_nodes="" if typed.host == own or _unusual_ssh_port(server) else own,
@@ -182,13 +183,7 @@ def _assignments(**keys: Value) -> Iterator[str]:
     """An empty value is left out."""
     for key, value in keys.items():
         if value:
-            yield f"{key} = {_toml_value(value)}"
-
-
-def _toml_value(value: Value) -> str:
-    if isinstance(value, list):
-        return f"[{', '.join(map(quote_toml_string, value))}]"
-    return quote_toml_string(value) if isinstance(value, str) else str(value).lower()
+            yield f"{key} = {toml_value(value)}"
 
 
 def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:

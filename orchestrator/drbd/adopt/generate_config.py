@@ -16,6 +16,7 @@ from orchestrator.drbd.adopt.fill_config_from_nodes import (
 )
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.errors import ConfigError
+from orchestrator.text.write_toml import toml_key, toml_value
 
 
 @frozen
@@ -123,21 +124,17 @@ def render_minimal_toml(
         "# All keys: orchestrate explain configuration",
         "",
         "[cluster]",
-        f"name = {quote_toml_string(config.cluster.name)}",
+        f"name = {toml_value(config.cluster.name)}",
         *cluster_keys,
         "",
     ]
     if "user" in config.ssh_given.get("", ()):
-        lines += ["[ssh]", f"user = {quote_toml_string(config.ssh.user)}", ""]
+        lines += ["[ssh]", f"user = {toml_value(config.ssh.user)}", ""]
     for name, node in config.node.items():
         lines += [
-            f"[node.{quote_toml_key(name)}]",
-            f"address = {quote_toml_string(node.address)}",
-            *(
-                [f"replication_address = {quote_toml_string(node.replication_address)}"]
-                if node.replication_address
-                else ()
-            ),
+            f"[node.{toml_key(name)}]",
+            f"address = {toml_value(node.address)}",
+            *([f"replication_address = {toml_value(node.replication_address)}"] if node.replication_address else ()),
             *([f"port = {node.port}"] if "port" in config.ssh_given.get(name, ()) else ()),
             *([] if node.storage else ["storage = false  # it has no disk, and only votes"]),
             "",
@@ -149,23 +146,10 @@ def render_minimal_toml(
             for volume in config.resource_placement(name, node).volumes
         }
         lines.append(
-            f"[resource.{quote_toml_key(name)}]  # /dev/drbd{config.minor_of(name, config.storage_nodes[0])} on "
+            f"[resource.{toml_key(name)}]  # /dev/drbd{config.minor_of(name, config.storage_nodes[0])} on "
             f"{', '.join(sorted(places))}"
         )
         if name in primaries:
             lines.append(f"primaries = {primaries[name]}")
         lines.append("")
     return "\n".join(lines)
-
-
-def quote_toml_key(name: str) -> str:
-    """A key as TOML has it."""
-    return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else quote_toml_string(name)
-
-
-def quote_toml_string(value: str) -> str:
-    """A string as TOML has it."""
-    escaped = "".join(
-        f"\\u{ord(one):04x}" if one < " " or one == "\x7f" else f"\\{one}" if one in '"\\' else one for one in value
-    )
-    return f'"{escaped}"'

@@ -15,7 +15,6 @@ from orchestrator.config.own_files import OWNABLE_FILES
 from orchestrator.config.sections import DLM_CONF
 from orchestrator.config.stack_sections import NAME, SambaSection
 from orchestrator.config.validate_shares import SMB_SPECIAL, why_no_share_name
-from orchestrator.drbd.adopt.generate_config import quote_toml_key, quote_toml_string
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.adopt.suggest_services import split_device_mapper_name
 from orchestrator.layers.own_files import CorosyncConf, parse_corosync_conf
@@ -25,6 +24,7 @@ from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.text.write_toml import toml_key, toml_value
 from orchestrator.transport import CommandExited, Transport
 
 SCRIPT = "\n".join(
@@ -114,7 +114,7 @@ def describe_file_server(
     shares = list(_share_lines(said, systems, told.left_out))
     lines += [*shares, *(_samba_lines(config, answers) if shares else ())]
     own = _own_files(said, has_shares=bool(shares))
-    told.cluster_keys = [f"#own_files = [{', '.join(map(quote_toml_string, own))}]"] if own else []
+    told.cluster_keys = [f"#own_files = {toml_value(own)}"] if own else []
     told.sections = ["", *INTRODUCTION, *(f"#{line}" if line else "" for line in lines)]
     handled = all(
         one.options.get(("handlers", "fence-peer")) for one in surveys[node].defined if one.name in config.resource
@@ -207,7 +207,7 @@ def _samba_lines(config: Config, answers: Mapping[str, OutputSections]) -> list[
     serving = [node for node in config.storage_nodes if "smbd" in running.get(node, ())]
     clustering = "ctdb" if any("ctdbd" in names for names in running.values()) else "plain" if serving else "none"
     some = 0 < len(serving) < len(config.storage_nodes) and answers.keys() >= set(config.storage_nodes)
-    serve_on = [f"serve_on = [{', '.join(map(quote_toml_string, serving))}]"] if some else []
+    serve_on = [f"serve_on = {toml_value(serving)}"] if some else []
     return ["[samba]", f'clustering = "{clustering}"', *serve_on, ""]
 
 
@@ -228,10 +228,10 @@ def _fence_agents(text: str, numbers: Mapping[str, int | None]) -> dict[str, tup
 def _options(node: str, options: Mapping[str, str]) -> str:
     """An option that came without its value may be a secret, and is read from a file that the owner writes."""
     values = {
-        key: quote_toml_string(value) if value else f"{{file = {quote_toml_string(f'secrets/{node}-{key}')}}}"
+        key: toml_value(value) if value else f"{{file = {toml_value(f'secrets/{node}-{key}')}}}"
         for key, value in options.items()
     }
-    return f"{{{', '.join(f'{quote_toml_key(key)} = {value}' for key, value in values.items())}}}"
+    return f"{{{', '.join(f'{toml_key(key)} = {value}' for key, value in values.items())}}}"
 
 
 def _own_files(said: OutputSections, *, has_shares: bool) -> list[str]:
@@ -243,5 +243,5 @@ def _own_files(said: OutputSections, *, has_shares: bool) -> list[str]:
 
 
 def _table(path: tuple[str, ...], keys: Mapping[str, str]) -> list[str]:
-    pairs = (f"{quote_toml_key(key)} = {quote_toml_string(value)}" for key, value in keys.items())
-    return [f"[{'.'.join(map(quote_toml_key, path))}]", *pairs, ""]
+    pairs = (f"{toml_key(key)} = {toml_value(value)}" for key, value in keys.items())
+    return [f"[{'.'.join(map(toml_key, path))}]", *pairs, ""]
