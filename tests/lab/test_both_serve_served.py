@@ -28,6 +28,13 @@ BLOCK_SMB = (
     "tc qdisc add dev vec0 ingress && "
     "tc filter add dev vec0 ingress protocol ip u32 match ip protocol 6 0xff match ip dport 445 0xffff action drop"
 )
+LOOKUP_WORKER = "/usr/libexec/samba/rpcd_lsad"
+DELAY_LOOKUP_WORKER = f"""mkdir /run/workers && cp {LOOKUP_WORKER} /run/workers/ && cat >/run/workers/slow <<'END'
+#!/bin/sh
+case "$*" in *--worker-index*) sleep 11 ;; esac # a samba-dcerpcd that was started on demand waits for 10 s
+exec /run/workers/rpcd_lsad "$@"
+END
+chmod +x /run/workers/slow && mount --bind /run/workers/slow {LOOKUP_WORKER}"""
 PROCESSES_A_MINUTE, MINUTES_AT_REST = 120, 10
 
 
@@ -72,6 +79,19 @@ def wait_for_alert(pair, words, seconds, nodes=(N1, N2)):
     began = time.monotonic()
     pair.until(lambda: any(words in pair.sh(node, "cat /root/alerts") for node in nodes), words, seconds)
     print(f"{words}: after {time.monotonic() - began:.0f} s")
+
+
+def test_a_name_lookup_waits_for_a_worker_that_starts_slowly(pair):
+    listening = "ss -Hltnp | awk '/samba-dcerpcd/ {print $4}'"
+    pair.until(lambda: ":135" in pair.sh(N1, listening), "samba-dcerpcd has started")
+    assert {one.rpartition(":")[0] for one in pair.sh(N1, listening).split()} <= {"127.0.0.1", "[::1]"}
+    assert not pair.sh(N1, "pgrep -f 'rpcd_lsad .*--worker-inde[x]'")
+    pair.lab.run(N1, DELAY_LOOKUP_WORKER, check=True)
+    try:
+        said = pair.lab.run("client", "rpcclient -U% 10.99.0.11 -c 'timeout 60000; lsaquery'", timeout=120)
+    finally:
+        pair.lab.run(N1, f"umount -l {LOOKUP_WORKER}", check=True)
+    assert "Domain Sid: S-1-5-21-" in said.stdout, said
 
 
 def test_the_address_leaves_a_node_without_the_network_of_its_clients(pair):

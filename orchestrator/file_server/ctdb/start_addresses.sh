@@ -53,7 +53,7 @@ forget_addresses() { # cluster.toml has none any more
 		! running ctdb || { reload_addresses "$ADDRESSES_NOTICE" && ctdb enable; } || return
 		rm "$PUBLIC_ADDRESSES" || return
 	fi
-	rm -f /etc/ctdb/rc.local.d/orchestrate "$CUT_OFF".* || return
+	rm -f /etc/ctdb/rc.local.d/orchestrate "$CUT_OFF".* /etc/systemd/system/smbd.service.d/orchestrate.conf || return
 	rm -f /etc/ctdb/orchestrate.addresses "${EVENT_SCRIPT%/*}/10.interface.options" /etc/systemd/system/ctdb.service.d/orchestrate.conf &&
 		systemctl daemon-reload && rm "$EVENT_SCRIPT"
 }

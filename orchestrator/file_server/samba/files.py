@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import durable_handle_lines
 from orchestrator.file_server.domain.settings import domain_global_lines
+from orchestrator.file_server.samba.rpc_daemon import rpc_daemon_files
 from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
 from orchestrator.file_server.users.settings import identity_global_lines, restricting_section
 from orchestrator.layers.node_file import NodeFile
@@ -61,6 +62,7 @@ def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
         yield NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config))
+        yield from rpc_daemon_files(config)
         if any(share.private for share in config.share.values()):
             script = read_scripts("file_server/samba/private_folder.sh")
             yield NodeFile(PRIVATE_FOLDER_SCRIPT, f"# {GENERATED_FILE_NOTICE}\n{script}", ours=True)

@@ -24,7 +24,7 @@ write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first
 		if [ "${path##*/}" = corosync.conf ] && cmp -s "$path.new" "$path"; then rm -f "$path.new"; else mv "$path.new" "$path" || return; fi
 	done
 	sync $folders || return
-	case $paths in */nfs-server.service.d/* | */orchestrate-nfs-state.service*) systemctl daemon-reload ;; esac # now, so that no take-over has to
+	case $paths in */nfs-server.service.d/* | */smbd.service.d/* | */orchestrate-nfs-state.service*) systemctl daemon-reload ;; esac # now, so that no take-over has to
 }
 
 unwritten() { # PATH [PATH...]: dash's printf says "I/O error" for whatever it was
