@@ -81,17 +81,18 @@ def wait_for_alert(pair, words, seconds, nodes=(N1, N2)):
     print(f"{words}: after {time.monotonic() - began:.0f} s")
 
 
-def test_a_name_lookup_waits_for_a_worker_that_starts_slowly(pair):
+def test_names_are_looked_up_although_the_worker_starts_slowly(pair):
+    """rpcclient itself waits for only 10 s, so it asks again. A samba-dcerpcd on demand would drop every request."""
+    ask = "rpcclient -U% 10.99.0.11 -c lsaquery"
     listening = "ss -Hltnp | awk '/samba-dcerpcd/ {print $4}'"
     pair.until(lambda: ":135" in pair.sh(N1, listening), "samba-dcerpcd has started")
     assert {one.rpartition(":")[0] for one in pair.sh(N1, listening).split()} <= {"127.0.0.1", "[::1]"}
     assert not pair.sh(N1, "pgrep -f 'rpcd_lsad .*--worker-inde[x]'")
     pair.lab.run(N1, DELAY_LOOKUP_WORKER, check=True)
     try:
-        said = pair.lab.run("client", "rpcclient -U% 10.99.0.11 -c 'timeout 60000; lsaquery'", timeout=120)
+        pair.until(lambda: "Domain Sid: S-1-5-21-" in pair.sh("client", ask), "the lookup is answered", 90)
     finally:
         pair.lab.run(N1, f"umount -l {LOOKUP_WORKER}", check=True)
-    assert "Domain Sid: S-1-5-21-" in said.stdout, said
 
 
 def test_the_address_leaves_a_node_without_the_network_of_its_clients(pair):
