@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from fixtures.clients.rights import LOOK_UP_SIDS
 from fixtures.lab import LabSpec
 from tests.lab.cluster import N1, N2, Cluster, booted
 
@@ -82,17 +83,16 @@ def wait_for_alert(pair, words, seconds, nodes=(N1, N2)):
 
 
 def test_names_are_looked_up_although_the_worker_starts_slowly(pair):
-    """rpcclient itself waits for only 10 s, so it asks again. A samba-dcerpcd on demand would drop every request."""
-    ask = "rpcclient -U% 10.99.0.11 -c lsaquery"
     listening = "ss -Hltnp | awk '/samba-dcerpcd/ {print $4}'"
     pair.until(lambda: ":135" in pair.sh(N1, listening), "samba-dcerpcd has started")
     assert {one.rpartition(":")[0] for one in pair.sh(N1, listening).split()} <= {"127.0.0.1", "[::1]"}
     assert not pair.sh(N1, "pgrep -f 'rpcd_lsad .*--worker-inde[x]'")
     pair.lab.run(N1, DELAY_LOOKUP_WORKER, check=True)
     try:
-        pair.until(lambda: "Domain Sid: S-1-5-21-" in pair.sh("client", ask), "the lookup is answered", 90)
+        said = pair.lab.run("client", "python3 - 10.99.0.11 % Everyone", stdin=LOOK_UP_SIDS, timeout=120)
     finally:
         pair.lab.run(N1, f"umount -l {LOOKUP_WORKER}", check=True)
+    assert said.stdout.split() == ["S-1-1-0"], said.stderr
 
 
 def test_the_address_leaves_a_node_without_the_network_of_its_clients(pair):
