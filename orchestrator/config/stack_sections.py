@@ -94,8 +94,8 @@ class SambaSection:
     """Your own file. `up` adds `include = /etc/samba/orchestrate.conf` at its end, and keeps the old file as `.before`.
     Values: path on the nodes."""
     admins: list[str] | None = field(default=None, kw_only=True)
-    """The [administrators](samba.md#administrators) of each share that has lists. No ACL holds them back, and nobody
-    else can change the rights of a share's top folder. Values: `"USER"` or `"@GROUP"`."""
+    """The [administrators](samba.md#administrators) of each share whose rights `up` sets, except for private
+    folders. No ACL holds them back, and only they can change the rights of a share's top folder. Values: `"USER"` or `"@GROUP"`."""
     streams: bool | None = field(default=None, kw_only=True)
     """`true`: each share has [streams and Apple's extensions](samba.md#windows-and-macos), and ext4 gets room for them and
     for large ACLs. Values: boolean."""
