@@ -66,6 +66,12 @@ def test_deleting_all_versions_leaves_no_unfinished_snapshot(monkeypatch, chosen
     assert removed == [f"pair/{finished}", *[f"pair/{unfinished}"] * removes_unfinished]
 
 
+@pytest.mark.usefixtures("node_files")
+def test_a_version_that_release_0_4_has_taken_is_found(monkeypatch):
+    monkeypatch.setattr(store, "run", Mock(return_value="  r0\n  r0_pool\n  r0_version_2027.01.02-03.04.05\n"))
+    assert store.VersionStore("pair/r0", ()).list_snapshots() == ([1798859045], [])
+
+
 def take_with_busy_lvm(monkeypatch, busy, calls):
     def shell(node):
         async def call(_what, word, *_arguments, **_limits):
