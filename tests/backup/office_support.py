@@ -21,10 +21,12 @@ from fixtures.torture.versioned_server import START_REPOSITORY, STOP_REPOSITORY
 from orchestrator.abilities.backup.nodes import BackupNodes
 from orchestrator.abilities.backup.probe import PROBES
 from orchestrator.abilities.backup.restore import restore_backup
+from orchestrator.cli.discover import BlankServersError
 from orchestrator.config import load
 from orchestrator.probes.probe import Question
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.state_enums import Layer, Node
+from tests.preparation.servers_support import SERVERS, TYPED
 from tests.support.containers import started
 from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
 
@@ -133,3 +135,43 @@ def started_office(folder, *, both_serve=False):
         office.serve_repository()
         with office.in_use():
             yield office
+
+
+def fill(office):
+    """Returns the users."""
+    for name in ("anna", "bob", "leaver"):
+        office.type(f"user add {name} --group sales", f"{name}s-word")
+    office.put_file_for("anna", "annas-word", "diary", "anna")
+    office.server.run(ODD_FILES, "/srv/files/all", check=True)
+    office.type("user remove leaver --yes")
+    return office.type("user list")
+
+
+def assert_all_is_back(office, users, files):
+    assert office.files() == files
+    assert office.type("user list") == users | {"server": office.account_nodes.config.server_name}
+    assert office.can("anna", "annas-word", "get diary -")
+    assert office.can("bob", "bobs-word", share="sales")
+    assert not office.can("bob", "bobs-word", "get diary -")
+    assert not office.can("leaver", "leavers-word")
+
+
+def describe_from_sheet(office, sheet, time):
+    """Containers have no disks, so `init` gets those of other servers."""
+    (office.folder / "sheet.toml").write_text(sheet)
+    office.path.unlink()
+    with (
+        mock.patch("orchestrator.cli.init.discover_cluster", side_effect=BlankServersError("", TYPED)),
+        mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=office),
+        mock.patch("orchestrator.cli.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
+    ):
+        line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
+        assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))
+        before = set(office.folder.iterdir())
+        office.type(line)
+    assert {one.name for one in set(office.folder.iterdir()) - before} == {
+        office.path.name,
+        f"{office.path.name}.before",
+    }
+    config = load(office.path)
+    assert (config.backup.restore, config.samba_addresses, list(config.share)) == (time, ("192.0.2.50",), ["described"])

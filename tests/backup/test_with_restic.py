@@ -14,7 +14,6 @@ from fixtures.lab import LabError
 from orchestrator.abilities.backup.nodes import BackupNodes
 from orchestrator.abilities.backup.sheet import render_sheet
 from orchestrator.abilities.backup.start import start_backup
-from orchestrator.cli.discover import BlankServersError
 from orchestrator.cli.init_from_sheet import write_rebuilt_pair
 from orchestrator.cli.init_new_pair import NewPairOptions
 from orchestrator.config import load
@@ -28,11 +27,13 @@ from tests.backup.office_support import (
     ODD_FILES,
     PASSWORD,
     REPOSITORY,
+    assert_all_is_back,
+    describe_from_sheet,
+    fill,
     started_office,
 )
 from tests.lab.task_pages import DOCS
 from tests.layers.ctdb import pair_support as ctdb
-from tests.preparation.servers_support import SERVERS, TYPED
 from tests.support.containers import started
 from tests.users.pair_support import CLUSTER, Pair
 
@@ -46,25 +47,6 @@ until ss -Hltn sport 22 | grep -q .; do sleep 0.1; done
 """
 
 
-def fill(office):
-    """Returns the users."""
-    for name in ("anna", "bob", "leaver"):
-        office.type(f"user add {name} --group sales", f"{name}s-word")
-    office.put_file_for("anna", "annas-word", "diary", "anna")
-    office.server.run(ODD_FILES, "/srv/files/all", check=True)
-    office.type("user remove leaver --yes")
-    return office.type("user list")
-
-
-def assert_all_is_back(office, users, files):
-    assert office.files() == files
-    assert office.type("user list") == users | {"server": office.account_nodes.config.server_name}
-    assert office.can("anna", "annas-word", "get diary -")
-    assert office.can("bob", "bobs-word", share="sales")
-    assert not office.can("bob", "bobs-word", "get diary -")
-    assert not office.can("leaver", "leavers-word")
-
-
 def get_a_folder_back(office):
     """With the lines of the manual."""
     lines = re.search(r"```sh\n(export .*?)```", (DOCS / "backup.md").read_text(), re.DOTALL)[1]
@@ -73,27 +55,6 @@ def get_a_folder_back(office):
     office.server.run(f"set -e; export RESTIC_PASSWORD={PASSWORD}\n{lines}", check=True)
     office.server.run("cd /srv/files && mv restored/all/diary all/former", check=True)
     assert [office.can(name, f"{name}s-word", "get former -") for name in ("anna", "bob")] == [True, False]
-
-
-def describe_from_sheet(office, sheet, time):
-    """Containers have no disks, so `init` gets those of other servers."""
-    (office.folder / "sheet.toml").write_text(sheet)
-    office.path.unlink()
-    with (
-        mock.patch("orchestrator.cli.init.discover_cluster", side_effect=BlankServersError("", TYPED)),
-        mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=office),
-        mock.patch("orchestrator.cli.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
-    ):
-        line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
-        assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))
-        before = set(office.folder.iterdir())
-        office.type(line)
-    assert {one.name for one in set(office.folder.iterdir()) - before} == {
-        office.path.name,
-        f"{office.path.name}.before",
-    }
-    config = load(office.path)
-    assert (config.backup.restore, config.samba_addresses, list(config.share)) == (time, ("192.0.2.50",), ["described"])
 
 
 def test_backups_through_a_take_over_and_the_fire(tmp_path):
