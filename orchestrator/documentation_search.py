@@ -1,4 +1,4 @@
-"""The documentation as it is installed, found by what a message names: a rule, an alarm, a page, a heading. Pure.
+"""Searches the installed documentation for what a message names: a rule, an alarm, a page, a heading. Pure.
 
 `orchestrator/docs` is the folder `docs`: the pages are in every installation, also where nothing else can be reached.
 """
@@ -45,7 +45,7 @@ STATES = re.compile(r"(?<!\S)(?:cs|ro|ds|(?:peer-)?(?:role|disk)|connection|repl
 
 @frozen
 class ManualExcerpt:
-    """One place that says it. `text`: Markdown."""
+    """A page, a section or a table row of the manual. `text`: Markdown."""
 
     page: str
     heading: str
@@ -66,7 +66,8 @@ def read_attached_file(name: str) -> str | None:
 
 
 def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
-    """The page for a newcomer's word, then the rows of that name. For any other topic, see `_search_pages`."""
+    """Search the manual for a topic. A newcomer's word gives its page, and then the rows that define the word. For any
+    other topic, see `_search_pages`."""
     word = " ".join(topic.lower().split())
     for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words and name in known):
         places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
@@ -126,7 +127,8 @@ def _entries_with_name(topic: str, places: list[ManualEntry]) -> list[ManualEntr
 
 
 def _entries_for_layer(topic: str, places: list[ManualEntry]) -> list[ManualEntry]:
-    """The layer that `status` calls "mount opt": `mount`, of the file system or service opt."""
+    """Return the rows about a layer as `status` names it. "mount opt" is the layer `mount` of the file system or
+    service opt."""
     kind, *name = topic.split()
     if len(name) != 1 or kind not in {layer.name for layers in PROFILES.values() for layer in layers if layer.volume}:
         return []
@@ -134,7 +136,7 @@ def _entries_for_layer(topic: str, places: list[ManualEntry]) -> list[ManualEntr
 
 
 def _entries_for_plain_name(topic: str, places: list[ManualEntry]) -> list[ManualEntry]:
-    """The layers that messages call "the mount of opt" or "the lock manager"."""
+    """Return the rows about a layer as messages name it, such as "the mount of opt" or "the lock manager"."""
     words = topic.lower().removeprefix("the ")
     wanted = (words, words.rpartition(" of ")[0])
     kinds = (kind for kind in PLAIN_NAMES if plain_label(kind).lower() in wanted)
@@ -164,7 +166,7 @@ class ManualEntry:
 
     @property
     def is_definition(self) -> bool:
-        """A row that says what a word of `status`, an alarm or a key of cluster.toml means."""
+        """Whether this is a row that defines a word of `status`, an alarm, a layer or a key of cluster.toml."""
         return self.is_row and (self.found.page in DEFINING_PAGES or self.found.text.startswith(DEFINING_COLUMNS))
 
 
@@ -211,7 +213,7 @@ def _normalize_message(text: str) -> str:
 
 
 def _matches_message(message: str, words: str) -> bool:
-    """The words have that message in them, or are a part of it. NAME and `...` stand for what differs."""
+    """Whether `words` contain the message, or are a part of it. In the message, NAME and `...` stand for any words."""
     fixed = [
         re.escape(part.strip())
         for part in _normalize_message(re.sub(r"\b(?:NAME|NODE|RES)\b", "...", message)).split("...")
@@ -222,7 +224,8 @@ def _matches_message(message: str, words: str) -> bool:
 
 
 def _section_lines(lines: list[str], start: int, depth: int) -> Iterator[str]:
-    """Up to the next heading that is as high; a # in an example is none."""
+    """Yield the lines of a section, up to the next heading of the same or a higher level. A # in a code block is not a
+    heading."""
     code = False
     yield lines[start]
     for line in lines[start + 1 :]:
@@ -248,7 +251,7 @@ def unfold_tables(text: str) -> str:
 
 
 def _is_table_body_row(lines: list[str], number: int) -> bool:
-    """It is a row of a table: not the table's head, nor the line below that."""
+    """Whether this line is a row of a table, other than the header and the separator below it."""
     return (
         number > 0
         and lines[number].startswith("|")
@@ -258,7 +261,7 @@ def _is_table_body_row(lines: list[str], number: int) -> bool:
 
 
 def _row_as_labelled_cells(lines: list[str], number: int) -> str:
-    """A row of a table: each cell below its column's name."""
+    """Format a table row as paragraphs, each cell labelled with its column's name."""
     top = number
     while lines[top - 1].startswith("|"):
         top -= 1

@@ -1,4 +1,4 @@
-"""`orchestrate move`: a service or a node's addresses to the other node, with as short a pause as can be."""
+"""`orchestrate move`: moves a service or a node's addresses to the other node, with the shortest possible pause."""
 
 from __future__ import annotations
 
@@ -44,7 +44,8 @@ from states.model.step_kinds import Action
 
 
 class DowntimeMeasuringScreen(ProgressScreen):
-    """Also knows when the service went away, and when it was back. Seconds of this machine's clock."""
+    """A progress screen that also records when the service went away and when it was back. The times are seconds of
+    this machine's clock."""
 
     began: float | None = None
     ended: float = 0.0
@@ -72,7 +73,8 @@ class DowntimeMeasuringScreen(ProgressScreen):
             self.began, self._first = self.began + seconds, ""
 
     def seconds_away(self, serving: NodeFacts, service: str) -> float | None:
-        """None if nothing was stopped. Steps are reported only after a look, so the node's own record is closer."""
+        """Return how long the service was away, or None if nothing was stopped. The node's own record of the address is
+        preferred, because steps are reported only after a look."""
         if self.began is None:
             return None
         added = serving.layer(f"address {service}").serves_since
@@ -113,8 +115,7 @@ def _print_result(config: Config, service: str, node: str, sent: int, pause: flo
 def _roll_back_failed_move(
     config: Config, service: str, way: tuple[str, str], error: RefusedError, journal: Journal, screen: ProgressScreen
 ) -> None:
-    """After a move that ended with an error: start the service where it was, unless it runs somewhere. `way`: from,
-    to."""
+    """After a failed move, start the service on its old node, unless the service runs somewhere. `way`: from, to."""
     here, there = way
     node = _node_running_service(config, service)
     if node:

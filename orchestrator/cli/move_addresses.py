@@ -20,7 +20,8 @@ from states.model.state_enums import Direction
 
 
 def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *, as_json: bool, quiet: bool) -> None:
-    """Take the addresses away from a node, or give them back if `emptied` is "". Raises what a run raises."""
+    """Take the addresses away from the node `emptied`, or give them back if `emptied` is "". Raises the errors of
+    `run_to_goal`."""
     goal = evolve(config.build_goal(Direction.UP), empties=emptied, cluster="")
     if config.share:
         before = anyio.run(connect_and_look_at_nodes, config)

@@ -1,4 +1,4 @@
-"""Asks all clusters of a folder at once, and makes a row of each. What goes wrong with one cluster is its row."""
+"""Asks all clusters of a folder at once, and makes a row for each. An error of one cluster is shown in its row."""
 
 from __future__ import annotations
 
@@ -43,7 +43,8 @@ class Overview:
 
     @classmethod
     def read(cls, path: Path, read_file: Callable[[Path], Config] = load) -> Overview:
-        """A file that is refused has its row at once. Raises ConfigError for a folder without a cluster."""
+        """Read the clusters of a file or a folder. A file that is refused gets its row at once. Raises ConfigError for
+        a folder without a cluster."""
         found = cls()
         for file, one in load_each([path], read_file).items():
             if isinstance(one, Config):
@@ -63,11 +64,11 @@ class Overview:
 
     @property
     def waiting_names(self) -> list[str]:
-        """Their names."""
+        """The names of the clusters without a row."""
         return [config.cluster.name for config in self.waiting]
 
     async def ask_all(self, make_row: MakeRow) -> None:
-        """Returns when every cluster has its row."""
+        """Ask all clusters at once, and return when every cluster has its row."""
         async with anyio.create_task_group() as group:
             for config in self.configs:
                 group.start_soon(self._ask_one, make_row, config)
@@ -109,7 +110,7 @@ def show_overview(overview: Overview, make_row: MakeRow, command: str, as_json: 
 
 
 def exit_code_for_rows(rows: Iterable[ClusterRow]) -> int:
-    """One exit code for all."""
+    """Return one exit code for all rows: the first of EXIT_CODES_FIRST_WINS that occurs, or else the highest."""
     codes = {row.exit_code for row in rows}
     return next((code for code in EXIT_CODES_FIRST_WINS if code in codes), max(codes, default=0))
 
@@ -117,7 +118,7 @@ def exit_code_for_rows(rows: Iterable[ClusterRow]) -> int:
 def row_from_facts(
     config: Config, facts: ClusterFacts, ledger: RunLedger | None = None, probed: tuple[Problem, ...] = ()
 ) -> ClusterRow:
-    """The row of `status` and `watch`."""
+    """Build the row that `status` and `watch` show for a cluster."""
     health = cluster_health(config, facts, probed, ledger)
     for gap in gaps_among(probed) if health.level is HealthLevel.OK else ():
         health = evolve(health, summary=f"{gap.what}; {gap.evidence}")

@@ -13,7 +13,8 @@ password_option = click.option("--password-stdin", is_flag=True, help="Read the 
 
 
 def read_password(question: str, *, from_stdin: bool, twice: bool = True) -> str:
-    """`twice`: a new password is typed again. Raises ConfigError."""
+    """Read a password from stdin or from the terminal, and check it. `twice`: a new password is typed again. Raises
+    ConfigError."""
     if from_stdin:
         line = sys.stdin.buffer.read(4 * LONGEST_PASSWORD_BYTES).decode("utf-8-sig", "surrogateescape")
         password = line.removesuffix("\n").removesuffix("\r")

@@ -82,14 +82,15 @@ def plan(
 
 
 def _pending_restore(config: Config, facts: ClusterFacts) -> tuple[str, ...]:
-    """The restore is no step of the plan. Whether it was done shows only in the mounted file systems."""
+    """Return a warning if `up` may first restore a backup. The restore is not a step of the plan, and only the mounted
+    file systems show whether it was done."""
     if not config.backup.restore or all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
         return ()
     return (f"before anything is served, `up` restores the backup of {config.backup.restore}, unless that was done",)
 
 
 def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> Plan:
-    """The plan, and then the restart of each node that has to go to DRBD 9."""
+    """Append to the plan the restart of each node that has to be upgraded to DRBD 9."""
     for _ in config.storage_nodes:
         node = "" if found.refused else next_node_to_upgrade(goal, found.after)
         if isinstance(node, Refused):
@@ -114,8 +115,8 @@ SECRET = re.compile(r'(\bshared-secret\s+)("(?:[^"\\\n]|\\.)*"|[^\s;]+)')
 
 
 def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
-    """What would change in a file that is there, as `diff -u` says it; "" for a step that changes none. No secret is
-    shown."""
+    """Return what a step would change in an existing file, as `diff -u` prints it; "" if the step changes no file. No
+    secret is shown."""
     if item.step is None or item.step.kind is not Action.START_LAYER:
         return ""
     if not item.step.resource:  # a file of the stack: the fact says its difference
@@ -141,7 +142,7 @@ def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
 
 
 def plan_to_json(found: Plan, facts: ClusterFacts) -> dict[str, object]:
-    """A plan for scripts."""
+    """Return a plan as the document that `--json` prints."""
     items = [
         {
             "key": item.key,

@@ -25,7 +25,8 @@ LINE_INTERVAL_SECONDS = 10
 
 @contextmanager
 def progress_bars(*, in_bytes: bool = True) -> Iterator[Callable[[str, int, int], None]]:
-    """Progress on stderr: a bar for each task on a terminal, else a line every ten seconds."""
+    """Yield a function that shows progress on stderr: a bar for each task on a terminal, else a line every ten
+    seconds."""
     out, time_left = make_console(sys.stderr), TimeRemainingColumn()
     shown = Progress(
         TextColumn("{task.description}", markup=False),

@@ -77,7 +77,7 @@ def _print_lines(outcomes: Outcomes, *, done: bool, on_stderr: bool = False) -> 
 
 
 def _print_result(outcomes: Outcomes) -> None:
-    """Names are listed again only if something else became of them than was shown."""
+    """Print how many files were put back. A name is listed again only if its outcome differs from the preview."""
     surprises: Outcomes = []
     for volume, placements in outcomes:
         shown = set(volume.preview.placements)

@@ -189,7 +189,8 @@ class SaveOptions:
     def room(
         self, goal: Goal, facts: ClusterFacts, found: SplitBrainAssessment, victim: str, files: dict[str, FileReport]
     ) -> ArchiveRoom:
-        """The files of a node that hangs can be listed after its power cycle, so they do not count as unlistable."""
+        """Return the room that the victim's archive needs. The files of a hung node do not count as unlistable, because
+        they can be listed after its power cycle."""
         report = None if _why_files_unreadable(goal, facts, found) else files.get(found.token)
         room = ArchiveRoom.of_victim(facts, found, victim)
         return evolve(room, files=report, image=self.image, changed_parts=self.changed_parts)
@@ -207,7 +208,8 @@ def _recover(
     as_json: bool,
     quiet: bool,
 ) -> int:
-    """`chosen`: the values of --victim and --shown."""
+    """Repair the split brains of these resources, and write the reports. `chosen`: the values of --victim and
+    --shown."""
     (victim, shown), (whole, facts) = chosen, look()
     goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):

@@ -1,4 +1,4 @@
-"""Before clients are moved to the other node: whether their shares open there."""
+"""Checks that the shares open on the other node, before clients are moved there."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from states.model.problem import Problem
 
 
 def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> Problem | None:
-    """A share that opens on this node, which serves it, and would refuse its clients on the other one."""
+    """Return the problem of a share that opens on this serving node but would refuse its clients on the other node, or
+    None."""
     if not config.share or node not in config.storage_nodes or not serves_shares(config, facts.node(node)):
         return None
     found = anyio.run(_try_shares, config, facts)
@@ -24,7 +25,8 @@ def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> P
 
 
 def require_shares_to_open_without(config: Config, facts: ClusterFacts, node: str, what: str) -> None:
-    """Raises RefusedError. `what`: the step that would take this node's clients away."""
+    """Raise RefusedError if a share that opens on this node would refuse its clients on the other node. `what`: the
+    step that would take this node's clients away."""
     if worse := share_broken_by_leaving(config, facts, node):
         raise RefusedError(Refused("layer-failed", what, f"{worse.what}: {worse.evidence}", worse.advice))
 

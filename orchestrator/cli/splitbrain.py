@@ -109,7 +109,7 @@ def restore(archive: Path, target: Path, trust_copy: bool, as_json: bool) -> int
 
 
 def archive_summary_lines(archive: Archive) -> Iterator[str]:
-    """An archive for people."""
+    """Yield the lines that `splitbrain show` prints for an archive."""
     manifest = archive.manifest
     saved = manifest.saved
     yield f"{manifest.resource}: data that only {manifest.victim.node} had, and not {manifest.survivor.node}"
@@ -160,8 +160,9 @@ def _image_restore_hint(archive: Archive) -> str:
 
 
 def _side_summary_lines(what: str, side: ChangedBlocks, whole: bool, crashed: bool) -> Iterator[str]:
-    """`whole`: all of the disk was saved. A bitmap that marks nothing or everything then proves nothing: a power cut
-    leaves both. `crashed`: a side has lost its power."""
+    """Yield the lines that say how many blocks one side changed. `whole`: all of the disk was saved. A bitmap that
+    marks nothing or everything then proves nothing, because a power cut can leave either. `crashed`: a side has lost
+    its power."""
     guess = f"; after a crash: up to {format_size(side.inflated)} of it may be unchanged" if side.inflated else ""
     if (whole and Extents.whole_device(side.size) <= side.extents) or (not side.extents and (whole or crashed)):
         yield f"  {what:<14} {side.node}: it is not known which blocks it changed"

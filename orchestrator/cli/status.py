@@ -115,7 +115,7 @@ def print_status(
     layers: bool = False,
     activities: tuple[str, ...] = (),
 ) -> None:
-    """The output for people. `activities`: those that the probes have seen. The other arguments are those of
+    """Print the status as text. `activities`: those that the probes have seen. The other arguments are those of
     `status_to_json`."""
     from orchestrator.render import (
         make_console,
@@ -168,7 +168,7 @@ async def _read_facts_with_checks(
 
 
 def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
-    """The newest one of each resource, from this machine's journal or from a node."""
+    """Return the newest verify result of each resource, from this machine's journal or from a node."""
     verifications = VerifyResultReader(journal_path(config))
     try:
         verifications.read_new_records()
@@ -201,7 +201,8 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
 def _next_step_advice(
     config: Config, facts: ClusterFacts, nodes: tuple[str, ...], probed: tuple[Problem, ...]
 ) -> Advice | None:
-    """The next step. `nodes`: those that were typed in place of a cluster.toml, which most commands need."""
+    """Return the advice on what to type next. `nodes`: the nodes that were typed in place of a cluster.toml. Most
+    commands need that file."""
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
     advice = leave_up_to_supervisor(advice, build_forecaster(config, facts))
     if advice is None or not nodes:
@@ -222,7 +223,8 @@ def _next_step_advice(
 
 
 def is_verify_result_current(found: VerifyResult, config: Config, facts: ClusterFacts) -> bool:
-    """Blocks that differed always do. "The same" holds only for two copies that are connected and in sync now."""
+    """Whether a verify result still holds. A result with differing blocks always holds. A clean result holds only while
+    both copies are connected and in sync."""
     return (
         bool(found.blocks)
         or diagnose_worst_node_pair(facts, config.wanted_resource_state(found.resource)).kind is Cause.HEALTHY
@@ -266,7 +268,7 @@ def _resync_to_json(resync: RunningResync) -> dict[str, object]:
 
 
 def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, object]:
-    """Each of several volumes by its number, in the words of a resource."""
+    """Return the state of each volume by its number, with the keys that a resource has in the JSON."""
     pairs = {
         number: worst_pair(view, wanted, RunLedger())
         for number, view in zip(volume_numbers(facts, wanted.name), facts_per_volume(facts, wanted.name), strict=True)

@@ -53,7 +53,7 @@ def print_unknown(why: str) -> int:
 
 
 async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterFacts]:
-    """Give every cluster its row. Returns the facts of those that have any."""
+    """Give every cluster its row within `seconds`. Returns the facts of each cluster whose facts were read in time."""
     seen: dict[Path, ClusterFacts] = {}
 
     async def make_row(written: Config) -> ClusterRow:

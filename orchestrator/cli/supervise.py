@@ -145,7 +145,7 @@ def _dry_run_all_clusters(paths: tuple[Path, ...], *, as_json: bool) -> int:
 
 
 def dry_run_result_to_json(cluster: str, verdict: SupervisorDecision, file: Path | None = None) -> dict[str, object]:
-    """What --check found, for scripts. `file`: the cluster.toml that commands name."""
+    """Return what --check found, as the document that `--json` prints. `file`: the cluster.toml that commands name."""
     alarms = [
         {
             "name": one.code,
@@ -196,7 +196,7 @@ async def _decide_alarms_and_repair(config: Config) -> SupervisorDecision:
 
 
 def format_alarm(alarm: Problem) -> str:
-    """An alarm, and below it what to do."""
+    """Format an alarm, with its remedy below it."""
     evidence = f": {alarm.evidence}" if alarm.evidence else ""
     return f"{alarm.severity.value}: {alarm.what} ({alarm.code}){evidence}" + (
         f"\n    {one_sentence_per_line(alarm.remedy, ' ' * 4)}" if alarm.remedy else ""

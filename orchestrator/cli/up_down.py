@@ -214,7 +214,7 @@ def _convert_volumes(
 
 
 def _confirm_old_data_risk(refused: Refused) -> None:
-    """Returns if the person takes the risk. Raises UserDeclinedError."""
+    """Ask whether to serve from a copy that may be out of date. Raises UserDeclinedError if the answer is no."""
     advice = refused.advice
     safe = f"\n{advice.first.words[0].upper()}{advice.first.words[1:]}." if advice.first is not None else ""
     print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")
@@ -259,7 +259,8 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
 
 
 def _why_stop_ends_serving(config: Config, facts: ClusterFacts, node: str) -> str:
-    """If this node stops. `down` only warns, because its owner may have to switch the node off whatever follows."""
+    """Return why files would no longer be served if this node stopped, or "". `down` only warns, because the
+    administrator may have to switch the node off anyway."""
     goal = config.build_goal(Direction.UP)
     hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one
     if not config.service and node in config.storage_nodes and not hands_over:
@@ -276,7 +277,8 @@ def _is_frozen(facts: ClusterFacts) -> bool:
 
 
 async def _look_after_freeze(config: Config) -> ClusterFacts:
-    """A node with a dead disk cannot leave as Outdated, so DRBD on its peer waits for the handler."""
+    """Look at the nodes until no resource is suspended, for at most HANDLER_SECONDS. A node with a dead disk cannot
+    leave as Outdated, so DRBD on its peer waits for the handler."""
     async with connect_to_nodes(config) as remote:
         deadline = anyio.current_time() + HANDLER_SECONDS
         while _is_frozen(facts := await look_at_all_nodes(remote)) and anyio.current_time() < deadline:  # noqa: ASYNC110
@@ -314,7 +316,8 @@ def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: b
 
 
 def _goal_before_restart(config: Config, goal: Goal) -> Goal:
-    """Raises RefusedError if the nodes could not serve together afterwards."""
+    """Return the goal to reach before the first node is stopped. Raises RefusedError if the nodes could not serve
+    together after the restart."""
     if goal.stack is None or config.samba.clustering != "ctdb":
         return goal
     facts = anyio.run(connect_and_look_at_nodes, config)
@@ -337,7 +340,7 @@ def _restart_node(
 
 
 def stop_node(config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen) -> Outcome:
-    """Move its clients to the other node, and stop everything on it. Raises what the engine raises."""
+    """Move a node's clients to the other node, and then stop everything on the node. Raises what the engine raises."""
     if refused := refuse_stop_beside_unreached_node(facts, node):
         raise RefusedError(refused)
     require_shares_to_open_without(config, facts, node, f"stop {node}")
@@ -357,7 +360,7 @@ def reboot_node(config: Config, node: str, screen: ProgressScreen) -> None:
 def open_journal_and_screen(
     obj: dict[str, Path | None], config: Config, *, quiet: bool, kind: type[ProgressScreen] = ProgressScreen
 ) -> Iterator[tuple[Journal, ProgressScreen]]:
-    """The journal and the screen of one run. Says, once, what an interrupted run left open."""
+    """Open the journal and the screen of one run. Steps that an interrupted run left unfinished are reported once."""
     from orchestrator.logs import open_log
 
     with ExitStack() as stack:
@@ -445,7 +448,8 @@ async def _reach_goal(
 
 
 async def _require_own_config(remote: NodeScriptRunner, goal: Goal, screen: ProgressScreen) -> FileInForce | None:
-    """Raises RefusedError if this run would undo what somebody else has applied, or an upgrade."""
+    """Return the cluster.toml that is in force on the nodes, or None. Raises RefusedError if this run would undo an
+    upgrade, or what somebody else has applied."""
     found = await read_file_in_force(remote.config, remote.transport) if goal.on_nodes and installs(goal) else None
     if found is not None and (downgrade := refuse_downgrade(found)):
         if not goal.replaces_config:
@@ -502,7 +506,7 @@ async def _run_engine(config: Config, engine: Engine) -> GoalReached:
 def _move_clients_off_node(
     config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen
 ) -> int:
-    """Have the other node serve what this one serves, which is to be stopped. Returns how many steps were sent."""
+    """Move the clients of a node that is to be stopped to the other node. Returns how many steps were sent."""
     sent = _hand_over_to_other_version(config, node, facts, journal, screen)
     for name, other in services_to_move_off(config, node, facts):
         try:
@@ -518,7 +522,8 @@ def _move_clients_off_node(
 def _hand_over_to_other_version(
     config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen
 ) -> int:
-    """Where both nodes serve, ctdb moves the clients by itself, unless the other node has another version of Samba."""
+    """Hand the clients over if the other node has another version of Samba, and return how many steps were sent. With
+    equal versions, ctdb moves the clients by itself."""
     goal = config.build_goal(Direction.UP)
     goals = hand_over_goals(goal, facts, node)
     if goals is None:

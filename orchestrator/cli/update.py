@@ -96,8 +96,8 @@ def _describe(found: NodeUpdates) -> str:
 
 
 def _warn_if_not_everything_runs(config: Config) -> None:
-    """A run that ended after its last installation has left that node stopped. It is not started here, because the
-    administrator may have stopped it on purpose."""
+    """Warn if something is stopped although no update is left. A run that ended after its last installation has left
+    that node stopped. The node is not started here, because the administrator may have stopped it on purpose."""
     goal, facts = config.build_goal(Direction.UP), anyio.run(connect_and_look_at_nodes, config)
     if unfinished := "; ".join(describe_unfinished_work(goal, facts)):
         print_wrapped(make_console(sys.stderr), f"warning: No update is left, but not everything runs ({unfinished}).")

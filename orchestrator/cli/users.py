@@ -325,7 +325,8 @@ def _still_listed(config: Config, entry: str) -> list[str]:
 def _run_with_consent(
     config: Config, what: str, work: Callable[..., Awaitable[StoredChange]], yes: bool
 ) -> StoredChange:
-    """`work` takes the nodes and `inherits`."""
+    """Run a change of the accounts, and ask first if a new name would inherit the shares of a removed one. `work` takes
+    the nodes and `inherits`."""
     try:
         return run_on_accounts(config, what, partial(work, inherits=yes))
     except operations.FormerNamesError as error:
@@ -345,7 +346,7 @@ def _report_group(config: Config, stored: StoredChange, name: str, as_json: bool
 
 
 def _table(first: str, last: str, rows: Sequence[tuple[str, int, list[str]]]) -> str:
-    """Empty without rows."""
+    """Format users or groups as a table; "" if there are no rows."""
     lines = [(first, "NUMBER", last), *((name, str(number), ", ".join(names)) for name, number, names in rows)]
     width = max(len(line[0]) for line in lines)
     return "\n".join(f"{name:{width}}  {number:>6}  {rest}".rstrip() for name, number, rest in lines if rows)

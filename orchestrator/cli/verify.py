@@ -80,7 +80,7 @@ def verify(obj: dict[str, Path | None], resource: str, bad: str | None, as_json:
 
 
 class VerifyLeftRunningError(OrchestrateError):
-    """Ctrl-C ends the command, and not DRBD's work."""
+    """Ctrl-C has ended the command, but DRBD goes on with a verify that has begun."""
 
     code = 130
 
@@ -135,8 +135,8 @@ def _journal_and_repair_bad_extents(
 
 
 def _extents_of_interrupted_repair(past: Iterable[Record], resource: str, bad: str) -> dict[int, Extents]:
-    """The blocks of each volume that an earlier run was about to replace on `bad`. Empty if it compared both sides
-    afterwards."""
+    """Return the blocks of each volume that an earlier run was about to replace on `bad`. The result is empty if both
+    sides were compared afterwards."""
     kinds = ("repairing", "verified")
     last = next((one for one in reversed(tuple(past)) if one["kind"] in kinds and one["resource"] == resource), None)
     if last is None or last["kind"] == "verified" or last["node"] != bad:
@@ -166,7 +166,8 @@ def _save_and_resync_bad_blocks(
 
 
 def _require_repairable_pair(config: Config, resource: str, bad: str, *, complete: bool = True) -> Pair:
-    """Both sides as they are now. Raises RefusedError if `bad` cannot be repaired from its peer."""
+    """Look at the nodes, and return both sides of the resource. Raises RefusedError if `bad` cannot be repaired from
+    its peer."""
     facts = anyio.run(connect_and_look_at_nodes, config)
     pair = worst_pair(facts, config.wanted_resource_state(resource), RunLedger())
     violation = why_repair_cannot_run(pair, facts, bad, complete=complete)
@@ -212,7 +213,8 @@ async def _save_bad_side_blocks(
 
 
 def verify_result_to_json(found: VerifyOutcome) -> dict[str, object]:
-    """For --json. `runs`: first block and count, in blocks of 4 KiB; `complete`: they are all that differ."""
+    """Return a verify result as the document that `--json` prints. `runs`: first block and count, in blocks of 4 KiB.
+    `complete`: the runs cover all blocks that differ."""
     compared = found.compared
     several = (
         {
@@ -241,7 +243,7 @@ def verify_result_to_json(found: VerifyOutcome) -> dict[str, object]:
 
 
 def format_verify_result(found: VerifyOutcome) -> str:
-    """The result in words."""
+    """Format a verify result as text, with the first MAX_PRINTED_RUNS places that differ."""
     compared = found.compared
     if not compared.blocks:
         return f"{found.resource}: 0 blocks differ: both nodes hold the same data ({found.seconds:.0f} s)\n"

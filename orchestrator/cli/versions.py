@@ -71,7 +71,7 @@ def versions() -> None:
 
 
 def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSettings]:
-    """Raises ConfigError."""
+    """Read cluster.toml and the guard's settings. Raises ConfigError, also if the file has no [versions]."""
     config = read_config(obj)
     if (settings := guard_settings(config)) is None:
         raise ConfigError(
@@ -82,7 +82,7 @@ def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSet
 
 @frozen
 class _Pair:
-    """`reports`: of the nodes whose guards run."""
+    """The connection to the nodes, and what was seen on them. `reports` has only the nodes whose guards run."""
 
     remote: NodeScriptRunner
     facts: ClusterFacts
@@ -97,7 +97,8 @@ class _Pair:
         return sorted({at for one in self.reports.values() for at in one.versions})
 
     def serving_node(self, at: int | None = None) -> str:
-        """One that has this version, or else the most. Raises StepFailedError."""
+        """Return a serving node that has the version `at`. Without `at`, return the serving node with the most
+        versions. Raises StepFailedError if there is no such node."""
         config = self.remote.config
         primaries = primary_nodes(self.facts, config.wanted_resource_state(versioned_resource(config)))
         serving = [self.reports[node] for node in primaries if node in self.reports]
@@ -147,7 +148,7 @@ def take(obj: dict[str, Path | None], if_due: bool, as_json: bool) -> int:
 
 
 async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -> TakenVersion | None:
-    """Raises RefusedError and StepFailedError."""
+    """Connect to the nodes, and take a version. Raises RefusedError and StepFailedError."""
     async with connect_to_nodes(config, compare=False) as remote:
         facts = await run_with_busy_notice("looking at the nodes", partial(look_at_all_nodes, remote))
         work = partial(take_version, remote, settings, facts, _note, if_due=if_due)
@@ -155,7 +156,7 @@ async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -
 
 
 def _describe_taken(taken: TakenVersion) -> str:
-    """For people."""
+    """Describe a new version: its time, how long clients waited, and which nodes lack it."""
     lines = [f"Took the version of {format_time(taken.at)}. Clients waited for {taken.frozen_seconds:.1f} s."]
     return "\n".join(
         (*lines, *(f"This version is missing on {node}. The cause: {why}" for node, why in taken.left_out.items()))
@@ -209,7 +210,7 @@ async def _list_all(config: Config) -> tuple[object, list[str]]:
 
 
 async def _read_history(pair: _Pair, place: PathInMount) -> Any:
-    """A row for each version, and a last one for the present."""
+    """Read the history of a path: a row for each version, and a last row for the present."""
     call = partial(run_on_node, pair.remote.transport, pair.serving_node(), "read its versions", "history")
     return await call(mount=place.mount, names=place.names)
 
@@ -274,7 +275,8 @@ class _Restore:
         return changes | {"listed": [(kind, self.target.as_typed(path), why) for kind, path, why in changes["listed"]]}
 
     async def _last_version_before_deletion(self, pair: _Pair, typed: str) -> int:
-        """Raises ConfigError. Of a path that still exists, only its owner knows which version is the good one."""
+        """Return the newest version that has a deleted path. Raises ConfigError if no version has the path. A path that
+        still exists is refused, too, because only its owner knows which version is the good one."""
         *earlier, now = await _read_history(pair, self.source)
         having: list[int] = [row["at"] for row in earlier if row["kind"]]
         if not having:
@@ -319,7 +321,8 @@ class _Restore:
 
 
 def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
-    """Of --to. Raises ConfigError."""
+    """Raise ConfigError if --to names no file or folder in the source's mount, or if --delete would delete the
+    source."""
     if source.mount != target.mount or not target.names:
         raise ConfigError(f"--to has to name a file or folder in the mount of {source.mount}")
     if delete and source != target and source.names[: len(target.names)] == target.names:

@@ -27,8 +27,8 @@ from states.rules.backup import primary_nodes
 def volumes_to_convert(
     config: Config, facts: ClusterFacts, watch: ProgressListener, *, agreed: bool, may_ask: bool
 ) -> list[BackingVolume]:
-    """Empty without consent. Raises RefusedError only if the owner has `agreed` to what cannot be done, because the
-    pair serves all the same."""
+    """Return the volumes to convert, in order; none without the owner's consent. Raises RefusedError or StepFailedError
+    only if the owner has `agreed`. Otherwise an obstacle is a warning, because the pair serves all the same."""
     primaries = primary_nodes(facts, config.wanted_resource_state(versioned_resource(config)))
     try:
         volumes = conversion_order(anyio.run(_read_volumes, config), primaries)
@@ -64,7 +64,8 @@ async def _read_volumes(config: Config) -> list[BackingVolume]:
 
 
 async def convert_volume(config: Config, volume: BackingVolume, watch: ProgressListener) -> None:
-    """See `give_pool`. A failure is also shown here, because the error of starting the node again may replace it."""
+    """Give a volume its thin pool with `give_pool`. A failure is also shown here, because an error from starting the
+    node again may replace it."""
     try:
         async with connect_to_nodes(config) as remote:
             await give_pool(remote.transport, volume)

@@ -124,14 +124,14 @@ async def _serve_web_page(overview: Overview) -> None:
 
 
 async def _cancel_on_sigterm(scope: anyio.CancelScope) -> None:
-    """TERM ends it as Ctrl-C does: the terminal is to be left as it was."""
+    """Cancel `scope` on SIGTERM, so that the terminal is restored as it is after Ctrl-C."""
     with anyio.open_signal_receiver(signal.SIGTERM) as signals:
         async for _ in signals:
             scope.cancel()
 
 
 class WatchDisplay:
-    """The newest snapshot, and what was drawn of it."""
+    """Shows the snapshots of one cluster, on a full screen or as lines."""
 
     def __init__(self, out: Console, now: Callable[[], float] = wall_clock) -> None:
         self.out = out
@@ -142,7 +142,7 @@ class WatchDisplay:
 
     @property
     def is_full_screen(self) -> bool:
-        """It is drawn on one screen, again and again."""
+        """Whether the output is a terminal whose screen can be redrawn."""
         return self.out.is_terminal and not self.out.is_dumb_terminal
 
     def print_snapshot(self, snapshot: ClusterSnapshot) -> None:
@@ -154,7 +154,7 @@ class WatchDisplay:
         self.out.print(state_change_line(move))
 
     def set_latest_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """The observer's newest snapshot."""
+        """Store the observer's newest snapshot, and wake the task that draws it."""
         self.snapshot = snapshot
         self._news.set()
 
@@ -172,7 +172,7 @@ class WatchDisplay:
         self._last = snapshot.moves[-1] if snapshot.moves else None
 
     async def print_changes_as_lines(self) -> None:
-        """The first snapshot, then every move as a line."""
+        """Print the first snapshot, and then a line for every state change."""
         await self.print_first_snapshot()
         while True:
             snapshot = await self._wait_for_snapshot()
@@ -181,7 +181,7 @@ class WatchDisplay:
                 self._last = move
 
     async def run_full_screen(self) -> None:
-        """A screen that is always the newest snapshot."""
+        """Keep the newest snapshot on a full screen, until cancelled."""
         with Live(console=self.out, screen=True, auto_refresh=False) as screen:
             screen.update("Looking at every node ...", refresh=True)
             snapshot = await self._wait_for_snapshot()
@@ -194,7 +194,8 @@ class WatchDisplay:
 
 
 class JsonLinesDisplay(WatchDisplay):
-    """The same for scripts: what `status --json` prints, on one line, then a line for every change."""
+    """A display for scripts. It prints the document of `status --json` on one line, and then a line for every
+    change."""
 
     is_full_screen = False
 

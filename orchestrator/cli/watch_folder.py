@@ -48,7 +48,7 @@ class ClusterFollower(ABC):
     _turns: FairShareScheduler = field(factory=FairShareScheduler, init=False)
 
     async def follow_all(self) -> None:
-        """Until cancelled."""
+        """Follow all clusters at once, until cancelled."""
         async with anyio.create_task_group() as group:
             for config in self.overview.configs:
                 group.start_soon(self._follow_with_retries, config)
@@ -75,11 +75,11 @@ class ClusterFollower(ABC):
 
     @abstractmethod
     def on_failure(self, row: ClusterRow) -> None:
-        """A cluster cannot be followed."""
+        """Handle a cluster that cannot be followed. `row` has the error."""
 
     @abstractmethod
     def on_snapshot(self, config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> None:
-        """A cluster has a new snapshot. Its alarms are only those of the probes."""
+        """Handle a new snapshot of a cluster. The snapshot has only the alarms of the probes."""
 
 
 @define(eq=False)
@@ -90,7 +90,7 @@ class FolderPage(ClusterFollower):
     _listeners: dict[str, MetricsListener] = field(factory=dict, init=False)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Put every cluster on the board, and keep the board up to date until cancelled."""
         for row in self.overview.rows.values():
             self.on_failure(row)
         for config in self.overview.configs:
@@ -143,7 +143,7 @@ class FolderWatch(ClusterFollower):
             )
 
     async def run_full_screen(self) -> None:
-        """A screen that always has the newest rows."""
+        """Keep the newest rows on a full screen, until cancelled."""
         out, overview = make_console(sys.stdout), self.overview
         with Live(console=out, screen=True, auto_refresh=False) as screen:
             while True:
@@ -155,7 +155,7 @@ class FolderWatch(ClusterFollower):
                     await self._update_rows()
 
     async def print_lines(self, *, once: bool, as_json: bool) -> None:
-        """The overview as soon as every cluster has its row. Then, unless `once`, each row that changes."""
+        """Print the overview as soon as every cluster has its row. Then, unless `once`, print each row that changes."""
         rows = self.overview.rows
         while self.overview.waiting:
             await self._update_rows()

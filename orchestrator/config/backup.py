@@ -54,7 +54,7 @@ class BackupSection:
 
     @property
     def shown_repository(self) -> str:
-        """Without the login that its URL may have."""
+        """The repository, without the login that its URL may have."""
         return LOGIN_IN_URL.sub("", self.repository)
 
     @property
@@ -74,7 +74,8 @@ class BackupSection:
         return tuple(sorted(filter(None, found), key=len, reverse=True))
 
     def problems(self, mounts: Mapping[str, str]) -> Iterator[str]:
-        """Each as `key: what was expected`. `mounts`: of the replicated file systems."""
+        """Yield the mistakes in this section, each as `key: what was expected`. `mounts`: the mount points of the
+        replicated file systems."""
         if self == BackupSection():
             return
         yield from self.access_problems()
@@ -91,7 +92,7 @@ class BackupSection:
             yield f'backup.restore: a time like "2026-01-31T21:00:00Z" was expected, found {self.restore!r}'
 
     def access_problems(self) -> Iterator[str]:
-        """Those of the keys that open the repository. They never have a value in them."""
+        """Yield the mistakes in the keys that open the repository. No message quotes a value."""
         if not re.fullmatch(f"(/|sftp:|rest:https?://|s3:|{UNREAD_PREFIX})[^\\x00-\\x1f]+", self.repository):
             yield "backup.repository: a folder was expected, or a place that begins with sftp:, rest:https:// or s3:"
         for mistake, expected in MISREAD_REPOSITORIES.items():

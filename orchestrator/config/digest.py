@@ -26,12 +26,14 @@ MACHINE_LOCAL_KEYS = {
 
 
 def config_digest(config: Config) -> str:
-    """16 hexadecimal digits. They stay the same when the nodes' own definitions have completed the configuration."""
+    """Return the digest of a configuration, as 16 hexadecimal digits. It stays the same when the nodes' own definitions
+    have completed the configuration."""
     return hashlib.sha256(_meaning(config, secrets=False).encode()).hexdigest()[:16]
 
 
 def digest_with_secrets(config: Config) -> str:
-    """The same with the values of the secrets, so only root may read it. "" if a secret cannot be read here."""
+    """Return a digest that also covers the values of the secrets, so only root may read it. Returns "" if a secret
+    cannot be read here."""
     meaning = _meaning(config, secrets=True)
     return "" if f'"{UNREAD_PREFIX}' in meaning else hashlib.sha256(meaning.encode()).hexdigest()[:16]
 
@@ -61,7 +63,8 @@ def _explicit_resource_keys(section: ResourceSection, given: frozenset[str], sec
 
 
 def _to_json_without_defaults(value: object, secrets: bool) -> object:
-    """A section as JSON has it, without defaults, so that a version with more keys comes to the same digest."""
+    """Convert a section to JSON values. Defaults are left out, so that a release with more keys computes the same
+    digest."""
     if isinstance(value, dict):
         return {key: _to_json_without_defaults(one, secrets) for key, one in value.items()}
     if isinstance(value, tuple | list):

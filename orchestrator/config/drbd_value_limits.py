@@ -1,5 +1,5 @@
-"""What drbd.conf(5) takes: a value that drbdadm refuses makes it refuse every resource of the node, so none is ever
-written.
+"""Checks values against the limits of drbd.conf(5). A bad value is never written, because drbdadm would then refuse
+every resource of the node.
 
 Limits: `drbdsetup xml-help`, and the narrower one where the tools of 8.4 and 9 differ; a test compares them with what
 these said.
@@ -50,7 +50,7 @@ ONE_SIDED = re.compile(r"discard-(local|remote|node-.*)")
 
 
 def resource_value_problems(section: ResourceSection) -> Iterator[str]:
-    """What DRBD would not take of a [resource.NAME], each as `key: what was expected`."""
+    """Yield the values of a [resource.NAME] that DRBD would refuse, each as `key: what was expected`."""
     yield from _number_problems(section, NUMBERS)
     for key, name in (("verify_alg", section.verify_alg), ("csums_alg", section.csums_alg)):
         if not re.fullmatch(r"[A-Za-z0-9_-]*", name) or len(name) > MAX_ALGORITHM_BYTES:
@@ -120,5 +120,5 @@ def _size_problems(
 
 
 def drbd_size_in_bytes(text: str, one: int) -> int:
-    """A size as DRBD reads it. `one`: bytes that a number without a letter counts."""
+    """Convert a size to bytes, as DRBD does. `one`: the unit of a number without a letter, in bytes."""
     return int(text.rstrip("KMG")) * {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30}.get(text[-1], one)

@@ -109,12 +109,13 @@ class FenceSection:
 
     @property
     def is_automatic(self) -> bool:
-        """Agents switch the node off. An agent that is not trusted is never called: a person has to do its work."""
+        """Whether agents switch the node off. An agent that is not trusted is never called, so a person has to do its
+        work."""
         return self.method == "agent" and not self.why_agent_untrusted
 
     @property
     def usable_devices(self) -> dict[str, FenceDeviceSection]:
-        """The devices that are used."""
+        """The devices that may switch the node off; none unless fencing is automatic."""
         return self.configured_devices if self.is_automatic else {}
 
     @property
@@ -190,8 +191,8 @@ def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_
 
 
 def unsafe_agent_problems(node: str, fence: FenceSection | None) -> Iterator[str]:
-    """Agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them, so a file
-    with a single agent for the node is still read: its owner needs `status` and `up`."""
+    """Yield the agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them. A
+    file with a single agent for the node is still read, because its owner needs `status` and `up`."""
     for name, device in fence.configured_devices.items() if fence is not None and fence.method == "agent" else ():
         at = _device_key_path(node, name)
         if device.agent in AGENTS_WITHOUT_POWER_OFF:

@@ -14,7 +14,8 @@ Served = TypeVar("Served", bound=ServedFolder)
 
 
 def apply_file_server_defaults(config: Config) -> Config:
-    """The same with all that may be left out. Applied again, it changes nothing."""
+    """Fill in the places of shares and exports, and the units that their services need. A second call changes
+    nothing."""
     config = evolve(config, share={name: with_default_place(config, name, one) for name, one in config.share.items()})
     exports = {name: evolve(one, path=one.path or name) for name, one in config.export.items()}
     config = evolve(config, export={name: with_default_place(config, name, one) for name, one in exports.items()})
@@ -24,7 +25,8 @@ def apply_file_server_defaults(config: Config) -> Config:
 
 
 def _implied_units(config: Config, service: str) -> Iterator[str]:
-    """Keys of `distributions.UNITS`, in the order in which they start."""
+    """Yield the units that a service needs for its shares and exports, in start order, as keys of
+    `distributions.UNITS`."""
     if service == config.samba_service:
         yield "samba"
         yield from (
@@ -35,7 +37,8 @@ def _implied_units(config: Config, service: str) -> Iterator[str]:
 
 
 def _all_units(config: Config, service: str) -> list[str]:
-    """A unit that is written keeps its name and its place. An implied one stands before those that follow it."""
+    """Return the written and the implied units of a service. A written unit keeps its name and its place. An implied
+    unit is inserted before the units that have to start after it."""
     units = list(config.service[service].units)
     place = len(units)
     for names in map(all_unit_names, reversed(list(_implied_units(config, service)))):
@@ -47,7 +50,8 @@ def _all_units(config: Config, service: str) -> list[str]:
 
 
 def with_default_place(config: Config, name: str, section: Served) -> Served:
-    """On the only service or file system if it names none. In a service, its folder is called as the section is."""
+    """Fill in the place of a share or an export. A section that names no place gets the only service or file system. In
+    a service, the default folder has the section's name."""
     service, filesystem = section.service, section.filesystem
     mounted = [key for key, one in config.service.items() if one.mount]
     if not (service or filesystem) and len(mounted) + len(config.filesystem) == 1:
@@ -57,7 +61,7 @@ def with_default_place(config: Config, name: str, section: Served) -> Served:
 
 
 def place_problems(config: Config, section: ServedFolder) -> Iterator[str]:
-    """What is wrong with its `service` or `filesystem`, as `key: what was expected`."""
+    """Yield what is wrong with the `service` or `filesystem` of a share or an export, as `key: what was expected`."""
     services = ", ".join(name for name, one in config.service.items() if one.mount)
     filesystems = ", ".join(config.filesystem)
     if section.filesystem and section.filesystem not in config.filesystem:

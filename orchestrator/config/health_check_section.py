@@ -36,7 +36,7 @@ class CheckSection:
 
     @property
     def has_explicit_checks(self) -> bool:
-        """cluster.toml names a check."""
+        """Whether cluster.toml names a port, a URL or a command to check."""
         return bool(self.ports or self.urls or self.commands)
 
 

@@ -30,7 +30,7 @@ SECONDS_OF_UNIT = {
 
 @frozen
 class KeyDescription:
-    """One key. `default` is attrs' NOTHING if the key is required."""
+    """The description of one key of cluster.toml. `default` is attrs' NOTHING if the key is required."""
 
     default: Any
     values: str
@@ -38,14 +38,15 @@ class KeyDescription:
 
     @property
     def time_unit(self) -> str:
-        """One of SECONDS_OF_UNIT; "" if the key is no length of time."""
+        """The key's unit of time, as SECONDS_OF_UNIT names it; "" if the key is not a duration."""
         unit = self.values.partition(",")[0]
         return unit if unit in SECONDS_OF_UNIT else ""
 
 
 @frozen
 class SectionDescription:
-    """One section, with its keys in the order of its class. The sections inside it are not among them."""
+    """The description of one section, with its keys in the order of its class. Nested sections are not among the
+    keys."""
 
     heading: str
     text: str
@@ -53,7 +54,8 @@ class SectionDescription:
 
 
 def describe_section(kind: type[AttrsInstance]) -> SectionDescription:
-    """The docstrings of a section's class. Raises ValueError if one is missing or has another form."""
+    """Describe a section from the docstrings of its class. Raises ValueError if a docstring is missing or has another
+    form."""
     source = _classes_in_file(inspect.getfile(kind))[kind.__name__]
     head = re.fullmatch(r"(\[\S+\]): (.+)", ast.get_docstring(source) or "", re.DOTALL)
     if head is None:

@@ -110,8 +110,8 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
 
 
 def _section_count_problems(data: dict[str, Any]) -> list[tuple[str, str]]:
-    """Kinds of sections of which there are too many. They are counted first, because some checks compare each with
-    each."""
+    """Return a problem for each kind of section that occurs too often. Sections are counted first, because some checks
+    compare every pair of them."""
     return [
         (key, f"at most {most} [{key}.NAME] were expected, found {len(data[key])}")
         for key, most in MOST_SECTIONS.items()
@@ -120,7 +120,8 @@ def _section_count_problems(data: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def _emptied_share_problems(data: dict[str, Any]) -> Iterator[str]:
-    """A share without lists is open to every user. That must not follow from taking the last name off a list."""
+    """Yield a problem for each share whose written lists are all empty. A share without lists is open to every user,
+    and removing the last name from a list must not have that effect."""
     for name, share in _named_subtables(data, "share").items():
         written = [key for key in ("write", "read") if key in share]
         if written and not any(share.get(key) for key in (*written, "guests")):
@@ -128,7 +129,8 @@ def _emptied_share_problems(data: dict[str, Any]) -> Iterator[str]:
 
 
 def _mistakes_with_line_numbers(texts: list[str], places: KeyLocator, lines: set[int]) -> Iterator[ConfigMistake]:
-    """What is wrong with values that could be read, one for each key. `lines`: those that have a mistake already."""
+    """Turn problem texts into mistakes with line numbers, at most one for each key. `lines`: the lines that have a
+    mistake already."""
     seen = set[str]()
     for problem in texts[:MOST_MISTAKES]:
         key, _, what = problem.partition(": ")
@@ -162,8 +164,8 @@ def _explicit_ssh_keys(data: dict[str, Any]) -> dict[str, frozenset[str]]:
 
 
 def apply_service_defaults(config: Config) -> Config:
-    """What a service settles elsewhere in the file: its resource has one Primary, and a node without a fence agent is
-    switched off by hand."""
+    """Fill in the defaults that services imply: a service's resource has one Primary, and a node without a fence agent
+    is switched off by hand."""
     used = {one.resource for one in config.service.values() if "primaries" not in config.given.get(one.resource, ())}
     if not config.service or config.filesystem:
         return config

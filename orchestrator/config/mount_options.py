@@ -21,8 +21,8 @@ def harmful_gfs2_option(config: Config, name: str, options: str) -> tuple[str, s
 
 
 def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
-    """`name`: a service or a file system. Samba flushes data, but no new, renamed or deleted name. `dirsync` does that.
-    GFS2 ignores it, and has ACLs only if it is asked to."""
+    """Return the mount options that the shares of a service or a file system need. Samba flushes data, but no new,
+    renamed or deleted name. `dirsync` does that. GFS2 ignores `dirsync`, and has ACLs only with `acl`."""
     shares = [one for one in config.share.values() if one.is_managed and name in (one.service, one.filesystem)]
     if not shares or config.samba.clustering == "none":
         return ()
@@ -33,6 +33,6 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
 
 
 def mount_options(config: Config, name: str) -> str:
-    """As mount(8) takes them."""
+    """Return all mount options of a service or a file system, as mount(8) takes them."""
     written = (config.service.get(name) or config.filesystem[name]).options
     return ",".join(filter(None, (written, *options_for_shares(config, name)))) or "defaults"

@@ -1,4 +1,5 @@
-"""Makes the sections out of what TOML says. It reads values as people type them, and notes every mistake."""
+"""Builds the sections of cluster.toml from parsed TOML. It reads values as people type them, and notes every
+mistake."""
 
 from __future__ import annotations
 
@@ -71,7 +72,8 @@ class SectionBuilder:
             self.mistakes.append(ConfigMistake(self.places.locate(at).line, ".".join(at), what, missing=missing))
 
     def build_section(self, kind: type[AttrsInstance], table: dict[str, Any], at: Key = (), **more: Any) -> Any:
-        """One section. A key that cannot be read has its default, or is empty. `more`: values from elsewhere."""
+        """Build one section from its table. A key that cannot be read gets its default, or is empty. `more`: values
+        from elsewhere."""
         known = section_key_types(kind)
         values = dict(more)
         if "path" in more:
@@ -100,7 +102,8 @@ class SectionBuilder:
     # -- names -------------------------------------------------------------------------------------------------
 
     def _correct_misspelt_keys(self, kind: type[AttrsInstance], table: dict[str, Any], at: Key) -> dict[str, Any]:
-        """The table with the right names of its keys. One that is misspelt counts as the one that was meant."""
+        """Return the table with its known keys, and note the unknown ones. A misspelt key counts as the key that was
+        meant."""
         known = section_key_types(kind)
         found = {key: value for key, value in table.items() if key in known}
         for key, value in table.items():
@@ -147,7 +150,7 @@ class SectionBuilder:
         return found
 
     def _build_named_sections(self, kind: type[AttrsInstance], value: Any, at: Key) -> dict[str, Any]:
-        """All [node.NAME], or another kind of section that can be there several times."""
+        """Build all sections of a kind that can occur several times, such as [node.NAME]."""
         heading = ".".join(at)
         several = isinstance(value, list) and all(isinstance(one, dict) for one in value)
         if not isinstance(value, dict) and not several:
@@ -165,7 +168,8 @@ class SectionBuilder:
     def _guess_missing_section_names(
         self, kind: type[AttrsInstance], tables: list[dict[str, Any]], at: Key
     ) -> dict[str, Any]:
-        """[[node]], or [node] in place of [node.NAME]. The names are guessed, so that the rest can be checked."""
+        """Guess names for sections that are written as [[node]] or [node] in place of [node.NAME], so that the rest can
+        be checked."""
         heading = ".".join(at)
         written = f"[[{heading}]]" if len(tables) > 1 or self.places.is_array_of_tables(at) else f"[{heading}]"
         found: dict[str, Any] = {}
@@ -189,7 +193,7 @@ class SectionBuilder:
         return found
 
     def _rejoin_dotted_names(self, kind: type[AttrsInstance], tables: dict[str, Any], at: Key) -> dict[str, Any]:
-        """Names with dots but without quotes, put together. TOML reads [node.fs1.example.com] as nested tables."""
+        """Rejoin section names that have dots but no quotes. TOML reads [node.fs1.example.com] as nested tables."""
         found = {}
         for name, table in tables.items():
             rest = (
@@ -208,7 +212,8 @@ class SectionBuilder:
     # -- secrets -----------------------------------------------------------------------------------------------
 
     def _fill_in_secrets(self, section: type[AttrsInstance], value: Any, at: Key) -> Any:
-        """The value of a key, with the secret in the place of each table that names one. Raises SecretSourceError."""
+        """Return the value of a key, with each table that names a secret replaced by that secret. Raises
+        SecretSourceError."""
         if names_secret_file(section, at[-1]) and isinstance(value, dict):
             return str(SecretSource.from_table(value, self._folder, SECRET_FILE_SOURCES).path)
         if not holds_secret(section, at[-1]):
@@ -250,7 +255,7 @@ class SectionBuilder:
     # -- values ------------------------------------------------------------------------------------------------
 
     def _convert_value(self, kind: Any, value: Any, at: Key) -> Any:
-        """A value of this type. Raises Refused."""
+        """Convert a TOML value to the type `kind`. Raises InvalidValueError."""
         inner = named_section_class(kind)
         if inner is not None:
             return self._build_named_sections(inner, value, at)
@@ -307,7 +312,8 @@ class SectionBuilder:
         return read
 
     def _coerce_mistyped_scalar(self, kind: type, value: Any, at: Key) -> Any:
-        """A number in quotes, "yes" for true, or a number that stands for text; None if it is none of these."""
+        """Convert a number in quotes, "yes" for true, or a number that stands for text. Returns None for any other
+        value."""
         if kind is str and type(value) is int and self.places.locate(at).written == str(value):
             return str(value)
         if not isinstance(value, str):
@@ -336,7 +342,7 @@ def _path_to_table_with_key(table: dict[str, Any], key: str) -> Key:
 
 
 def _path_to_served_folder(kind: type[AttrsInstance], table: dict[str, Any]) -> Key:
-    """The same for a share or an export, which need not have any one key."""
+    """Return the way down to the table of a share or an export, which has no required key to look for."""
     known, path = section_key_types(kind), list[str]()
     while len(table) == 1:
         ((name, inner),) = table.items()
@@ -348,7 +354,8 @@ def _path_to_served_folder(kind: type[AttrsInstance], table: dict[str, Any]) -> 
 
 
 def _advice_for_option(kind: type[AttrsInstance], key: str) -> str:
-    """Samba would ignore `valid_users`, and so let every user in."""
+    """Return advice for an unknown key that may belong in `options`. A share's option is spelt with spaces, because
+    Samba would ignore `valid_users`, and so let every user in."""
     option = option_with_spaces(key) if kind is ShareSection else key
     if kind is ShareSection and option_id(option) in KEY_OF_OPTION:
         return f"Say this with {KEY_OF_OPTION[option_id(option)]}"
@@ -361,7 +368,7 @@ def _lines_without_comments(text: str) -> list[str]:
 
 
 def _merge_tables(one: Any, other: Any) -> Any:
-    """Both tables in one. Where both have a value, that of the second."""
+    """Merge two tables recursively. If both have a value for a key, the second table wins."""
     if not isinstance(one, dict) or not isinstance(other, dict):
         return other
     return {**one, **{key: _merge_tables(one[key], value) if key in one else value for key, value in other.items()}}
@@ -381,7 +388,7 @@ def _format_key_or_heading(kind: type[AttrsInstance], name: str, value: Any, at:
 
 
 def _may_hold_secret(at: Key) -> bool:
-    """The value may be a secret."""
+    """Whether the value of this key may be a secret."""
     return re.search("secret|pass|options|webhook|apprise|heartbeat$", ".".join(at)) is not None
 
 
@@ -394,7 +401,8 @@ def _describe_found_value(value: Any, at: Key) -> str:
 
 
 def _duration_as_number(section: type[AttrsInstance], key: str, value: Any) -> Any:
-    """A text such as "4h" in the unit of its key. Any other value stays as it is. Raises InvalidValueError."""
+    """Convert a text such as "4h" to a number in the unit of its key. Any other value stays as it is. Raises
+    InvalidValueError."""
     kind = section_key_types(section)[key]
     if kind not in (int, float) or not isinstance(value, str) or not re.match(r"[0-9.]+ ?[A-DF-Za-df-z]", value):
         return value

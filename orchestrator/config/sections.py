@@ -100,7 +100,7 @@ class ClusterSection:
 
     @property
     def wants_drbd_9(self) -> bool:
-        """The owner has agreed that the metadata of DRBD 8.4 is converted."""
+        """Whether the owner has asked for DRBD 9, and so agreed that the metadata of DRBD 8.4 is converted."""
         return self.drbd_version == 9
 
     @property
@@ -303,15 +303,15 @@ class ServedFolder(Protocol):
 
     @property
     def service(self) -> str:
-        """ "" with GFS2."""
+        """The service that has the folder; "" with GFS2."""
 
     @property
     def filesystem(self) -> str:
-        """ "" in a service."""
+        """The file system that has the folder; "" in a service."""
 
     @property
     def path(self) -> str:
-        """Inside the mount."""
+        """The path of the folder inside the mount."""
 
 
 @frozen
@@ -366,7 +366,8 @@ class Config:
         return next(iter(self.quorum_only_nodes), "")
 
     def drbd_node_id(self, resource: str, node: str) -> int:
-        """The number by which DRBD 9 knows a node: that of a definition which others made, else its place here."""
+        """Return a node's id in DRBD 9: the id in an existing definition, or else the node's position, with storage
+        nodes first."""
         place = self.found.get(resource, {}).get(node)
         found = None if place is None else place.node_id
         return (*self.storage_nodes, *self.quorum_only_nodes).index(node) if found is None else found
@@ -382,8 +383,8 @@ class Config:
 
     @property
     def resources_without_disk_keys(self) -> tuple[str, ...]:
-        """Resources whose disks cluster.toml leaves to the nodes' own definitions, as long as nobody has asked for
-        them."""
+        """The resources whose disks cluster.toml leaves to the nodes' own definitions, until those definitions have
+        been read."""
         return tuple(
             name
             for name, section in self.resource.items()
@@ -391,7 +392,7 @@ class Config:
         )
 
     def resolve_path(self, text: str) -> Path:
-        """A path of this file, relative to its folder."""
+        """Return a path from cluster.toml as an absolute path. A relative path starts at the file's folder."""
         return (self.path.parent / Path(text).expanduser()).absolute()
 
     def resource_placement(self, resource: str, node: str) -> ResourcePlacement:
@@ -415,7 +416,7 @@ class Config:
         return ResourcePlacement(volumes, replication_address(self, node), section.port)
 
     def minor_of(self, resource: str, node: str) -> int:
-        """The number of its DRBD device on one node."""
+        """Return the minor number of a resource's first volume on one node."""
         return self.resource_placement(resource, node).volumes[0].minor
 
     @property
@@ -465,7 +466,7 @@ class Config:
         only: frozenset[str] = frozenset(),
         degraded: bool = False,
     ) -> Goal:
-        """What a run is to reach, in the words of `states`."""
+        """Build the goal of a run, in the form that `states` works with."""
         wanted = tuple(self.wanted_resource_state(name) for name in self.resource)
         return Goal(
             direction,
@@ -482,13 +483,14 @@ class Config:
 
     @property
     def hands_over(self) -> bool:
-        """The nodes stop their layers in order when they shut down. Without that, a Primary that DRBD freezes would
-        switch off a peer that only reboots, and ctdb's clients would lose their open files."""
+        """Whether the nodes stop their layers in order when they shut down. Without that, a Primary that DRBD freezes
+        would switch off a peer that only reboots, and ctdb's clients would lose their open files."""
         wished = self.supervise.on_nodes or self.supervise.hand_over or bool(self.samba.addresses)
         return wished or any(map(self.needs_tickets, self.resource))
 
     def needs_tickets(self, resource: str) -> bool:
-        """DRBD freezes the node that serves this resource when it loses its peer. A quorum does that work itself."""
+        """Whether DRBD freezes the serving node of this resource when that node loses its peer. False with a quorum,
+        which does that work itself."""
         section = self.resource[resource]
         chosen = section.fencing == FREEZE or (not section.fencing and self.supervise.on_nodes)
         return (
@@ -506,7 +508,7 @@ class Config:
 
     @property
     def arbiter(self) -> Arbiter:
-        """Who decides which node may go on alone. It is chosen here, and nowhere else."""
+        """The arbiter, which decides which node may go on alone. It is chosen here, and nowhere else."""
         if self.witness is not None:
             return WITNESS
         fences = [self.node[name].fence for name in self.storage_nodes]
@@ -518,7 +520,8 @@ class Config:
         return QUORUM if self.service and all(voted) else BY_HAND
 
     def has_fence_agent(self, node: str) -> bool:
-        """A program can switch that node off and on again. cman's `fence_node` does only what its fenced would."""
+        """Whether a program can switch this node off and on again. False with cman, whose `fence_node` does only what
+        its fenced would do."""
         fence = self.node[node].fence
         return fence is not None and fence.is_automatic and not self.cluster.uses_cman
 
@@ -604,7 +607,7 @@ class Config:
 
     @property
     def samba_addresses(self) -> tuple[str, ...]:
-        """Those that move with the shares, without their prefixes."""
+        """The addresses that move with the shares, without their prefixes."""
         written = [self.service[self.samba_service].address] if self.samba_service else self.samba.addresses
         return tuple(one.partition("/")[0] for one in written if one)
 
@@ -753,7 +756,7 @@ def replication_address(config: Config, node: str) -> str:
 
 
 def service_records_from_config(config: Config) -> tuple[ServiceRecord, ...]:
-    """Each service with its parts."""
+    """Return a record of each service, with its parts in start order."""
     return tuple(
         ServiceRecord(
             section.resource,
@@ -772,14 +775,14 @@ def service_of_resource(config: Config, resource: str) -> tuple[str, ServiceSect
 
 
 def floating_ip_of_resource(config: Config, resource: str) -> str:
-    """What clients of the service on this resource connect to, without its prefix; "" if nothing is written."""
+    """Return the address of the service on this resource, without its prefix; "" if there is none."""
     found = service_of_resource(config, resource)
     return "" if found is None else found[1].address.partition("/")[0]
 
 
 def service_layer_stack(config: Config, *, made: bool = False) -> LayerStack:
-    """The layers of all services. Each could be on both nodes; where it is to be, the nodes' roles say. `made`: there
-    are file systems, and no node has to be asked whether its disk is blank."""
+    """Build the layers of all services. Each layer is placed on both nodes, and the nodes' roles decide where it runs.
+    `made`: the file systems exist, so no node has to be asked whether its disk is blank."""
     layers = [PlacedLayer(FENCE_FILES_LAYER.name, FENCE_FILES_LAYER, (), config.storage_nodes)]
     if any(map(config.file_server_layers, config.service)):
         layers.append(PlacedLayer(SETTINGS_LAYER.name, SETTINGS_LAYER, (), config.storage_nodes))

@@ -10,7 +10,7 @@ from orchestrator.config.stack_sections import LONGEST_SERVER_NAME
 
 
 def server_name_problems(config: Config) -> Iterator[str]:
-    """Each as `key: what was expected`."""
+    """Yield the mistakes in `name` and `announce` of [samba], each as `key: what was expected`."""
     name = config.samba.name
     if config.samba.announce and not (config.server_name and config.samba_addresses):
         yield "samba.announce: it needs a share, and an `address` in its service, or `name` and `addresses` in [samba]"

@@ -68,14 +68,14 @@ class ServiceSection:
     Values: shell commands."""
 
     def device_to_mount(self, minor: int) -> str:
-        """What is mounted, as the kernel lists it."""
+        """Return the device that the service mounts, as the kernel lists it."""
         return (
             f"/dev/mapper/{self.vg.replace('-', '--')}-{self.lv.replace('-', '--')}" if self.lv else f"/dev/drbd{minor}"
         )
 
 
 def full_systemd_unit_name(unit: str) -> str:
-    """A unit with its kind, as systemd's files are called."""
+    """Return a unit's name with its suffix. A name without a suffix gets `.service`."""
     return unit if unit.rpartition(".")[2] in KINDS else f"{unit}.service"
 
 
@@ -103,7 +103,7 @@ def service_layer_specs(section: ServiceSection, *, made: bool) -> tuple[LayerSp
 
 
 def _order_address_before_units(specs: tuple[LayerSpec, ...]) -> tuple[LayerSpec, ...]:
-    """The same layers, with the units and the address in each other's place."""
+    """Swap the layers of the units and the address, so that the address starts first."""
     units, address = (next(one for one in specs if one.name == name) for name in ("units", "address"))
     swapped = {"units": evolve(address, needs=units.needs), "address": evolve(units, needs=("address",))}
     return tuple(swapped.get(one.name, one) for one in specs)

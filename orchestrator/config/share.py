@@ -55,7 +55,7 @@ class ShareSection:
 
     @property
     def is_managed(self) -> bool:
-        """`up` makes its folder, and sets its rights and its safety."""
+        """Whether `up` makes the share's folder, and sets its rights and its safety options."""
         lists = self.read or self.write or self.guests or self.admins
         return bool(self.service or lists or self.private or self.time_machine)
 

@@ -17,7 +17,7 @@ from orchestrator.config.share import EVERY_USER, SHARES_GID, ShareSection
 
 
 class Right(IntEnum):
-    """A higher one includes the lower ones."""
+    """What a user may do in a share. A higher right includes the lower ones."""
 
     NONE = 0
     READ = 1
@@ -30,7 +30,8 @@ class Right(IntEnum):
 
 @frozen
 class ShareAccess:
-    """`right`: None if the share's `options` decide. `entries`: those of its lists that name the user or a group."""
+    """A user's right to one share, and the reason for it. `right`: None if the share's `options` decide. `entries`: the
+    entries of the share's lists that name the user or one of the user's groups."""
 
     share: str
     right: Right | None
@@ -39,23 +40,25 @@ class ShareAccess:
 
 
 def admins_of(config: Config, share: ShareSection) -> tuple[str, ...]:
-    """A share of private folders has none, because they too would see only their own folder."""
+    """Return the administrators of a managed share. A share of private folders has none, because they too would see
+    only their own folder."""
     listed = (*(config.samba.admins or ()), *share.admins) if share.is_managed and not share.private else ()
     return tuple(dict.fromkeys(listed))
 
 
 def listed_names(config: Config, share: ShareSection) -> tuple[str, ...]:
-    """The entries of all its lists."""
+    """Return the entries of a share's `read`, `write` and administrator lists."""
     return *share.read, *share.write, *admins_of(config, share)
 
 
 def has_writers(share: ShareSection) -> bool:
-    """Its lists let somebody write."""
+    """Whether the share's lists let anybody write."""
     return bool(share.write or share.guests == "write" or not (share.read or share.guests))
 
 
 def admits_every_user(share: ShareSection) -> bool:
-    """Whoever has a password gets in, which includes each account of a domain."""
+    """Whether a managed share without guests admits every user with a password. That includes each account of a
+    domain."""
     named = (*share.read, *share.write)
     return share.is_managed and not share.guests and (not named or EVERY_USER in named)
 
@@ -66,7 +69,8 @@ def shares_naming(config: Config, entry: str) -> list[str]:
 
 
 def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[ShareAccess]:
-    """For each share. A share above its folder may give more than its own lists do."""
+    """Return a user's access to each share. An outer share may give more rights to an inner share's folder than the
+    inner share's lists do."""
     own = (user, *(f"@{group}" for group in groups))
     direct = {
         name: _refusal_by_options(config, name, own) or _access_by_lists(config, name, own) for name in config.share
@@ -82,14 +86,15 @@ def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[S
 
 
 def lies_in(config: Config, inner: ShareSection | ExportSection, outer: ShareSection | ExportSection) -> bool:
-    """Also true for the same folder."""
+    """Whether the folder of `inner` lies in the folder of `outer`, or is the same folder."""
     above, own = ((config.mount_of(one), *one.folder_names) for one in (outer, inner))
     return own[: len(above)] == above
 
 
 @frozen
 class Overlap:
-    """`outer` leads into the files of the stricter `inner`. Both are headings of sections, such as "share.hr"."""
+    """A share or an export, `outer`, that leads into the files of the stricter `inner`. Both are headings of sections,
+    such as "share.hr"."""
 
     outer: str
     inner: str
@@ -102,7 +107,7 @@ class Overlap:
 
 
 def overlap_warnings(config: Config) -> Iterator[str]:
-    """Each as `key: what is wrong`."""
+    """Yield a warning for each overlap, as `key: what is wrong. What to do`."""
     return map(str, find_overlaps(config))
 
 
@@ -124,7 +129,9 @@ def find_overlaps(config: Config) -> Iterator[Overlap]:
 
 
 def _overlap_with_export(config: Config, name: str, key: str, export: ExportSection) -> Iterator[Overlap]:
-    """An NFS client chooses its own group, so the share's lists do not hold for it. Two options say that this is meant."""
+    """Yield the overlap of a share and an export, if they have one. An NFS client chooses its own group, so the share's
+    lists do not hold for that client. `no_root_squash`, or the shares' group as `anongid`, says that this is
+    intended."""
     share, pair = config.share[name], (f"export.{key}", f"share.{name}")
     is_meant = not {"no_root_squash", f"anongid={SHARES_GID}"}.isdisjoint(export.option_list)
     if lies_in(config, export, share):
@@ -142,7 +149,7 @@ def _overlap_with_export(config: Config, name: str, key: str, export: ExportSect
 
 
 def _covers(wide: str, client: str) -> bool:
-    """Both are entries of an export's lists. Names are not looked up."""
+    """Whether the entry `wide` of an export's lists includes the entry `client`. Names are not looked up."""
     try:
         outer, inner = ip_network(wide), ip_network(client)
     except ValueError:
@@ -151,7 +158,8 @@ def _covers(wide: str, client: str) -> bool:
 
 
 def _who_gains(config: Config, outer: str, inner: str) -> str:
-    """cluster.toml does not know the members of a group, so a user counts as being in none."""
+    """Return who gets more rights to the inner share's files through the outer share, or "". cluster.toml does not know
+    the members of a group, so a user counts as being in no group."""
     wide, strict = config.share[outer], config.share[inner]
     if wide.private:
         return "" if strict.folder_names == wide.folder_names else "the user of that folder"
@@ -173,7 +181,8 @@ def _right_of_guests(share: ShareSection) -> Right:
 
 
 def _refusal_by_options(config: Config, name: str, own: Collection[str]) -> ShareAccess | None:
-    """Two options of smb.conf win over every list."""
+    """Return the refusal that the option `available` or `invalid users` causes, or None. These two options of smb.conf
+    win over every list."""
     options = {key.lower().replace(" ", ""): text for key, text in config.share[name].options.items()}
     if options.get("available", "").strip().lower() in ("no", "false", "off", "0"):
         return ShareAccess(name, Right.NONE, "its option `available` switches it off")

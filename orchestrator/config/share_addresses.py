@@ -14,7 +14,7 @@ from orchestrator.config.stack_sections import server_name_from
 
 @frozen
 class DnsRecord:
-    """`name` is without its zone."""
+    """An address record for the file server. `name` is without its zone."""
 
     name: str
     type: str
@@ -22,7 +22,8 @@ class DnsRecord:
 
 
 def dns_records(config: Config) -> list[DnsRecord]:
-    """Those that the owner has to make for the file server. None if a supervisor or `domain join` makes them."""
+    """Return the DNS records that the owner has to make for the file server. The list is empty if a supervisor or
+    `domain join` makes them."""
     if config.supervise.names.backend or config.domain.realm:
         return []
     name = (config.server_name or server_name_from(config.cluster.name)).lower()
@@ -31,7 +32,7 @@ def dns_records(config: Config) -> list[DnsRecord]:
 
 
 def lines_for_clients(config: Config) -> list[str]:
-    """What `up` ends with."""
+    """Return the lines at the end of `up` that say how to open the shares, and which DNS records to make."""
     return [*share_address_lines(config), *_dns_lines(dns_records(config))]
 
 
@@ -47,7 +48,7 @@ def _dns_lines(records: list[DnsRecord]) -> list[str]:
 
 
 def share_address_lines(config: Config) -> list[str]:
-    """For the first share. Nothing if no address follows the node that serves."""
+    """Return the lines that say how to open the first share. There are none if no address follows the serving node."""
     service = config.service.get(config.samba_service or "")
     address = (service.address if service else next(iter(config.samba.addresses), "")).partition("/")[0]
     if not config.share or not address:

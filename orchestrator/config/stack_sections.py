@@ -122,11 +122,11 @@ class NfsSection:
 
 
 def server_name_from(cluster_name: str) -> str:
-    """The nearest name that a Samba server can have."""
+    """Turn a cluster's name into the nearest name that a Samba server can have."""
     return cluster_name.replace(".", "-")[:LONGEST_SERVER_NAME].rstrip("-")
 
 
 def lvm_size_in_bytes(size: str) -> int | None:
-    """A volume's size as LVM reads it; None for a part of its group (100%FREE), which is only asked for when it is
-    made."""
+    """Convert a volume's size to bytes, as LVM does. Returns None for a percentage of the group (100%FREE), which
+    applies only when the volume is made."""
     return None if size.endswith(("%FREE", "%VG")) else int(size[:-1]) << {"M": 20, "G": 30, "T": 40}[size[-1]]

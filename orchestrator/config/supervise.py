@@ -165,17 +165,18 @@ class SuperviseSection:
 
     @property
     def tells_somebody(self) -> bool:
-        """Alarms are sent, or the metrics have a port of the owner's choice, where a monitor may read them."""
+        """Whether alarms are sent, or the metrics have a port of the owner's choice, where a monitor may read them."""
         return self.alerts.has_channel or self.listen not in ("", SuperviseSection().listen)
 
     @property
     def rehearses(self) -> bool:
-        """The nodes' own supervisors make trials."""
+        """Whether the nodes' own supervisors run trials of a take-over."""
         return self.on_nodes and self.rehearse
 
     @property
     def seconds_between_looks(self) -> float:
-        """A pair that looks after itself has to notice soon what no event reports."""
+        """The time between two full reads of the nodes' state. It is capped with `on_nodes`, because such a pair has to
+        notice soon what no event reports."""
         return min(self.look_every, ON_NODES_LOOK_SECONDS) if self.on_nodes else self.look_every
 
     @property
@@ -190,7 +191,7 @@ class SuperviseSection:
 
 
 def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> Iterator[str]:
-    """Every mistake as `key: what was expected`."""
+    """Yield the mistakes in [supervise], each as `key: what was expected`."""
     yield from (
         f"supervise.{key}: one of {', '.join(POLICIES)} was expected, found {value!r}"
         for key, value in _policy_keys_and_values(section)
@@ -320,7 +321,8 @@ def dns_client_address_problems(names: NamesSection, nodes: dict[str, str]) -> I
 
 
 def is_ip_address(text: str) -> bool:
-    """An IPv4 or IPv6 address that means the same everywhere: none with a %zone."""
+    """Whether the text is an IPv4 or IPv6 address. An address with a %zone does not count, because it does not mean the
+    same everywhere."""
     try:
         ipaddress.ip_address(text)
     except ValueError:

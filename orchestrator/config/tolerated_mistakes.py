@@ -15,12 +15,13 @@ VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z
 
 
 def unsafe_fence_agent_problems(config: Config) -> list[str]:
-    """What `check` refuses, each as `key: what is wrong. What to do`."""
+    """Return the fence agents and options that `check` refuses, each as `key: what is wrong. What to do`."""
     return [text for name, node in config.node.items() for text in unsafe_agent_problems(name, node.fence)]
 
 
 def missing_fencing_warnings(config: Config) -> list[str]:
-    """What `plan` and `up` would refuse on any nodes that do not run like this already, in the same form."""
+    """Return a warning for each lack of fencing that `plan` and `up` would refuse, unless the nodes run like this
+    already. Each has the form `key: what is wrong. What to do`."""
     if config.cluster.accept_no_fencing:
         return []
     if config.filesystem and not config.arbiter.has_handler:
@@ -39,8 +40,8 @@ def missing_fencing_warnings(config: Config) -> list[str]:
 
 
 def unexpanded_variable_warnings(config: Config) -> list[str]:
-    """Secrets that look like the name of a variable, in the same form. The value is not shown, because it may be the
-    secret."""
+    """Return a warning for each secret that looks like the name of a variable, as `key: what is wrong. What to do`. The
+    value is not shown, because it may be the secret."""
     return [
         f'{key}: it looks like a variable, but the text is used as it is written. Write {{{source} = "NAME"}} to read '
         f"a {source}"
@@ -75,7 +76,8 @@ def _secret_paths(config: Config) -> Iterator[tuple[str, str]]:
 
 
 def unusable_address_problems(config: Config) -> Iterator[str]:
-    """A service at an address that no host can have, and a witness that is the pair itself."""
+    """Yield a problem for a service address that no host can have, and for a witness with one of the pair's own
+    addresses."""
     owners = {one.replication_address: name for name, one in config.node.items() if one.replication_address}
     for name, service in config.service.items():
         owners[service.address.partition("/")[0]] = f"the service {name}"

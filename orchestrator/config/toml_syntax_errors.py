@@ -46,7 +46,8 @@ class TomlSyntaxError(Exception):
 
 @frozen
 class LineCorrection:
-    """What is wrong in a line, and how it probably was meant; "" if that is not clear. `sure`: people see that."""
+    """What is wrong in a line, and the line that was probably meant; "" if that is not clear. `sure`: the corrected
+    line is shown to the user."""
 
     what: str
     line: str = ""
@@ -64,7 +65,7 @@ class TomlReadResult:
 
 
 def read_toml_leniently(text: str) -> TomlReadResult:
-    """Read TOML with all its mistakes."""
+    """Read TOML as far as possible, and collect its syntax mistakes."""
     found = TomlReadResult(text)
     try:
         found.data = _parse_toml_strictly(text)
@@ -97,7 +98,7 @@ def read_toml_leniently(text: str) -> TomlReadResult:
 
 
 def _parse_toml_strictly(text: str) -> dict[str, Any]:
-    """Raises TomlSyntaxError, and no other exception."""
+    """Parse TOML without correcting it. Raises TomlSyntaxError, and no other exception."""
     endless = line_of_overlong_key(text)
     if endless:
         raise TomlSyntaxError(endless, 0, f"a name with fewer than {MOST_PARTS} dots was expected")
@@ -198,7 +199,8 @@ def _diagnose_bad_line(lines: list[str], number: int, words: str) -> LineCorrect
 
 
 def _first_valid_correction(key: str, value: str, otherwise: LineCorrection) -> LineCorrection:
-    """The first reading of a value that is TOML."""
+    """Return the first correction of a value that is valid TOML. If there is none, a key that takes a number gets a
+    placeholder, and any other key gets `otherwise`."""
     types = possible_types_of_key(key)
     for what, meant in _candidate_value_corrections(value, types):
         line = f"{key} = {meant}"
@@ -240,18 +242,18 @@ def _candidate_value_corrections(value: str, types: frozenset[Any]) -> Iterator[
 
 
 def _in_single_quotes_if_backslash(found: re.Match[str]) -> str:
-    """A backslash that is doubled already stays one."""
+    """Put a text that has a backslash into single quotes. A doubled backslash becomes a single one."""
     return "'{}'".format(found[1].replace("\\\\", "\\")) if "\\" in found[1] else found[0]
 
 
 def _quote_item_if_text(found: re.Match[str]) -> str:
-    """One value in a list or a table, in quotes if it is text."""
+    """Quote one value of a list or a table, unless it is a boolean or a whole number."""
     plain = re.fullmatch(r"true|false|[+-]?[1-9][0-9]*|0", found[2])
     return found[0] if plain else f'{found[1]}"{found[2]}"'
 
 
 def _correct_section_heading(bare: str) -> LineCorrection:
-    """[share.Team Data], [node.x, node.x]]"""
+    """Explain and correct a bad section heading, such as `[share.Team Data]`, `[node.x` or `[node.x]]`."""
     name = bare.strip("[] \t")
     kind, dot, rest = name.partition(".")
     if not name or "=" in name:
@@ -271,7 +273,7 @@ def _correct_section_heading(bare: str) -> LineCorrection:
 
 
 def _drop_invalid_correction(meant: LineCorrection) -> LineCorrection:
-    """Without the line, if that is not TOML either."""
+    """Return the correction, without its line if that line is not valid TOML either."""
     return meant if _is_valid_toml(meant.line) else LineCorrection(meant.what)
 
 

@@ -44,7 +44,7 @@ MOST_RESOURCES = 1000
 
 
 def find_config_problems(config: Config) -> list[str]:
-    """Every mistake as `key: what was expected`, the most important first."""
+    """Return every mistake in a configuration as `key: what was expected`, the most important first."""
     found = [*_node_problems(config)]
     if config.cluster.drbd_version not in (0, 9):
         found.append(f"cluster.drbd_version: 9 or 0 was expected, found {config.cluster.drbd_version}")
@@ -115,7 +115,7 @@ def find_config_problems(config: Config) -> list[str]:
 
 
 def why_no_cluster_name(name: str, *, has_filesystem: bool) -> str:
-    """Empty if a cluster can have this name."""
+    """Return why a cluster cannot have this name, or "" if it can."""
     if has_filesystem and not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", name):
         return "with a file system, at most 32 letters a to z, digits, _ and - were expected"
     if not NAME.fullmatch(name):
@@ -189,7 +189,7 @@ def _drbd_name_problems(at: str, name: str, expected: str) -> list[str]:
 
 
 def _is_valid_replication_address(address: str) -> bool:
-    """An IPv4 address of one machine: 0.0.0.0 is none."""
+    """Whether this is the IPv4 address of one machine. 0.0.0.0 does not count."""
     try:
         return not ipaddress.IPv4Address(address).is_unspecified
     except ValueError:
@@ -197,7 +197,7 @@ def _is_valid_replication_address(address: str) -> bool:
 
 
 def _ssh_address_problem(address: str) -> str:
-    """Why SSH could not go there, in words; "" if it may."""
+    """Return why SSH cannot use this address, or "" if its form is right."""
     if not address or re.search(r"[\s\x00-\x1f\x7f/]", address) or address.startswith("-"):
         return "a host name or an IP address, without blanks, was expected"
     if "@" in address:

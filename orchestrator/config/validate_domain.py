@@ -21,7 +21,7 @@ FEWEST_IDS = 2000
 
 
 def domain_problems(config: Config) -> Iterator[str]:
-    """Each as `key: what was expected`."""
+    """Yield the mistakes in [domain], each as `key: what was expected`."""
     section = config.domain
     if section == DomainSection():
         return

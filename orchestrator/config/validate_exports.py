@@ -25,7 +25,7 @@ MOST_PATH_BYTES = 1000
 
 
 def export_problems(config: Config) -> Iterator[str]:
-    """What is wrong in these sections, each as `key: what was expected`."""
+    """Yield the mistakes in the sections [export.NAME], each as `key: what was expected`."""
     for name, export in config.export.items():
         if unfit := describe_unfit_character(name, ""):
             yield f"export.{name}: the name of an export cannot have {unfit}"
@@ -37,7 +37,8 @@ def export_problems(config: Config) -> Iterator[str]:
 
 
 def export_warnings(config: Config) -> Iterator[str]:
-    """exportfs skips a name that it cannot resolve, and still succeeds."""
+    """Yield a warning for each client that looks like a mistyped address and would be read as a host name. exportfs
+    skips a name that it cannot resolve, and still succeeds."""
     for name, export in config.export.items():
         for key, clients in (("read", export.read), ("write", export.write)):
             for client in (one for one in clients if re.fullmatch(r"([0-9]+\.){3}[^.]*[A-Za-z][^.]*", one)):

@@ -34,17 +34,19 @@ KEY_OF_OPTION = {
 
 
 def option_id(option: str) -> str:
-    """Samba ignores case and spaces in the name of an option."""
+    """Return an option's name in lower case and without spaces, because Samba ignores both case and spaces there."""
     return option.lower().replace(" ", "")
 
 
 def option_with_spaces(option: str) -> str:
-    """Only the options of modules, which have a colon, can have `_` or `-`."""
+    """Replace `_` and `-` in an option's name with spaces. The options of modules, which have a colon, stay as they
+    are, because only they can have these characters."""
     return option if ":" in option else re.sub("[_-]", " ", option)
 
 
 def share_problems(config: Config) -> Iterator[str]:
-    """What is wrong in these sections, each as `key: what was expected`."""
+    """Yield the mistakes in the sections [share.NAME] and in the keys of [samba] that concern them, each as `key: what
+    was expected`."""
     spelt: dict[str, str] = {}
     for name, share in config.share.items():
         if (first := spelt.setdefault(unicodedata.normalize("NFC", name).lower(), name)) != name:
@@ -69,7 +71,7 @@ def share_problems(config: Config) -> Iterator[str]:
 
 
 def share_warnings(config: Config) -> Iterator[str]:
-    """What may be meant, but easily is not."""
+    """Yield a warning for each setting of a share that is allowed, but may well be a mistake."""
     yield from overlap_warnings(config)
     for name, share in config.share.items():
         if not unicodedata.is_normalized("NFC", name):
@@ -81,7 +83,7 @@ def share_warnings(config: Config) -> Iterator[str]:
 
 
 def why_no_share_name(name: str, *, managed: bool = False) -> str:
-    """ "" if it is one."""
+    """Return why a share cannot have this name, or "" if it can."""
     if name.lower() in SMB_SPECIAL or (managed and option_id(name) in ("global", "globals", ".", "..")):
         return "and this one has a meaning of its own"
     if not managed and PLAIN_NAME.fullmatch(name):
@@ -92,7 +94,7 @@ def why_no_share_name(name: str, *, managed: bool = False) -> str:
 
 
 def why_no_new_share(name: str) -> str:
-    """For a share whose folder has the same name. "" if it can have this one."""
+    """Return why a new share and its folder cannot both have this name, or "" if they can."""
     if unfit := why_no_share_name(name, managed=True):
         return f"the name of a share was expected, {unfit}"
     return next(_path_problems(ShareSection(path=name, write=[EVERY_USER])), "").removeprefix("path: ")
@@ -125,7 +127,7 @@ def _name_problems(key: str, names: Iterable[str]) -> Iterator[str]:
 
 
 def _feature_problems(config: Config, share: ShareSection) -> Iterator[str]:
-    """Of `admins`, `private` and `time_machine`."""
+    """Yield the mistakes that concern a share's `admins`, `private` and `time_machine`, or `streams` of [samba]."""
     options = {option_id(key): key for key in share.options}
     if "adminusers" in options and admins_of(config, share):
         yield f"options.{options['adminusers']!r}: say this with `admins` in the share's section"
@@ -164,5 +166,5 @@ def _option_problems(share: ShareSection) -> Iterator[str]:
 
 
 def _is_single_line(text: str) -> bool:
-    """One line of text that does not end in a backslash, after which Samba would continue the line."""
+    """Whether the text is one line that does not end in a backslash, after which Samba would continue the line."""
     return not CONTROL.search(text) and not text.rstrip().endswith("\\")

@@ -52,7 +52,8 @@ SIZE = re.compile(r"[1-9][0-9]*[MGT]|(100|[1-9]?[0-9])%(FREE|VG)")
 
 
 def stack_problems(config: Config) -> Iterator[str]:
-    """What is wrong in these sections, each as `key: what was expected`."""
+    """Yield the mistakes in the sections of file systems, shares, Samba, the domain and corosync, each as `key: what
+    was expected`."""
     filesystems, samba, corosync = config.filesystem, config.samba, config.corosync
     for name, section in filesystems.items():
         yield from (f"filesystem.{name}{text}" for text in _filesystem_problems(name, section, config))
@@ -160,8 +161,8 @@ def _clashes_between_filesystems(filesystems: dict[str, FilesystemSection]) -> I
 
 
 def rhcs_problems(config: Config) -> Iterator[str]:
-    """What the profile rhcs does not have, each as `key: what was expected`. Limits of names: cman 3 and mkfs.gfs2 of
-    that time."""
+    """Yield the settings that the profile rhcs does not support, each as `key: what was expected`. The limits of names
+    are those of cman 3 and of the mkfs.gfs2 of that time."""
     if len(config.cluster.name) > 15:
         yield f"cluster.name: cman takes 15 characters at most, found {len(config.cluster.name)}"
     yield from (

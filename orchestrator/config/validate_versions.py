@@ -12,7 +12,7 @@ CSUMS_ALG = "sha256"
 
 
 def served_folders(config: Config) -> dict[str, ServedFolder]:
-    """By name. A share hides an export of the same name."""
+    """Return all shares and exports by name. A share hides an export of the same name."""
     return {**config.export, **config.share}
 
 
@@ -23,12 +23,13 @@ def _served_resources(config: Config) -> list[str]:
 
 
 def versioned_resource(config: Config) -> str:
-    """The one that has the shares and exports; "" without [versions]."""
+    """Return the resource that has the shares and exports; "" without [versions]."""
     return next(iter(_served_resources(config)), "") if config.versions is not None else ""
 
 
 def apply_versions_defaults(config: Config) -> Config:
-    """Without checksums, a resync rewrites equal blocks, and each takes new room in the pool."""
+    """Give the versioned resource a `csums_alg` if it has none. Without checksums, a resync rewrites equal blocks, and
+    each block takes new room in the pool."""
     name = versioned_resource(config)
     if not name or config.resource[name].csums_alg:
         return config
@@ -40,7 +41,7 @@ def apply_versions_defaults(config: Config) -> Config:
 
 
 def versions_problems(config: Config) -> Iterator[str]:
-    """Each as `key: what was expected`."""
+    """Yield the mistakes in [versions] and its unmet requirements, each as `key: what was expected`."""
     if config.versions is None:
         return
     yield from config.versions.problems()

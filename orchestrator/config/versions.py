@@ -36,7 +36,7 @@ class VersionsSection:
     out every good version. Values: `"stop-writes"`, `"delete-versions"`."""
 
     def problems(self) -> Iterator[str]:
-        """Each as `key: what was expected`."""
+        """Yield the mistakes in this section's values, each as `key: what was expected`."""
         for key, (least, most) in LIMITS.items():
             if not least <= getattr(self, key) <= most:
                 yield f"versions.{key}: {least} to {most} was expected, found {getattr(self, key)}"

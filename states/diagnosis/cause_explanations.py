@@ -1,4 +1,4 @@
-"""One sentence for a stressed person, and what to type next, for each cause."""
+"""Explains each cause in one sentence for a person under stress, and says what to type next."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def _drbdadm_command_advice(case: PairUnderDiagnosis, node: str, verb: str, reas
 
 
 def _demote_advice(case: PairUnderDiagnosis, side: ResourceOnNode) -> Advice:
-    """Make a side Secondary, after what uses it has stopped."""
+    """Advise making a side Secondary, after its users have been stopped."""
     stop = ManualTask(
         ManualTaskKind.REPAIR_NODE, f"on {side.node}, stop what uses it ({', '.join(side.users)})", side.node
     )
@@ -133,8 +133,8 @@ def _explain_old_split_brain(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 
 def _explain_wrong_way_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
-    """With --discard-my-data DRBD 9 copies the other way round. DRBD 8.4 ignores that here, so the old side gets a new,
-    blank disk."""
+    """Explain why DRBD refuses to copy to the Outdated side. With --discard-my-data, DRBD 9 copies the other way round.
+    DRBD 8.4 ignores that option here, so the old side needs a new, blank disk."""
     name, old = case.pair.wanted.name, outdated_side_with_good_peer(case.sides)
     if old is None:
         return _explain_unknown_cause(case)
@@ -263,8 +263,8 @@ def _explain_unreachable_node(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 
 def _explain_frozen_io(case: PairUnderDiagnosis) -> SummaryAndAdvice:
-    """A side that gave up the connection never comes back by itself. Reconnecting is safe if both sides hold the same
-    data."""
+    """Explain why IO is suspended, or why a Primary has no quorum. A side that gave up the connection never comes back
+    by itself. Reconnecting is safe if both sides hold the same data."""
     stopped = [side for side in case.sides if is_primary_without_quorum(side)]
     if stopped:
         side = stopped[0]
@@ -340,7 +340,7 @@ def _explain_missing_backing_device(case: PairUnderDiagnosis) -> SummaryAndAdvic
 
 
 def missing_disk_advice(side: ResourceOnNode) -> Advice:
-    """For a backing disk that does not exist."""
+    """Return the advice for a backing disk that does not exist."""
     return _task_then_up_advice(
         ManualTaskKind.REPLACE_DISK,
         f"bring that disk back, or write its present name as {side.disk_setting}",
@@ -417,7 +417,8 @@ def _explain_resource_down_on_node(case: PairUnderDiagnosis) -> SummaryAndAdvice
 
 
 def _fix_settings_advice(case: PairUnderDiagnosis) -> Advice:
-    """What still runs the wrong setting has to forget it: a side that gave up (StandAlone) has forgotten it already."""
+    """Return the advice for a setting that differs between the nodes. A side that still tries to connect has to forget
+    its setting first. A side that gave up (StandAlone) has forgotten its setting already."""
     trying = [side.node for side in case.sides if side.trying]
     if trying:
         return _drbdadm_command_advice(

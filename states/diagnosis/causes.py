@@ -106,7 +106,7 @@ class Cause(Enum):
 
 @frozen(slots=False)
 class PairUnderDiagnosis:
-    """The pair, and what of its nodes bears on the question."""
+    """A pair of sides, with the facts about their nodes that a diagnosis needs."""
 
     pair: Pair
     facts: ClusterFacts
@@ -143,13 +143,14 @@ class PairUnderDiagnosis:
 
     @cached_property
     def common_drbd_generation(self) -> DrbdGeneration:
-        """DRBD's on both, UNKNOWN if they differ."""
+        """The generation of DRBD that both nodes run; UNKNOWN if they differ."""
         found = {node.generation for node in self.nodes}
         return found.pop() if len(found) == 1 else DrbdGeneration.UNKNOWN
 
     @cached_property
     def handshake_without_policies(self) -> HandshakePrediction:
-        """What the two sides' data are to each other: what DRBD would decide if no policy chose a victim.
+        """The handshake that DRBD would make if no policy chose a victim. It shows how the data of the two sides are
+        related.
 
         Two Primaries are let in for the question, so that what it asks about is the data.
         """
@@ -169,7 +170,7 @@ class PairUnderDiagnosis:
 
     @cached_property
     def both_disconnected(self) -> bool:
-        """Neither side says it is connected, and both were seen."""
+        """Whether both sides were seen, and neither reports a connection."""
         return (
             not self.unreachable_nodes
             and not self.pair.has_unobserved_side
@@ -178,7 +179,7 @@ class PairUnderDiagnosis:
 
     @property
     def both_connected(self) -> bool:
-        """Both say they are connected."""
+        """Whether both nodes are reachable, and both sides report a connection."""
         return self.pair.is_connected and not self.unreachable_nodes
 
     def sides_refusing_over_setting(self, *settings: str) -> tuple[ResourceOnNode, ...]:
@@ -191,7 +192,8 @@ class PairUnderDiagnosis:
 
     @property
     def side_with_older_data(self) -> ResourceOnNode | None:
-        """The side whose data is older, if one is. One that is Outdated is, whatever its identifiers say."""
+        """The side whose data is older, or None. An Outdated side with an UpToDate peer counts as older, whatever its
+        identifiers say."""
         if (outdated := outdated_side_with_good_peer(self.sides)) is not None:
             return outdated
         source = self.handshake_without_policies.source
@@ -213,7 +215,8 @@ def outdated_side_with_good_peer(sides: tuple[ResourceOnNode, ResourceOnNode]) -
 
 
 def _is_split_brain(case: PairUnderDiagnosis, *, history: bool) -> bool:
-    """By the identifiers; where they are not known, by the kernel's own word."""
+    """Whether the sides have a split brain, by their identifiers, or by the kernel's log if those are not known.
+    `history`: asks for a split brain in which the changed blocks are not known."""
     if case.handshake_without_policies.verdict is HandshakeVerdict.SPLIT_BRAIN and not case.both_connected:
         return case.handshake_without_policies.uncounted is history
     if case.handshake_without_policies.verdict is not HandshakeVerdict.UNKNOWN or case.both_connected:
@@ -230,7 +233,7 @@ def _is_split_brain(case: PairUnderDiagnosis, *, history: bool) -> bool:
 
 
 def _is_connected_but_data_differs(case: PairUnderDiagnosis) -> bool:
-    """Says it is at rest and the same, and is not."""
+    """Whether the pair reports that it is connected and in sync, although its current UUIDs or some blocks differ."""
     return (
         case.both_connected
         and case.pair.is_connected_and_in_sync
@@ -252,7 +255,8 @@ def _has_unrelated_data(case: PairUnderDiagnosis) -> bool:
 
 
 def _would_resync_from_outdated(case: PairUnderDiagnosis) -> bool:
-    """DRBD would copy from the side that is Outdated, and does not: the two meet and never connect."""
+    """Whether the identifiers make the Outdated side the source of a resync. DRBD refuses that, so the two sides meet
+    and never connect."""
     old = outdated_side_with_good_peer(case.sides)
     if case.both_connected or old is None:
         return False
@@ -267,7 +271,7 @@ def _would_resync_from_outdated(case: PairUnderDiagnosis) -> bool:
 
 
 def _primary_has_older_data(case: PairUnderDiagnosis) -> bool:
-    """An older Primary, proven by identifiers, or by DRBD's own refusal."""
+    """Whether a Primary has older data than its peer, as shown by the identifiers or by DRBD's own refusal."""
     if case.handshake_without_policies.verdict is HandshakeVerdict.UNKNOWN:
         return not case.both_connected and any(
             "but I am primary" in side.peer_device.trouble.text
@@ -281,14 +285,15 @@ def _primary_has_older_data(case: PairUnderDiagnosis) -> bool:
 
 
 def is_drbd_down(side: ResourceOnNode) -> bool:
-    """DRBD does not run this resource here: its metadata is there, and nothing of it is up."""
+    """Whether the resource is down on this side: not configured, or Diskless and neither connected nor trying to
+    connect."""
     return side.configured is False or (
         side.configured is True and side.disk is D.DISKLESS and not side.trying and not side.connected
     )
 
 
 def has_lost_disk(side: ResourceOnNode) -> bool:
-    """DRBD runs, and its disk is gone."""
+    """Whether DRBD runs on this side, but has lost its backing disk."""
     return side.configured is True and side.disk in (D.FAILED, D.DETACHING, D.DISKLESS) and not is_drbd_down(side)
 
 
@@ -310,12 +315,12 @@ def sides_not_trying_to_connect(case: PairUnderDiagnosis) -> tuple[ResourceOnNod
 
 
 def is_disk_used_outside_drbd(side: ResourceOnNode) -> bool:
-    """Something else has, or had, the backing disk while DRBD had it not."""
+    """Whether something else uses, or has used, the backing disk while DRBD was not attached to it."""
     return side.volume.touched or bool(side.volume.holders and not side.attached)
 
 
 def has_new_metadata_over_data(side: ResourceOnNode) -> bool:
-    """Its metadata was just made, and something lies under it."""
+    """Whether the side's metadata was just created on a disk that holds data."""
     return side.identifiers is not None and side.identifiers.just_created and side.volume.contents is DiskContents.DATA
 
 
@@ -363,7 +368,7 @@ def _has_no_common_protocol(case: PairUnderDiagnosis) -> bool:
 
 
 def _is_connection_refused(case: PairUnderDiagnosis) -> bool:
-    """DRBD said no, or would, for a reason without a line of its own."""
+    """Whether DRBD has refused the connection, or would refuse it. RULES tests the specific reasons first."""
     return (
         any(side.peer_device.trouble is not None for side in case.sides)
         or case.handshake_without_policies.verdict is HandshakeVerdict.REFUSED
@@ -380,7 +385,8 @@ def nodes_with_blocked_port(case: PairUnderDiagnosis) -> tuple[NodeFacts, ...]:
 
 
 def _is_resync_stalled(case: PairUnderDiagnosis) -> bool:
-    """Watched for long enough, by us or by DRBD, or as it never looks while something moves."""
+    """Whether a resync that is not paused has stalled. It has if this run or DRBD saw no progress for long enough, or
+    if one side is Inconsistent while nothing is copied."""
     watched = case.pair.wanted.name in case.pair.ledger.stalled
     return not is_resync_paused(case.sides) and (
         watched or any(side.stalled for side in case.sides) or is_inconsistent_without_resync(case.sides)
@@ -404,7 +410,7 @@ def _are_both_inconsistent(case: PairUnderDiagnosis) -> bool:
 
 
 def _is_healthy(case: PairUnderDiagnosis) -> bool:
-    """Everything that makes it so was seen."""
+    """Whether both sides were seen connected, UpToDate and in sync, with the same current UUID."""
     one, other = (side.identifiers for side in case.sides)
     return (
         case.both_connected
@@ -505,7 +511,7 @@ def first_matching_cause(case: PairUnderDiagnosis) -> Cause:
 
 
 def reasons_cause_is_unknown(case: PairUnderDiagnosis) -> tuple[str, ...]:
-    """What could not be read, or does not fit together, in words: why the cause is UNKNOWN."""
+    """Return why the cause is UNKNOWN: what could not be read, or what does not fit together."""
     said = [f"{node.name} {case.facts.describe_silence(node.name)}: {node.why}" for node in case.unreachable_nodes]
     for side in case.sides:
         unread = [

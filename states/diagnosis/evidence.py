@@ -39,7 +39,7 @@ LAYERS_USING_DATA = ("mount", "active", "ctdb", "samba", "nfs")
 
 
 def evidence_lines(case: PairUnderDiagnosis) -> tuple[str, ...]:
-    """All lines, the sides' own first."""
+    """Return all lines of evidence for a diagnosis, beginning with the state of each side."""
     parts = (
         _side_state_lines,
         _generation_identifier_lines,
@@ -142,8 +142,8 @@ def _split_brain_policy_lines(case: PairUnderDiagnosis) -> Iterator[str]:
 
 
 def _policy_outcome_lines(case: PairUnderDiagnosis) -> Iterator[str]:
-    """What the policies would do if nobody did anything, and after a demotion or a reboot, which changes who is
-    asked."""
+    """Yield what the after-split-brain policies would do now, and after a demotion or a reboot. The number of Primaries
+    decides which policy applies."""
     one, other = case.sides
     if (
         case.both_connected

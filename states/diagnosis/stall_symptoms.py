@@ -19,24 +19,25 @@ LIVELOCK_MIN_ATTEMPTS = 2
 
 
 def is_handshake_livelocked(side: ResourceOnNode) -> bool:
-    """It meets its peer, comes to nothing, and tries again, by itself."""
+    """Whether this side keeps trying to connect after several handshakes that led to no connection."""
     return side.trying and side.peer_device.log is not None and side.peer_device.log.attempts >= LIVELOCK_MIN_ATTEMPTS
 
 
 def is_inconsistent_without_resync(sides: tuple[ResourceOnNode, ResourceOnNode]) -> bool:
-    """One side is Inconsistent while both say nothing is being copied."""
+    """Whether one side is Inconsistent and the other UpToDate, while both report that nothing is being copied."""
     return all(side.replication is R.ESTABLISHED for side in sides) and (
         {side.disk for side in sides} == {DiskState.INCONSISTENT, DiskState.UP_TO_DATE}
     )
 
 
 def is_resync_paused(sides: tuple[ResourceOnNode, ResourceOnNode]) -> bool:
-    """Somebody, or a dependency on another resource, has paused the resync."""
+    """Whether the resync is paused, by hand or by a dependency on another resource."""
     return any(side.replication in (R.PAUSED_SYNC_S, R.PAUSED_SYNC_T) for side in sides)
 
 
 def describe_resync_anomalies(sides: tuple[ResourceOnNode, ResourceOnNode]) -> tuple[str, ...]:
-    """What a resync does not look like for longer than a moment. Seen twice, ten seconds apart, it is stuck."""
+    """Describe the states that a working resync shows only for a moment. If one is seen twice, ten seconds apart, the
+    resync is stuck."""
     said = []
     one, other = sides
     for side, peer in ((one, other), (other, one)):

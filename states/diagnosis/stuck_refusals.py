@@ -1,4 +1,4 @@
-"""What is said in the states from which no row leads on: the rule, the evidence, and what to type next."""
+"""Builds the refusals for states that no step leads out of: the rule, the evidence, and what to type next."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def refusal_for_stuck_state(goal: Goal, facts: ClusterFacts, pair: Pair, state: 
 def rule_and_advice_for_state(
     goal: Goal, facts: ClusterFacts, wanted: WantedResource, state: Resource
 ) -> tuple[str, Advice]:
-    """The rule and what to type next."""
+    """Return the name of the rule that stops a run in this state, and the advice on what to type next."""
     return WAY_OUT.get(state, NO_ROW)[0], evidence_and_advice_for_state(
         goal, facts, worst_pair(facts, wanted, RunLedger()), state
     )[1]
@@ -141,7 +141,8 @@ def evidence_and_advice_for_state(goal: Goal, facts: ClusterFacts, pair: Pair, s
 
 
 def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resource) -> tuple[str, Advice]:
-    """The same in the words of the diagnosis, if it says more than the state."""
+    """Return the evidence and the advice for a state. They come from the diagnosis if it says more than the state
+    does."""
     said, advice = _diagnosis_if_informative(pair, facts)
     unread = [
         side.node for side in pair.sides if side.configured is False and side.volume.metadata is MetadataState.UNKNOWN
@@ -160,8 +161,8 @@ def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resou
 
 
 def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, victim: str) -> Advice:
-    """What to do about a node that waits until another one is off. If that one answers, it is the same as for the IO
-    that waits with it."""
+    """Return the advice for a node that waits until `victim` is off. If `victim` answers and a resource of both nodes
+    is frozen, the advice is that for the frozen IO."""
     for wanted in goal.resources if facts.node(victim).reachable else ():
         pair = worst_pair(facts, wanted, RunLedger())
         if {waiting, victim} <= set(wanted.nodes) and classify_pair(pair) is S.FROZEN:
@@ -282,7 +283,8 @@ def wait_or_refuse_unknown_version(
 
 
 def accepted_risk_warnings(pair: Pair) -> tuple[str, ...]:
-    """What was accepted, or is not used, of a pair that has reached its goal."""
+    """Return the warnings for a pair that has reached its goal: the risks that cluster.toml accepts, and a fence
+    section that is not used."""
     wanted, texts = pair.wanted, []
     if wanted.fencing == "dont-care" and wanted.accept_no_fencing and wanted.primaries == 2:
         texts.append(
