@@ -55,11 +55,12 @@ def task_after_failure(node: str, outcome: Outcome, seen: str) -> str:
 
 
 def task_if_gone(node: str, outcome: Outcome) -> str:
-    """Empty unless the connection to that node has failed."""
+    """Return the task to switch a node on or to repair its network, if the connection to that node has failed; else
+    ""."""
     is_gone = isinstance(outcome, CommandNotSent | OutcomeUnknown) and outcome.why in NODE_IS_GONE
     return task_to_switch_on(node).words if is_gone else ""
 
 
 def output_of(outcome: Outcome) -> str | None:
-    """None unless the last call has succeeded."""
+    """Return the standard output of the calls; None unless the last call has succeeded."""
     return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) and outcome.code == 0 else None

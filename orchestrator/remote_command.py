@@ -51,7 +51,8 @@ class Command:
         return command_line_with_timeout(5, self.limit, self.argv, old_node=self.old_node)
 
     def with_script_in_pieces(self) -> Command:
-        """The same, if the script of `sh -c` is too long for one argument, but fits into a few."""
+        """Return the command with the script of `sh -c` split into a few arguments, if it is too long for one and fits
+        into those. Any other command stays as it is."""
         script = self.argv[2] if len(self.argv) == 3 and self.argv[:2] == ("sh", "-c") else ""
         if not exceeds_argument_limit(script) or len(script) > MOST_PIECES * PIECE_CHARACTERS:
             return self
@@ -59,7 +60,7 @@ class Command:
         return evolve(self, argv=("sh", "-c", RUN_PIECES_SCRIPT, "sh", *pieces))
 
     def with_script_on_stdin(self) -> Command:
-        """The same, with the script of `sh -c` on its stdin. Any other command stays as it is."""
+        """Return the command with the script of `sh -c` on its stdin. Any other command stays as it is."""
         if self.argv[:2] != ("sh", "-c") or len(self.argv) < 3 or self.stdin is not None:
             return self
         return evolve(
@@ -70,7 +71,8 @@ class Command:
 
 
 def builtin_command(host: str, script: str, words: Iterable[str], effect: CommandEffect, limit: float) -> Command:
-    """A script that is sent every few seconds. A warm shell runs it itself, so that the node starts no process for it.
+    """Return the command for a script that is sent every few seconds. A warm shell runs the script itself, so that the
+    node starts no process for it.
 
     No `timeout` can end it there, and later commands use the same shell. So the script must not wait for anything,
     ends with `return` and not with `exit`, and changes no setting of the shell, such as its umask."""

@@ -36,7 +36,8 @@ class LeaseHeldByOther:
 
 
 def local_machine_id() -> str:
-    """Names this boot of this machine, and the process numbers we see: a container has its own, and the same boot."""
+    """Return an id for this boot of this machine and for our PID namespace. A container has the same boot, but its own
+    process numbers."""
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip().replace("-", "")[:16]
     return boot + "".join(filter(str.isdigit, str(Path("/proc/self/ns/pid").readlink())))
 
@@ -50,12 +51,12 @@ def _process_start_ticks(pid: int) -> str:
 
 
 def own_holder_id() -> str:
-    """This process, as a lease names it."""
+    """Return the name of this process as the holder of a lease."""
     return f"{local_machine_id()}:{os.getpid()}:{_process_start_ticks(os.getpid())}"
 
 
 def is_supervisor_holder(name: str) -> bool:
-    """This holder is a supervisor: it gives its lease to a command that asks."""
+    """Whether this holder is a supervisor. A supervisor gives its lease to a command that asks."""
     return name.endswith(SUPERVISOR_SUFFIX)
 
 
@@ -85,7 +86,7 @@ def is_other_live_local_holder(name: str) -> bool:
 
 
 def parse_lease_held(node: str, text: str) -> LeaseHeldByOther | None:
-    """The `==lease-held EPOCH HOLDER LEFT` line of a node's answer."""
+    """Parse the `==lease-held EPOCH HOLDER LEFT` line of a node's answer; None if there is no such line."""
     match = "==lease-held" in text and re.search(r"^==lease-held (\d+) (\S+) (-?\d+)$", text, re.MULTILINE)
     who = re.search(r"^==lease-who (.+)$", text, re.MULTILINE)
     return LeaseHeldByOther(node, int(match[1]), match[2], int(match[3]), who[1] if who else "") if match else None

@@ -58,7 +58,8 @@ def node_facts_from_sections(
     stack: ExpectedStack | None = None,
     installation: ExpectedInstallation | None = None,
 ) -> NodeFacts:
-    """Facts of one node. A look that was cut off is no look: the node is then UNREACHABLE, with that as the reason."""
+    """Read the facts of one node from the sections of a look. If the look was cut off, the node is UNREACHABLE, with
+    that as the reason."""
     head = dict(line.partition(" ")[::2] for line in (sections.get("node") or "").splitlines())
     if not sections.whole or "boot_id" not in head:
         return NodeFacts(name, Node.UNREACHABLE, seen_at, "its answer was cut off")

@@ -51,7 +51,7 @@ def format_drill_record(record: DrillRecord) -> str:
 
 
 def drill_to_json(record: DrillRecord | None) -> dict[str, object] | None:
-    """For `drill --json` and `status --json`."""
+    """Return a drill's record as JSON data, for `drill --json` and `status --json`."""
     if record is None:
         return None
     return {

@@ -1,7 +1,8 @@
-"""No secret comes back with what a tool says: drbdadm prints the whole command line that failed, shared secret and all.
+"""Removes secrets from the output of tools on the nodes. For example, drbdadm prints the whole command line that
+failed, with the shared secret.
 
-`RedactingTransport` is where the words of every node's tools come in. The part of a look that is compared with
-cluster.toml keeps its secrets: nobody is shown it.
+The output of every node's tools passes through `RedactingTransport`. The part of a look that is compared with
+cluster.toml keeps its secrets, because it is never shown.
 """
 
 from __future__ import annotations
@@ -44,14 +45,15 @@ AUTHKEY = re.compile(r"\bwrite_authkey [\w+/=]{8,}")
 
 @cache
 def _all_shell_script_text() -> str:
-    """All that runs on nodes. A password that is a word in there, such as "admin", would send every command by stdin,
-    which is slower."""
+    """Return the text of all shell scripts that run on nodes. A password that is a word in there, such as "admin",
+    would send every command by stdin, which is slower."""
     return "".join(path.read_text("utf-8") for path in PACKAGE.rglob("*.sh"))
 
 
 @cache
 def _patterns_in_scripts(texts: tuple[str, ...]) -> tuple[re.Pattern[str], ...]:
-    """Each text as a script has it, however often it was quoted."""
+    """Return patterns that find these texts in a script, however often they were quoted. Texts that occur in our own
+    scripts are left out."""
     return tuple(
         re.compile(QUOTING.join(map(re.escape, re.split(QUOTING, one))))
         for one in texts
@@ -68,8 +70,8 @@ class SecretRedactor:
 
     @classmethod
     def from_config(cls, config: Config) -> SecretRedactor:
-        """Shared secrets, whatever a fence agent is given for a password, the queries of checks, the URLs of
-        [supervise.alerts], and the secrets of [backup]."""
+        """Collect the secrets of a cluster.toml: shared secrets, whatever a fence agent is given for a password, the
+        queries of checks, the URLs of [supervise.alerts], and the secrets of [backup]."""
         fences = [
             one.options
             for node in config.node.values()
@@ -99,14 +101,14 @@ class SecretRedactor:
         )
 
     def redact_text(self, text: str) -> str:
-        """The text without any of them, nor what is a secret by its looks."""
+        """Return the text without the known secrets, and without anything that looks like a secret."""
         for secret in self.known:
             text = text.replace(secret, HIDDEN)
         return redact_secrets(text)
 
     def move_secrets_to_stdin(self, command: Command) -> Command:
-        """The command without secrets in its arguments, because every user of the node can read these: the script goes
-        to its stdin."""
+        """Move a script that contains secrets from the command's arguments to its stdin, because every user of the node
+        can read the arguments."""
         script = command.argv[2] if len(command.argv) > 2 else ""
         told = (
             any(one.search(script) for one in _patterns_in_scripts((*self.known, *self.private)))
@@ -119,7 +121,7 @@ class SecretRedactor:
         return self.redact_text(data.decode(errors="surrogateescape")).encode(errors="surrogateescape")
 
     def redact_outcome(self, outcome: Outcome) -> Outcome:
-        """What people may be shown of an outcome, without secrets."""
+        """Remove the secrets from the parts of an outcome that people may be shown."""
         if isinstance(outcome, CommandNotSent):
             return outcome
         failed = not isinstance(outcome, CommandExited) or outcome.code != 0

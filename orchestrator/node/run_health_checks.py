@@ -1,4 +1,4 @@
-"""Has one node ask the checks of an address that the other node has. It changes nothing.
+"""Runs the checks of an address on one node, while the other node has that address. It changes nothing.
 
 This is no part of a look: an address that is silent takes seconds to ask, and every move would wait for that.
 """
@@ -37,8 +37,8 @@ LONGEST_WAIT_SECONDS = 60
 async def run_health_check_round(
     remote: NodeScriptRunner, facts: ClusterFacts, route: CheckRoute, *, patience: int = 1
 ) -> CheckRound | None:
-    """One round. None if the asking node did not answer. `patience`: wait so many times as long, because a busy server
-    is not a broken one."""
+    """Run one round of checks. None if the asking node did not answer. `patience`: wait so many times as long, because
+    a busy server is not a broken one."""
     section = health_checks.checked_addresses(remote.config)[route.service]
     section = evolve(
         section,
@@ -78,8 +78,8 @@ async def _run_script_for_stdout(remote: NodeScriptRunner, node: str, script: st
 
 
 async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:
-    """The facts of a look, with the checks of every address. One that fails is asked a second time. A command does not
-    wait until a busy node has answered, and so reports it as not checked."""
+    """Run the checks of every address, and return the facts with their results. Checks that fail are run a second time.
+    A command does not wait until a busy node has answered, and so reports that node as not checked."""
     config, sections = remote.config, health_checks.checked_addresses(remote.config)
     if not sections:
         return facts

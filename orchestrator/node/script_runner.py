@@ -115,7 +115,7 @@ class LookAfterSteps(Protocol):
     """Looks at a node in a round trip of its own, after steps have ended with these results."""
 
     async def __call__(self, node: str, results: tuple[StepResult, ...], *, connected: bool) -> NodeReply:
-        """See NodeScriptRunner.look_after_steps."""
+        """Look at the node. See NodeScriptRunner.look_after_steps."""
         ...
 
 
@@ -146,7 +146,7 @@ class NodeScriptRunner:
         return () if stack is None else stack.services
 
     def expected_resources(self, node: str) -> tuple[ExpectedResource, ...]:
-        """What this node's look is compared with."""
+        """Return the resources that a look at this node is compared with."""
         return self._expected[node]
 
     def _build_expected_resources(self, node: str) -> tuple[ExpectedResource, ...]:
@@ -192,7 +192,8 @@ class NodeScriptRunner:
         return self._calls[key]
 
     def _build_look_command(self, node: str, zeros: bool, contents: bool) -> str:
-        """`peer_id`: the other node's number in the resource files we write (DRBD 9)."""
+        """Build the shell text that looks at a node. `peer_id`: the other node's number in the resource files we write
+        (DRBD 9)."""
         words = ["look"]
         read = "0" if contents else "-"
         for one in self.expected_resources(node):
@@ -235,7 +236,8 @@ class NodeScriptRunner:
         return evolve(reply, facts=evolve(reply.facts, sides=sides))
 
     async def fetch_boot_facts(self, node: str) -> BootFacts:
-        """What a boot of this node starts; changes nothing. Unread where it does not answer."""
+        """Fetch what a boot of this node starts, and change nothing. The facts are unread if the node does not
+        answer."""
         mounts = [one.mount for one in self.config.filesystem.values()]
         mounts += [one.mount for one in self.config.service.values() if one.mount]
         volumes = (
@@ -266,8 +268,8 @@ class NodeScriptRunner:
         return boot_probe.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
 
     async def fetch_resync_counters(self, facts: NodeFacts) -> NodeFacts:
-        """Only the counters, for a resync that is watched: no fork on an 8.x node. Unseen leaves the facts as they
-        are."""
+        """Fetch only the counters of a resync that is watched. That needs no fork on an 8.x node. If the node does not
+        answer, the facts stay as they are."""
         script = f"{look.SCRIPT}\n{shlex.join(('glance', *self.config.resource))}"
         outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), limit=20.0, may_repeat=True))
         if not isinstance(outcome, CommandExited):
@@ -396,7 +398,8 @@ class NodeScriptRunner:
         return tuple(one for name in names for one in devices_of_resource(self.config, name, node, WorksOn.DISK))
 
     def _was_read_as_zeros(self, node: NodeFacts) -> bool:
-        """To read a large disk a second time would take hours."""
+        """Whether all disks that skip the first copy were read as zeros already. To read a large disk a second time
+        would take hours."""
         sides = map(node.side, self._resources_without_first_copy(node.name))
         return all(one.volume.contents is DiskContents.ZEROS for side in sides for one in side.each)
 
@@ -438,7 +441,7 @@ def parse_node_reply(
     stack: ExpectedStack | None = None,
     installation: ExpectedInstallation | None = None,
 ) -> NodeReply:
-    """An outcome as facts, results and lease. Pure."""
+    """Parse the outcome of a round trip into facts, step results and the lease. Pure."""
     if isinstance(outcome, CommandNotSent):
         facts = evolve(_unreachable_node_facts(node, at, str(outcome)), answers=outcome.why in FAILURES_OF_RUNNING_NODE)
         if outcome.why is TransportFailure.SLOW_LOGIN:

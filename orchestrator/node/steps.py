@@ -49,7 +49,7 @@ def step_argv(step: Step, sender: StepContext) -> list[str]:
 
 
 def store_upload_command(node: str, archive: bytes) -> Command:
-    """Puts an archive where the next step unpacks it."""
+    """Return the command that stores an archive where the next step unpacks it."""
     store = "umask 077; rm -f {UPLOAD_FILE}; cat >{UPLOAD_FILE}".format_map(RECORD_PATHS)
     return Command(node, ("sh", "-c", store), CommandEffect.IDEMPOTENT, UPLOAD_SECONDS, stdin=archive)
 

@@ -51,15 +51,17 @@ def renew_lock_command(node: str, holder: str, digest: str, alarms: str) -> Comm
 
 
 def alarms_line(alarms: Collection[Problem]) -> str:
-    """CHECKSUM JSON. A supervisor that stands by looks at the nodes when the checksum of all alarms changes. The JSON
-    has those that only the leader knows, without their evidence, because every user of a node may read it."""
+    """Return the line that notes a supervisor's alarms on a node, in the form CHECKSUM JSON. A supervisor that stands
+    by looks at the nodes when the checksum of all alarms changes. The JSON has those that only the leader knows,
+    without their evidence, because every user of a node may read it."""
     own = worst_first(one for one in alarms if one.kind.only_leader_knows)[:MOST_NOTED_ALARMS]
     records = [alarm_to_record(one) | {"evidence": ""} for one in own]
     return f"{zlib.crc32(repr(sorted(one.key for one in alarms)).encode()):08x} {json.dumps(records)}"
 
 
 def _parse_noted_alarms(text: str) -> tuple[Problem, ...]:
-    """None if the line is torn, or if the supervisor's version notes none."""
+    """Parse the alarms that a supervisor has noted. Empty if the line is torn, or if the supervisor's version notes
+    none."""
     try:
         records = [{key: sanitize_text(value) for key, value in one.items()} for one in json.loads(text)]
         return tuple(map(alarm_from_record, records))

@@ -47,7 +47,8 @@ from states.watch.resync_limit import RESYNC_SLOW
 
 
 async def _ask_symptoms(question: Question) -> Answer:
-    """A lost node keeps its own alarms, but not those of a resource, because the other node may go on without it."""
+    """Ask the nodes for symptoms. A lost node keeps its own alarms, but not those of a resource, because the other node
+    may go on without it."""
     config, facts = question.config, question.facts
     # a share that is open would be in the way of somebody who unmounts it
     spared = [node.name for node in facts.nodes if node.maintenance and question.may_repair]
@@ -81,7 +82,7 @@ async def _ask_next_kernel(question: Question) -> Answer:
 
 
 async def _ask_accounts(question: Question) -> Answer:
-    """A supervisor first gives each node the accounts that it lacks."""
+    """Compare the accounts of the nodes. A supervisor first gives each node the accounts that it lacks."""
     section, nodes = question.config.supervise, AccountNodes(question.config, question.remote.transport)
     names = reachable_storage_nodes(nodes, question.facts)
     repairs = question.may_repair and section.layers.get("users", section.policy) == "repair"
@@ -100,7 +101,7 @@ async def _ask_accounts(question: Question) -> Answer:
 
 
 async def _ask_verifies(question: Question) -> Answer:
-    """Starts nothing on a node."""
+    """Report verifies that have found differing blocks, or are overdue. Starts nothing on a node."""
     config, facts, known = question.config, question.facts, question.read_verifies()
     if known.records is None:  # the journal may be out of date
         return Answer(silent=frozenset(config.resource))
@@ -116,7 +117,7 @@ async def _ask_verifies(question: Question) -> Answer:
 
 
 async def _ask_resync_limits(question: Question) -> Answer:
-    """An alarm begins only for a long resync, and then lasts to its end."""
+    """Measure what limits the resyncs that run. An alarm begins only for a long resync, and then lasts to its end."""
     limits, section = await measure_resync_limits(question.remote, question.facts), question.config.supervise
     if question.thorough:
         return Answer(one.problem for one in limits)
@@ -216,8 +217,9 @@ NOT_CHECKED = ProblemKind("not-checked", Severity.NOTICE)
 
 @frozen
 class Probed:
-    """`unanswered`: the probes that may have missed an alarm, because they have no answer of a node that runs.
-    `problems` then has the note NOT_CHECKED, which also names probes without alarms. `activities`: as in `Answer`."""
+    """The combined result of the probes. `unanswered`: the probes that may have missed an alarm, because they have no
+    answer of a node that runs. `problems` then has the note NOT_CHECKED, which also names probes without alarms.
+    `activities`: as in `Answer`."""
 
     problems: tuple[Problem, ...]
     unanswered: tuple[str, ...]
@@ -225,13 +227,13 @@ class Probed:
 
 
 async def ask_probes(question: Question, limit: float = math.inf) -> tuple[Problem, ...]:
-    """The problems of `collect_answers`."""
+    """Ask the probes as `collect_answers` does, and return only their problems."""
     return (await collect_answers(question, limit)).problems
 
 
 async def collect_answers(question: Question, limit: float = math.inf) -> Probed:
-    """Ask once, all at the same time, and the slow ones only for a thorough question. `limit`: seconds after which a
-    probe is left out."""
+    """Ask all probes once, at the same time. The slow ones are asked only for a thorough question. `limit`: seconds
+    after which a probe is left out."""
     asked, running = [probe for probe in PROBES if question.thorough or not probe.slow], frozenset(question.running)
     answers = {probe.name: Answer(unheard=running) for probe in asked}
     failed: list[OrchestrateError] = []
@@ -258,7 +260,8 @@ async def collect_answers(question: Question, limit: float = math.inf) -> Probed
 
 
 def _not_checked_note(missed: Iterable[Probe]) -> Problem:
-    """It names no node, because a probe that was cut off does not tell which one it has waited for."""
+    """Return the note that these probes have no result. It names no node, because a probe that was cut off does not
+    tell which one it has waited for."""
     return Problem(
         NOT_CHECKED,
         "probes",

@@ -22,6 +22,7 @@ def repair_policies(config: Config) -> RepairPolicies:
 def cluster_health(
     config: Config, facts: ClusterFacts, probed: Iterable[Problem] = (), ledger: RunLedger | None = None
 ) -> ClusterHealth:
-    """`probed`: what `ask_probes` has found."""
+    """Judge the health of the cluster from a look and from the probes' problems. `probed`: what `ask_probes` has
+    found."""
     policies, goal = repair_policies(config), config.build_goal(Direction.UP)
     return judge_health(policies, goal, facts, ledger or RunLedger(), alarms_among(probed, config, facts))

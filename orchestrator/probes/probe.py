@@ -30,7 +30,7 @@ class Question:
 
     @property
     def config(self) -> Config:
-        """Of the cluster."""
+        """The cluster's configuration."""
         return self.remote.config
 
     @property
@@ -44,7 +44,7 @@ class Question:
         return [name for name in self.config.storage_nodes if name in self.reachable or self.facts.is_only_slow(name)]
 
     def keep_raised(self, found: Iterable[Problem], is_unchecked: Callable[[Problem], bool]) -> tuple[Problem, ...]:
-        """`found`, and the raised alarms whose cause the probe could not check this time."""
+        """Return `found`, and the raised alarms whose cause the probe could not check this time."""
         problems = tuple(found)
         keys = {one.key for one in problems}
         return *problems, *(one for one in self.raised if one.key not in keys and is_unchecked(one))
@@ -56,8 +56,9 @@ def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
 
 @frozen
 class Answer:
-    """`silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same, without the nodes
-    that had nothing to say. `activities`: work that is under way and is no problem, in words for people."""
+    """What a probe has found. `silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same,
+    without the nodes that had nothing to say. `activities`: work that is under way and is no problem, in words for
+    people."""
 
     problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
     silent: frozenset[str] = frozenset()
@@ -90,18 +91,19 @@ class AlarmRule:
     """Such a problem is no alarm."""
 
     def without_excused(self, problems: Iterable[Problem], config: Config, facts: ClusterFacts) -> tuple[Problem, ...]:
-        """Those of its kinds that are alarms with these facts."""
+        """Return the problems of this rule's kinds that the facts do not excuse. These are alarms."""
         return tuple(one for one in self.select(problems) if not self.excuses(config, facts, one))
 
     def select(self, problems: Iterable[Problem]) -> tuple[Problem, ...]:
-        """Those of its kinds. A stored alarm has kept only the code of its kind."""
+        """Return the problems of this rule's kinds. They are matched by code, because a stored alarm has kept only the
+        code of its kind."""
         return tuple(one for one in problems if any(one.code == kind.code for kind in self.kinds))
 
 
 @frozen
 class Probe:
-    """`ask` asks the nodes, and has a pure function judge their answers. `alarm`: None if no supervisor asks. `slow`:
-    it takes seconds, so `check` is the only command that asks."""
+    """A check that is made beside the look at the nodes. `ask` asks the nodes, and has a pure function judge their
+    answers. `alarm`: None if no supervisor asks. `slow`: it takes seconds, so `check` is the only command that asks."""
 
     name: str
     ask: Callable[[Question], Awaitable[Answer]]

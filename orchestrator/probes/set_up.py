@@ -42,7 +42,7 @@ STRAY_ADDRESSES = ProblemKind("stray-addresses", Severity.NOTICE)
 
 
 async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tuple[Problem, ...]:
-    """Of cluster.toml, of this machine, and of the nodes that answer."""
+    """Find the weak spots of cluster.toml, of this machine, and of the nodes that answer."""
     config, boots = remote.config, await _read_boot_facts(remote, facts)
     return (
         *config_warning_findings(config),
@@ -63,7 +63,7 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tupl
 
 
 def corosync_token_findings(config: Config, boots: tuple[BootFacts, ...]) -> Iterator[Problem]:
-    """Whether corosync's time-out fits the nodes; only if each of them was seen."""
+    """Report if corosync's time-out does not fit the nodes. This is checked only if every node was seen."""
     stack = config.build_layer_stack()
     if stack is not None and "corosync" in stack.layers.index_by_name and len(boots) == len(config.node_names):
         yield from token_timeout_findings(boots, config.corosync.token, config.node_loss_seconds)
@@ -218,7 +218,8 @@ def config_warning_findings(config: Config) -> Iterator[Problem]:
 
 
 def _finding_from_warning(kind: ProblemKind, config: Config, text: str) -> Problem:
-    """`text`: as the configuration reports it, `key: what is wrong. What to do`."""
+    """Turn a warning of the configuration into a problem. `text`: as the configuration reports it, `key: what is wrong.
+    What to do`."""
     key, _, rest = text.partition(": ")
     what, _, remedy = rest.rpartition(". ")
     return Problem(kind, config.path.name, what, key, advise_edit(remedy[0].lower() + remedy[1:]))

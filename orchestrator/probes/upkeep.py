@@ -18,7 +18,8 @@ NO_FLUSHES = ProblemKind("no-flushes", Severity.NOTICE)
 
 
 async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
-    """Ask the nodes that answer."""
+    """Find problems with flushes, the fence handler and left-over backup snapshots. Only nodes that answer are
+    asked."""
     nodes = [node.name for node in facts.nodes if node.reachable]
     found = list(flush_findings(remote.config))
     for node in (name for name in nodes if name in remote.config.storage_nodes):
@@ -31,7 +32,8 @@ async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list
 
 
 def flush_findings(config: Config) -> Iterator[Problem]:
-    """Only the owner knows whether the caches are protected, so this is a note."""
+    """Report each resource whose flushes are switched off. Only the owner knows whether the caches are protected, so
+    this is a note."""
     for name, section in config.resource.items():
         if off := [f"{key} = false" for key in ("disk_flushes", "md_flushes") if not getattr(section, key)]:
             what = "DRBD does not flush the disks' caches, so a power cut can lose confirmed writes"

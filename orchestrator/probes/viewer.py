@@ -23,9 +23,9 @@ LIMIT_SECONDS = 15.0
 
 @define(eq=False)
 class ViewerProbes:
-    """Asks as `status` does, while `is_viewed`. `show` gets each snapshot with the probes' alarms and gaps. `clock`:
-    seconds since the epoch. `complete`: show nothing before the probes have answered. `report_failure`: gets
-    the error of a probe, which otherwise ends `run`."""
+    """A listener that asks the probes as `status` does, while `is_viewed`. `show` gets each snapshot with the probes'
+    alarms and gaps. `clock`: seconds since the epoch. `complete`: show nothing before the probes have answered.
+    `report_failure`: gets the error of a probe, which otherwise ends `run`."""
 
     remote: NodeScriptRunner
     clock: Callable[[], float]
@@ -48,7 +48,8 @@ class ViewerProbes:
             self.show(evolve(snapshot, alarms=(*snapshot.alarms, *alarms)) if alarms else snapshot)
 
     async def run(self) -> None:
-        """See SnapshotListener. An answer that is not renewed is forgotten."""
+        """Ask the probes again and again while somebody watches. An answer that is not renewed is forgotten. See
+        SnapshotListener."""
         await self._has_snapshot.wait()
         while self._snapshot is not None:
             is_critical = any(one.severity is Severity.CRITICAL for one in self._probed)

@@ -123,14 +123,14 @@ def print_status_and_next_step(
     brief: bool = False,
     between: Iterable[str] = (),
 ) -> None:
-    """What was seen, the lines of `between`, and the next step."""
+    """Print the state of the cluster, the lines of `between`, and the next step."""
     print_cluster_state(config, facts, stream, why=why, brief=brief)
     stream.writelines(f"{add_current_config_flag(line)}\n" for line in between)
     print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
 
 
 def print_next_step(advice: Advice | None, stream: TextIO) -> None:
-    """The next step, if there is one. A command prints it last."""
+    """Print the next step, if there is one. A command prints it last."""
     out = make_console(stream)
     for line in next_step_lines(advice) if advice is not None else ():
         print_wrapped(out, line, "bold")
@@ -145,9 +145,9 @@ def print_cluster_state(
     brief: bool = False,
     listed: Collection[Problem] = (),
 ) -> None:
-    """Whether files are served, then tables of what was seen, then what is wrong. `why`: also what each diagnosis rests
-    on. `brief`: while a file server serves, a table appears only if something in it is wrong. `listed`: problems that
-    the caller prints itself."""
+    """Print whether files are served, then tables of what was seen, then what is wrong. `why`: also what each diagnosis
+    rests on. `brief`: while a file server serves, a table appears only if something in it is wrong. `listed`: problems
+    that the caller prints itself."""
     out = make_console(stream)
     goal = config.build_goal(Direction.UP)
     stack = None if goal.stack is None else stack_with_services_placed(goal, facts)
@@ -238,12 +238,14 @@ def _has_wrong_layer(stack: LayerStack, facts: ClusterFacts) -> bool:
 
 
 def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) -> set[str]:
-    """Those that are down only because a lower one is, and those that `up` leaves alone in a pair that was made by
-    hand. `check` reports the latter."""
+    """Return the layers of a node that have no fault of their own. These are layers that are Up, layers that are down
+    only because a lower one is, and layers that `up` leaves alone in a pair that was made by hand. `check` reports the
+    last group."""
     stack = stack_with_services_placed(goal, facts)
 
     def is_idle(placed: PlacedLayer) -> bool:
-        """Neither the disk of a Secondary nor the size of an inactive volume can be read."""
+        """Whether the layer is down, or is unknown only because it is not in use. Neither the disk of a Secondary nor
+        the size of an inactive volume can be read."""
         state = node.layer(placed.name).state
         return state is Layer.DOWN or (state is Layer.UNKNOWN and (stack.profile.fails_over or placed.spec.grows))
 
@@ -260,7 +262,7 @@ def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) 
 
 
 def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) -> Table:
-    """Each resource's state, then both sides."""
+    """Build the table with each resource's state and its sides."""
     padding = 1 if roomy else 0  # both sides' names have to be whole
     table = Table(
         title=f"cluster {config.cluster.name}", title_justify="left", title_style="bold", padding=(0, padding)
@@ -314,7 +316,7 @@ def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out
 
 
 def unhealthy_volume_lines(facts: ClusterFacts, wanted: WantedResource) -> Iterator[str]:
-    """Each volume that is not well, if others are in another state."""
+    """Yield a line for each volume that is not healthy, unless all volumes are in the same state."""
     pairs = [worst_pair(view, wanted, RunLedger()) for view in facts_per_volume(facts, wanted.name)]
     if len({classify_pair(pair) for pair in pairs}) == 1:
         return
@@ -328,7 +330,7 @@ def unhealthy_volume_lines(facts: ClusterFacts, wanted: WantedResource) -> Itera
 
 
 def _print_diagnosis(name: str, found: Diagnosis, out: Console, *, why: bool) -> None:
-    """What is wrong in one sentence; nothing where nothing is wrong."""
+    """Print what is wrong with a resource in one sentence, if anything is. `why`: also print the evidence."""
     if found.kind is not Cause.HEALTHY:
         print_wrapped(
             out,
@@ -341,7 +343,7 @@ def _print_diagnosis(name: str, found: Diagnosis, out: Console, *, why: bool) ->
 
 
 def _layer_status_table(stack: LayerStack, facts: ClusterFacts) -> Table:
-    """Layers x nodes, lowest first."""
+    """Build the table with a row for each layer, lowest first, and a column for each node."""
     table = Table()
     table.add_column("part")
     for node in stack.nodes:
@@ -403,13 +405,13 @@ def _pending_fence_message(goal: Goal, node: NodeFacts, fencing: PendingFenceFac
 
 
 def _format_since_time(node: NodeFacts, uptime: float) -> str:
-    """A moment of a node's own clock, as people here count."""
+    """Format an uptime of the node as "since TIME UTC", with the seconds that have passed."""
     seconds = max(0.0, node.ended - uptime)
     return f"since {dt.datetime.now(dt.UTC) - dt.timedelta(seconds=seconds):%H:%M:%S} UTC ({seconds:.0f} s)"
 
 
 def _print_node_problems(facts: ClusterFacts, node: NodeFacts, skipped: set[str], out: Console, *, why: bool) -> None:
-    """What is wrong with one node. `skipped`: layers that get no line."""
+    """Print what is wrong with one node. `skipped`: layers that get no line."""
     if not node.reachable:
         reason = why_unreachable(node) if why else PROXY_FAILURE.sub(r"the proxy says: \1", why_unreachable(node))
         print_wrapped(
@@ -443,7 +445,7 @@ SEVERITY_STYLES = {Severity.CRITICAL: "bold red", Severity.WARNING: "yellow", Se
 def print_supervisor_and_next_step(
     config: Config, facts: ClusterFacts, stream: TextIO, found: tuple[Problem, ...] = ()
 ) -> None:
-    """The end of `check`: what each fault would do, whether a supervisor watches, and the next step that `status`
+    """Print the end of `check`: what each fault would do, whether a supervisor watches, and the next step that `status`
     gives."""
     if (table := what_if_table(config, facts)) is not None:
         make_console(stream).print(table)
@@ -455,7 +457,7 @@ def print_supervisor_and_next_step(
 
 
 def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
-    """Three lines each: what, what was seen, what to do."""
+    """Print each finding in up to three parts: what is wrong, what was seen, and what to do."""
     out = make_console(stream)
     if not found:
         out.print("nothing found", style="green")
@@ -464,7 +466,8 @@ def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
 
 
 def print_problems_of_status(alarms: Iterable[Problem], probed: Iterable[Problem], stream: TextIO) -> None:
-    """Each warning or worse. An alarm whose evidence and next step `status` has anyway gets one line."""
+    """Print each problem that is a warning or worse. An alarm gets only one line if `status` shows its evidence and
+    next step anyway."""
     out = make_console(stream)
     for one in worst_first((*alarms, *probed)):
         if one.severity is not Severity.NOTICE:
@@ -483,7 +486,7 @@ def _print_problem(one: Problem, out: Console, *, whole: bool = True) -> None:
 
 
 def print_plan(plan: Plan, stream: TextIO) -> None:
-    """The items in order, each with the numbers of those it needs and the reason for it."""
+    """Print the plan's items in order, each with its reason and the numbers of the items that it needs."""
     out = make_console(stream)
     number = {item.key: place for place, item in enumerate(plan.items, 1)}
     if not plan.items and plan.refused is None:

@@ -19,14 +19,15 @@ def _holder_of_each_address(config: Config, facts: ClusterFacts) -> dict[str, st
 
 
 def addresses_to_json(config: Config, facts: ClusterFacts) -> dict[str, object]:
-    """Empty if cluster.toml has no such addresses. An address that was seen on no node has None."""
+    """Return the node of each address, and the node that they were moved from, as JSON data. Empty if cluster.toml has
+    no such addresses. An address that was seen on no node has None."""
     if not config.samba.addresses:
         return {}
     return {"addresses": _holder_of_each_address(config, facts), "moved_from": recorded_move(facts).node or None}
 
 
 def address_lines(config: Config, facts: ClusterFacts) -> Iterator[str]:
-    """Where the addresses are, and how to undo a move."""
+    """Yield the lines that say where the addresses are, and how to undo a move."""
     holders = _holder_of_each_address(config, facts)
     nodes = (node for node in config.storage_nodes if node in holders.values())
     each = [f"{node} has {list_names(one for one in holders if holders[one] == node)}." for node in nodes]

@@ -35,8 +35,8 @@ RESYNC_BAR_COLUMNS = 20
 
 
 def render_dashboard(snapshot: ClusterSnapshot, now: float, console: Console, height: int | None = None) -> Group:
-    """All of it, in at most `height` lines: what is wrong comes first, and what has no room is counted. `now`: seconds
-    since the epoch."""
+    """Render the dashboard in at most `height` lines. What is wrong comes first, and lines that have no room are
+    counted. `now`: seconds since the epoch."""
     parts = [
         _header_line(snapshot, now),
         *_alarm_and_diagnosis_lines(snapshot),
@@ -155,7 +155,7 @@ def _node_status_line(snapshot: ClusterSnapshot, node: NodeFacts, now: float) ->
 
 
 def _layer_states_line(snapshot: ClusterSnapshot, node: NodeFacts) -> Text:
-    """How many layers are Up, then each other one with its state, lowest first."""
+    """Build the line that counts a node's layers that are Up, and names each other one with its state, lowest first."""
     states = {
         name: snapshot.state_of_machine(f"{name} on {node.name}") or node.layer(name).state
         for name in snapshot.expected_layer_names(node.name)
@@ -176,7 +176,7 @@ def _layer_states_line(snapshot: ClusterSnapshot, node: NodeFacts) -> Text:
 
 
 def _alarm_and_diagnosis_lines(snapshot: ClusterSnapshot) -> Iterator[Text]:
-    """Alarms, the worst first, and what is wrong with a resource that has none."""
+    """Yield the lines for the alarms, the worst first, and for what is wrong with each resource that has no alarm."""
     for alarm in worst_first(snapshot.alarms):
         evidence = f": {alarm.evidence}" if alarm.evidence else ""
         yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", SEVERITY_STYLES[alarm.severity])
@@ -199,7 +199,7 @@ def _alarm_and_diagnosis_lines(snapshot: ClusterSnapshot) -> Iterator[Text]:
 
 
 def state_change_line(move: StateTransition) -> Text:
-    """One move: when, what, from where to where, and by which row of its table."""
+    """Build the line for one change of state: when, what, from which state to which, and by which row of its table."""
     line = Text(f"{format_utc_time(move.at)} {machine_label(move.machine)}: ", no_wrap=True, overflow="ellipsis")
     move = move.shown
     if move.before is not None:
@@ -213,12 +213,12 @@ def state_change_line(move: StateTransition) -> Text:
 
 
 def format_utc_time(at: float) -> str:
-    """A moment for people, UTC."""
+    """Format seconds since the epoch as a time of day in UTC."""
     return dt.datetime.fromtimestamp(at, dt.UTC).strftime("%H:%M:%S")
 
 
 def format_duration(seconds: float) -> str:
-    """A time span in its largest unit."""
+    """Format a time span in the largest unit that fits into it at least twice."""
     for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):
         if seconds >= 2 * length:
             return f"{seconds / length:.0f} {unit}"

@@ -14,7 +14,8 @@ from states.model.state_enums import Direction, Layer, Node
 
 
 def first_answer_lines(config: Config, answers: Mapping[str, NodeFacts], seconds: float) -> list[Text]:
-    """No diagnosis and no advice, because both depend on the answer that is missing. `seconds`: waited so far."""
+    """Return the lines about the nodes that have answered so far. They have no diagnosis and no advice, because both
+    depend on the answer that is missing. `seconds`: waited so far."""
     facts = ClusterFacts(tuple(answers.get(name) or NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
     serving = Assessment(config.build_goal(Direction.UP), facts).serving.nodes
     lines = [

@@ -28,7 +28,7 @@ STAGE_BAR = ""
 
 
 class Stopwatch:
-    """As text, the time since it was made."""
+    """A stopwatch whose text is the time since it was made."""
 
     def __init__(self) -> None:
         self._began = time.monotonic()
@@ -66,7 +66,8 @@ class ProgressScreen:
 
     @property
     def has_shown_installation(self) -> bool:
-        """A step has installed something on a node. With `on_nodes`, each change of cluster.toml needs such a step."""
+        """Whether a step was sent that installs something on a node. With `on_nodes`, each change of cluster.toml needs
+        such a step."""
         return any(step.kind.installs for step in self._steps.values())
 
     def __enter__(self) -> Self:
@@ -91,7 +92,8 @@ class ProgressScreen:
             self._remove_bar(name)
 
     def _remove_bar(self, name: str) -> None:
-        """The display runs only while it has a bar, because it erases the last line, where sudo asks its question."""
+        """Remove a bar, and stop the display with the last one. The display runs only while it has a bar, because it
+        erases the last line, where sudo asks its question."""
         if self._bars is not None and name in self._tasks:
             self._bars.remove_task(self._tasks.pop(name))
             if not self._tasks:
@@ -176,8 +178,8 @@ class ProgressScreen:
 
 
 def _is_line_due(told: ResyncProgress, now: ResyncProgress) -> bool:
-    """At each new tenth, as soon as the rate is known, and after a long silence. The two nodes count at different moments,
-    so a small step back is no news."""
+    """Whether a new line of progress is due: at each new tenth, as soon as the rate is known, and after a long silence.
+    The two nodes count at different moments, so a small step back is no news."""
     silence = now.samples[-1][0] - told.samples[-1][0] if now.samples and told.samples else 0.0
     first_rate = told.rate is None and now.rate is not None
     has_moved = int(now.percent) // 10 > int(told.percent) // 10 or now.total != told.total

@@ -70,7 +70,7 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, se
 
 
 def _print_what_stays_unrepaired(found: SplitBrainAssessment, stream: TextIO) -> None:
-    """What this recovery does not repair."""
+    """Print what this recovery does not repair."""
     out = make_console(stream)
     if found.twin:
         print_wrapped(
@@ -101,7 +101,8 @@ def _format_changed_size(changed: int | None, remark: str) -> str:
 
 
 def _print_changes_per_volume(found: SplitBrainAssessment, stream: TextIO) -> None:
-    """What each side changed of each volume, where there are several: they are saved and discarded together."""
+    """Print how much each side has changed of each volume, if there are several. They are saved and discarded
+    together."""
     if not any(side.volumes for side in found.sides):
         return
     table = Table(padding=(0, 1), title="The victim loses its changes to all volumes.", title_justify="left")
@@ -123,7 +124,7 @@ def _print_changes_per_volume(found: SplitBrainAssessment, stream: TextIO) -> No
 
 
 def _print_victim_option(found: SplitBrainAssessment, choice: VictimOption, stream: TextIO) -> None:
-    """What one choice of victim would lose, and the command for it."""
+    """Print what one choice of victim would lose, and the command for it."""
     out = make_console(stream)
     if choice.refusal is not None and not choice.needs_manual_power_cycle:
         print_wrapped(out, f"{choice.victim} cannot be the victim: {choice.refusal}", "yellow")

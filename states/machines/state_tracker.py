@@ -42,7 +42,7 @@ class StateChanged:
 
     @property
     def is_unexpected(self) -> bool:
-        """The table has no such row."""
+        """Whether the machine's table has no row for this change."""
         return self.event == UNEXPECTED
 
 
@@ -63,7 +63,8 @@ class StateTracker:
     live: dict[str, TrackedMachine] = field(factory=dict)
 
     def record_state(self, name: str, state: Enum, *, by_us: bool) -> None:
-        """This machine was seen in this state. `by_us`: somebody of ours is acting, so a step may be the cause."""
+        """Record the state that a machine was seen in, and report a change. `by_us`: this program is acting, so a step
+        may be the cause."""
         known = self.live.get(name)
         if known is None:
             self.live[name] = TrackedMachine(name, state, self.tell)
@@ -108,8 +109,8 @@ def _report_state_change(fired: Any) -> None:
 
 @cache
 def event_for_transition(before: Enum, after: Enum, *, by_us: bool) -> str:
-    """The event of the row that leads from one state to another; UNEXPECTED if none does. Not `by_us`: a row that the
-    world takes explains it better, where there is one."""
+    """The event of the row that leads from one state to another; UNEXPECTED if none does. Unless `by_us` is set, a row
+    that this program does not trigger is preferred."""
     rows = [row for row in TABLES[type(before)] if row.source is before and row.target is after]
     unasked = [row for row in rows if row.by is not TransitionTrigger.US]
     found = rows if by_us else unasked or rows

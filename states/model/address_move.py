@@ -1,4 +1,4 @@
-"""Where both nodes serve: the choice that one node has no addresses for the time being."""
+"""The choice that one node holds no addresses for the time being, in a cluster where both nodes serve."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ class Unreached(Enum):
 
 @frozen
 class AddressMove:
-    """`node` has given up `addresses`, which have no prefix. Each node keeps this record. `unreached`: why a
-    supervisor has moved them; None if the owner has."""
+    """The record of a move of addresses, which each node keeps. `node` has given up `addresses`, which have no prefix.
+    `unreached`: why a supervisor has moved the addresses; None if the owner has."""
 
     node: str = ""
     addresses: tuple[str, ...] = ()

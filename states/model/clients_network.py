@@ -8,7 +8,8 @@ from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advi
 
 
 def nodes_cut_off(facts: ClusterFacts) -> tuple[str, ...]:
-    """Those that run, and hear less of the clients' network than the other node, as ctdb's event script has found."""
+    """Return the running nodes that hear less of the clients' network than the other node, as ctdb's event script has
+    found."""
     noted = {name for node in facts.nodes if node.reachable for name in node.layer("addresses").cut_off}
     return tuple(
         node.name for node in facts.nodes if node.name in noted and (node.reachable or facts.sign_of_life(node.name))
@@ -16,7 +17,7 @@ def nodes_cut_off(facts: ClusterFacts) -> tuple[str, ...]:
 
 
 def advise_network_repair(node: str) -> Advice:
-    """For a node that clients do not reach."""
+    """Return the advice to repair the network between a node and its clients."""
     words = (
         f"repair the network between {node} and its clients: cable, switch port, VLAN. It then serves again by itself"
     )
@@ -24,12 +25,12 @@ def advise_network_repair(node: str) -> Advice:
 
 
 def advice_for_cut_off_node(facts: ClusterFacts) -> Advice | None:
-    """None if no node is cut off."""
+    """Return the advice for the first node that is cut off from its clients; None if no node is cut off."""
     return next(map(advise_network_repair, nodes_cut_off(facts)), None)
 
 
 def advise_move_back(move: AddressMove) -> Advice:
-    """After a supervisor's move."""
+    """Return the advice after a supervisor has moved the addresses: repair the server, then move them back."""
     task = (
         "repair the NFS server. `journalctl -u nfs-server` says why it did not start"
         if move.unreached is Unreached.NFS

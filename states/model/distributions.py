@@ -125,8 +125,8 @@ MEMBERSHIP_SERVICES = frozenset({"cman", "corosync", "openais", "dlm", "rgmanage
 
 @frozen
 class Distribution:
-    """Whose names a node's packages and units have. `column`: its column above. `release`: its row in
-    PACKAGES_BY_RELEASE, if there is one."""
+    """A distribution, which decides the names of a node's packages and units. `column`: its column in the tables above.
+    `release`: its row in PACKAGES_BY_RELEASE, if there is one."""
 
     column: int
     release: str = ""

@@ -82,7 +82,7 @@ class LayerFact:
 
     @property
     def kind(self) -> str:
-        """Such as `mount`."""
+        """The kind of the layer, such as `mount`."""
         return layer_id(self.name).kind
 
 
@@ -138,11 +138,11 @@ class SidesByResource(PairsByName[ResourceOnNode]):
 
     @cached_property
     def has_several_peers(self) -> bool:
-        """One of them has several peers, or had before it was replaced."""
+        """Whether a side has several peers, or had several before it was replaced."""
         return any(side.peer for _, side in self)
 
     def with_item(self, item: tuple[str, ResourceOnNode]) -> Self:
-        """See TupleByName."""
+        """Return a copy with one side replaced or added, and carry `has_several_peers` over. See TupleByName."""
         new = super().with_item(item)
         new.has_several_peers = self.has_several_peers or bool(item[1].peer)
         return new
@@ -206,7 +206,7 @@ class NodeFacts:
 
     @property
     def reachable(self) -> bool:
-        """This look reached the node. False says nothing about what the node is doing."""
+        """Whether this look reached the node. False says nothing about what the node is doing."""
         return self.state is Node.REACHABLE
 
     def has_resource(self, resource: str) -> bool:
@@ -248,7 +248,7 @@ class NodeFacts:
 
 
 def _keep_links_within_cluster(nodes: tuple[NodeFacts, ...]) -> tuple[NodeFacts, ...]:
-    """Of a side with several peers only the connection to another node of the cluster counts."""
+    """Reduce each side with several peers to its connection to another node of the cluster."""
     if not any(node.sides.has_several_peers for node in nodes):
         return nodes
     return tuple(
@@ -294,35 +294,37 @@ class ClusterFacts:
 
     @property
     def nodes_known_off(self) -> frozenset[str]:
-        """Those of `nodes_fenced` that were waited for in vain, and show no sign of life."""
+        """The nodes of `nodes_fenced` that were waited for in vain, and show no sign of life."""
         return frozenset(
             name for name in self.nodes_fenced if not self.node(name).inconclusive and not self.sign_of_life(name)
         )
 
     def sign_of_life(self, name: str) -> str:
-        """What shows that a node runs which could not be looked at; "" if nothing does."""
+        """Return the evidence that a node runs although it could not be looked at; "" if there is none."""
         node = self.node(name)
         return (
             "it answers" if node.answers or node.look_hangs else node.heard or describe_drbd_connection_to(self, name)
         )
 
     def is_only_slow(self, name: str) -> bool:
-        """The node has not answered in time, and either it runs, or no other node could tell that it is lost."""
+        """Whether the node has not answered in time, and either runs or cannot be shown to be lost by any other
+        node."""
         node = self.node(name)
         blind = node.inconclusive and not any(one.reachable for one in self.nodes)
         return node.late and (blind or bool(self.sign_of_life(name)))
 
     def describe_silence(self, name: str) -> str:
-        """What follows the name of a node that could not be looked at, unless it is said to be off."""
+        """Return the words that follow the name of a node that could not be looked at, and is not said to be off."""
         slow = self.node(name).inconclusive or self.is_only_slow(name)
         return "did not answer in time" if slow else "cannot be reached"
 
     def describe_absence(self, name: str) -> str:
-        """What follows the name of any node that could not be looked at."""
+        """Return the words that follow the name of any node that could not be looked at."""
         return self.describe_off() if name in self.nodes_known_off else self.describe_silence(name)
 
     def describe_off(self, words: str = "is off") -> str:
-        """What is said of one of `nodes_known_off`. With a witness, that node cannot write, but may have power."""
+        """Return the words that follow the name of a node of `nodes_known_off`. With a witness, that node cannot write,
+        but may have power."""
         return "is shut out" if any(node.witness != NO_WITNESS for node in self.nodes) else words
 
     def resource_sides(self, resource: str, nodes: tuple[str, ...]) -> tuple[ResourceOnNode, ...]:
@@ -338,8 +340,8 @@ class ClusterFacts:
 
 
 def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:
-    """Which DRBD is connected to this node, in words; "" if none is. That two others are connected says nothing about
-    it."""
+    """Describe a DRBD connection from another node to this node; "" if there is none. A connection between two other
+    nodes says nothing about this node."""
     for other in [node for node in facts.nodes if node.name != name]:
         for resource, side in other.sides:
             named = [link for link in (*side.several_peers, side.tie) if link is not None and link.peer == name]

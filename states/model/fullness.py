@@ -14,8 +14,9 @@ UNUSABLE_ON_GFS2_KIB = 4096
 
 @frozen
 class Fullness:
-    """`used_percent`: of its blocks or its inodes, whichever is more; 100 only if no user can write any more.
-    `free_kib`: for users. It changes with every write, so it makes no two facts differ."""
+    """How full a file system is. `used_percent`: of its blocks or its inodes, whichever is more; 100 only if no user
+    can write any more. `free_kib`: the space that users can still use. It changes with every write, so comparisons
+    ignore it."""
 
     used_percent: int
     free_kib: int = field(eq=False)
@@ -23,15 +24,16 @@ class Fullness:
 
     @property
     def is_low(self) -> bool:
-        """Nearly full, or full."""
+        """Whether the file system is nearly full, or full."""
         return self.used_percent >= NEARLY_FULL_PERCENT
 
     @property
     def is_full(self) -> bool:
-        """No user can write."""
+        """Whether the file system is so full that no user can write."""
         return self.used_percent >= FULL_PERCENT
 
     @property
     def lacks_inodes(self) -> bool:
-        """It is low, although far more blocks are free than would explain that."""
+        """Whether the file system is low on inodes: it is nearly full, although far more blocks are free than would
+        explain that."""
         return self.is_low and 100 * self.free_kib > 2 * (100 - NEARLY_FULL_PERCENT) * self.size_kib

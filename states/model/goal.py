@@ -69,11 +69,11 @@ class WantedResource:
 
     @property
     def needs_ticket(self) -> bool:
-        """The other node may take over only with a ticket (`states.arbiters.tickets`)."""
+        """Whether the other node needs a ticket to take over (`states.arbiters.tickets`)."""
         return self.arbiter.fences
 
     def for_volume(self, number: int) -> WantedResource:
-        """The same, as a question about one of its volumes."""
+        """Return this resource, narrowed to one of its volumes."""
         return _cached_wanted_for_volume(self, number)
 
     @property
@@ -88,7 +88,8 @@ class WantedResource:
 
     @property
     def node_pair_links(self) -> tuple[WantedResource, ...]:
-        """Each two of more than two nodes: DRBD compares and connects two nodes at a time."""
+        """This resource once for each pair of its nodes, if it has more than two. DRBD compares and connects two nodes
+        at a time."""
         return _cached_node_pair_links(self) if self.nodes_if_more_than_two else ()
 
     @property
@@ -153,20 +154,20 @@ class Goal:
 
     @property
     def wants_drbd_9(self) -> bool:
-        """Nodes with DRBD 8.4 are to be upgraded."""
+        """Whether nodes with DRBD 8.4 are to be upgraded."""
         return bool(self.resources) and self.resources[0].upgrades
 
     @property
     def arbiter(self) -> Arbiter:
-        """Who decides that a node may go on alone."""
+        """The arbiter that decides whether a node may go on alone."""
         return NO_ARBITER if self.stack is None else self.stack.arbiter
 
     def leaves_layer_alone(self, layer: str, node: str) -> bool:
-        """That layer is not started there."""
+        """Whether this run leaves a layer on a node as it is, and does not start it."""
         return self.leaves_all_layers or f"{layer} on {node}" in self.left_alone
 
     def for_stopping_victim(self, node: str) -> Goal:
-        """What is wanted of a node whose changes are to be saved and discarded: that it stands still, by itself."""
+        """Return the goal that takes down only this node, so that its changes can be saved and discarded."""
         return evolve(self, direction=Direction.DOWN, only=frozenset({node}))
 
     def for_step(self, step: Step) -> Goal:
@@ -181,12 +182,12 @@ class Goal:
         return evolve(self, only=frozenset({step.node})) if step.kind.demotes else self
 
     def participating_nodes(self, nodes: tuple[str, ...], facts: ClusterFacts) -> tuple[str, ...]:
-        """Those of these nodes that this run moves."""
+        """Return the nodes among `nodes` that this run acts on."""
         gone = self.skipped_off_nodes(facts)
         return tuple(node for node in nodes if node not in gone and (not self.only or node in self.only))
 
     def skipped_off_nodes(self, facts: ClusterFacts) -> frozenset[str]:
-        """Nodes this run does without: confirmed to be off, and that was allowed."""
+        """Return the nodes that this run does without: those confirmed to be off, if `degraded` allows that."""
         return facts.nodes_fenced if self.degraded else frozenset()
 
 
@@ -210,7 +211,7 @@ class Step:
     args: object = None  # of the class that its kind takes
 
     def arguments(self, kind: type[Args]) -> Args:
-        """Its arguments. Raises TypeError if they are of another class."""
+        """Return the step's arguments. Raises TypeError if they are of another class than `kind`."""
         if not isinstance(self.args, kind):
             raise TypeError(f"{self.key} takes {kind.__name__}, not {self.args!r}")
         return self.args
@@ -280,12 +281,13 @@ class Step:
 
     @property
     def execution_lane(self) -> str:
-        """Steps of one lane of one node are carried out one after the other; lanes run at the same time."""
+        """The lane in which the step runs. Steps of one lane of one node are carried out one after the other; lanes run
+        at the same time."""
         return self.follows or self.resource or layer_id(self.layer).subject or "stack"
 
     @property
     def destructive(self) -> bool:
-        """Claimed on the node before it runs."""
+        """Whether the step is destructive, and so is claimed on the node before it runs."""
         return self.key.destructive
 
 
@@ -324,7 +326,7 @@ class RunLedger:
         return tuple((resource, place) for resource, place in self.archives if resource not in written)
 
     def is_busy(self, resource: str = "", node: str = "") -> bool:
-        """A step is under way: of this resource and on this node, as far as they are given."""
+        """Whether a step is under way. `resource` and `node`, if given, narrow the question."""
         return any(resource in ("", key.resource) and node in ("", key.node) for key in self.in_flight)
 
     def failure_of(self, key: StepKey) -> str | None:
@@ -345,13 +347,13 @@ class RunState:
     ledger: RunLedger = Factory(RunLedger)
 
     def for_stopping_victim(self, node: str) -> RunState:
-        """See Goal.for_stopping_victim."""
+        """Return this run with the goal of `Goal.for_stopping_victim`."""
         return evolve(self, goal=self.goal.for_stopping_victim(node))
 
 
 @frozen
 class GoalReached:
-    """The goal is what is seen. `warnings` are for people."""
+    """The decision that the cluster has reached the goal. `warnings` are for people."""
 
     warnings: tuple[str, ...] = ()
 
@@ -367,8 +369,8 @@ class ReadySteps:
 
 @frozen
 class Waiting:
-    """The world has to move. `deadline`: seconds this may take; None where progress is the measure. `beside`: the same
-    event of other resources."""
+    """The decision to wait for an event. `deadline`: seconds this may take; None where progress is the measure.
+    `beside`: the same event of other resources."""
 
     event: str
     why: str
@@ -387,7 +389,7 @@ def wait_for_answers(resource: str = "") -> Waiting:
 
 @frozen
 class FreshFactsNeeded:
-    """Something has to be looked at (again) before anything may be decided. `urgent`: clients wait, so a supervisor
+    """The decision to look at nodes (again) before anything else is decided. `urgent`: clients wait, so a supervisor
     begins the repair, which looks first."""
 
     nodes: tuple[str, ...]
@@ -406,8 +408,8 @@ class RefusalKind(Enum):
 
 @frozen
 class Refused:
-    """No step may be taken. What was seen, which rule, what to type next. `machine`: the layer that is refused ("samba
-    on NODE"), if it is about one."""
+    """The decision that no step may be taken, with the rule, the evidence and what to type next. `machine`: the layer
+    that is refused ("samba on NODE"), if the refusal is about one."""
 
     rule: str
     what: str

@@ -66,7 +66,8 @@ SET_UP_STATE_WORDS = STATE_WORDS | {Layer.UP: "is set up", Layer.DOWN: "is not s
 
 
 def plain_name(layer: str, node: str = "") -> str:
-    """Such as "the file system of files on nas01". A layer that only another release has keeps its name."""
+    """Return a layer's name for people, such as "the file system of files on nas01". A layer that only another release
+    has keeps its name."""
     kind, subject = layer_id(layer)
     name = PLAIN_NAMES[kind].format(of=subject and f" of {subject}") if kind in PLAIN_NAMES else layer
     return f"{name} on {node}" if node else name
@@ -78,16 +79,16 @@ def plain_label(layer: str) -> str:
 
 
 def machine_label(machine: str) -> str:
-    """The same for "LAYER on NODE". The name of a node or a resource stays as it is."""
+    """Return the plain label for "LAYER on NODE". The name of a node or a resource stays as it is."""
     layer, _, node = machine.rpartition(" on ")
     return f"{plain_label(layer)} on {node}" if layer else machine
 
 
 def state_words(layer: str, state: Layer) -> str:
-    """The verb that follows its plain name."""
+    """Return the words for a layer's state, such as "is up", to follow the layer's plain name."""
     return (SET_UP_STATE_WORDS if layer_id(layer).kind in NAMES_OF_WHAT_IS_SET_UP else STATE_WORDS)[state]
 
 
 def describe_layer(layer: str, state: Layer, node: str = "") -> str:
-    """Such as "the mount of files on nas01 hangs"."""
+    """Describe the state of a layer, such as "the mount of files on nas01 hangs"."""
     return f"{plain_name(layer, node)} {state_words(layer, state)}"

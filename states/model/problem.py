@@ -21,7 +21,7 @@ class Severity(Enum):
 
     @property
     def rank(self) -> int:
-        """Higher is worse."""
+        """The severity as a number. Higher is worse."""
         return list(Severity).index(self)
 
     @property
@@ -40,7 +40,8 @@ class Scope(Enum):
 
 @frozen
 class ProblemKind:
-    """Stands beside the code that finds it. Kinds with several finders are in `states/health/problem_kinds.py`."""
+    """A kind of problem, with the rules for its alarm. A kind is defined beside the code that finds it. Kinds with
+    several finders are in `states/health/problem_kinds.py`."""
 
     code: str
     """Never changes. For an alarm it is the name in docs/alarms.md."""
@@ -98,9 +99,9 @@ class ClientsOf:
 
 @frozen
 class Problem:
-    """`subject`: a plain name is that of a node, a resource, or a topic such as "fencing". `what` is one sentence, and
-    `evidence` is what was seen. Both are for people only. `cause` tells apart problems with one key, if each of them
-    has to last on its own."""
+    """One thing that is wrong with a cluster. `subject`: a plain name is that of a node, a resource, or a topic such as
+    "fencing". `what` is one sentence, and `evidence` is what was seen. Both are for people only. `cause` tells apart
+    problems with one key, if each of them has to last on its own."""
 
     kind: ProblemKind
     subject: str | LayerOnNode | SideOf | ClientsOf
@@ -138,7 +139,7 @@ class Problem:
 
     @property
     def key(self) -> str:
-        """The same cause has the same key, however its words change."""
+        """The key that identifies the problem. The same cause has the same key, however its words change."""
         return f"{self.kind.code}:{self.subject}"
 
     @property
@@ -148,5 +149,5 @@ class Problem:
 
 
 def worst_first(problems: Iterable[Problem]) -> tuple[Problem, ...]:
-    """Problems of one severity keep their order."""
+    """Sort problems by severity, the worst first. Problems of one severity keep their order."""
     return tuple(sorted(problems, key=lambda one: -one.severity.rank))

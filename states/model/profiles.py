@@ -30,7 +30,7 @@ class LayerSpec:
     last demotion. `file`: its Failed means "differs from cluster.toml", which `--apply-config` may replace. `renews`:
     its Failed means "runs with older files", and starting it anew cures that. `parts`: its Failed means that a part of
     it has stopped, and starting it starts that part. `single`: on one node at a time, the one that serves. `together`:
-    started on all nodes at once or on none, for who starts alone harms the others. `of_group`: file systems in one volume
+    started on all nodes at once or on none, because a lone start harms the others. `of_group`: file systems in one volume
     group share it. `further`: only where the group has further disks. `deadline`: seconds. `works_on_disk`: for a step,
     these begin again as long as DRBD's device works. `before`: see FILE_SERVER_ROWS. `after`: layers of the node whose
     start it waits for, although it can do without them.
@@ -63,7 +63,8 @@ class LayerSpec:
 
     @property
     def serves(self) -> bool:
-        """Clients notice at once if it is not Up. Without a layer below a cluster's mount, they may go on for a time."""
+        """Whether clients notice at once if the layer is not Up. Without a layer below a cluster's mount, clients may
+        go on for a time."""
         return self.single or self.name in ("mount", *FILE_SERVER_LAYERS)
 
 
@@ -187,8 +188,8 @@ FILE_SERVER_ROWS: tuple[LayerSpec, ...] = (
 
 
 def with_file_server_rows(specs: tuple[LayerSpec, ...], names: Collection[str]) -> tuple[LayerSpec, ...]:
-    """These layers, and the rows of these names. What a row names and the cluster lacks is left out. In a service a row
-    moves with the mount, and `units` stands for the servers."""
+    """Return `specs` with the named rows of FILE_SERVER_ROWS added. A row's references to layers that the cluster lacks
+    are left out. In a service, a row moves with the mount, and `units` stands for the servers."""
     moves = any(one.single for one in specs)
     meant = {"samba": "units", "nfs": "units"} if moves else {}
     beside = (SETTINGS_LAYER,) if moves else ()
@@ -349,7 +350,8 @@ class LayerStack:
         return tuple(self.layers[at] for at in sorted(self.layers.index_by_name[name] for name in found))
 
     def pinned_to_serving_nodes(self, homes: tuple[tuple[str, str], ...]) -> LayerStack:
-        """The same, with the `single` layers of each resource on the one node that `homes` names for it."""
+        """Return this stack with the `single` layers of each resource on the one node that `homes` names for the
+        resource."""
         return _pin_layers_to_serving_nodes(self, homes)
 
     def layers_on_resource(self, resource: str) -> tuple[PlacedLayer, ...]:
@@ -411,7 +413,7 @@ def _is_per_volume_layer(name: str, specs: tuple[LayerSpec, ...]) -> bool:
 
 
 def _depends_on_volume_layer(layer: LayerSpec, specs: tuple[LayerSpec, ...]) -> bool:
-    """It needs a file system, directly or not."""
+    """Whether the layer needs a layer of a file system, directly or not."""
     return any(
         _is_per_volume_layer(need, specs)
         or _depends_on_volume_layer(next(one for one in specs if one.name == need), specs)
@@ -435,7 +437,7 @@ def _place_layer_for_volume(layer: LayerSpec, volume: FileSystemSpec, specs: tup
 
 
 def specs_without_layer(specs: tuple[LayerSpec, ...], name: str) -> tuple[LayerSpec, ...]:
-    """The profile without one layer; who needed it needs what it needed."""
+    """Return the profile without one layer. Layers that needed the removed layer inherit its needs."""
     gone = next(layer for layer in specs if layer.name == name)
     return tuple(
         evolve(
@@ -450,7 +452,7 @@ def specs_without_layer(specs: tuple[LayerSpec, ...], name: str) -> tuple[LayerS
 
 
 def unclustered_samba_warning(stack: LayerStack | None) -> str:
-    """What is wrong with two smbd that know nothing of each other; "" where there are not two."""
+    """Return the warning about two smbd that share no locks; "" if the stack has no such pair."""
     samba = None if stack is None else stack.layers.find("samba")
     if stack is None or samba is None or "ctdb" in stack.layers.index_by_name or len(samba.nodes) < 2:
         return ""

@@ -12,14 +12,14 @@ UNKNOWN_VERSION = "an earlier version"
 
 @frozen
 class ProgramVersion:
-    """`installed`: what a start would run. `running`: what runs now, or the same as `installed` if nothing runs. Both
-    have only the parts that must be equal on the nodes."""
+    """The installed and the running version of a daemon. `installed`: what a start would run. `running`: what runs now,
+    or the same as `installed` if nothing runs. Both have only the parts that must be equal on the nodes."""
 
     installed: str
     running: str
 
     def is_older_than(self, other: ProgramVersion) -> bool:
-        """Compares the numbers of the installed versions."""
+        """Whether the installed version is older than that of `other`, by their numbers."""
         return _numbers(self.installed) < _numbers(other.installed)
 
 

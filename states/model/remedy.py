@@ -55,7 +55,7 @@ class Advice:
 
     @property
     def is_actionable(self) -> bool:
-        """It has a task or a command, and so is more than a sentence."""
+        """Whether the advice has a task or a command, and so is more than a sentence."""
         return self.first is not None or bool(self.command)
 
     def __str__(self) -> str:
@@ -71,7 +71,7 @@ class Advice:
 
 
 def _capitalize_sentence(words: str, advice: Advice) -> str:
-    """Words that follow a full stop. A name or a command keeps its small letter."""
+    """Return `words` as the start of a new sentence. A name or a command keeps its small letter."""
     if words == shlex.join(advice.command):
         return f"Type: {words}"
     opening = words.split(maxsplit=1)[0].rstrip(":,")
@@ -84,28 +84,29 @@ def orchestrate_command(*words: str) -> tuple[str, ...]:
 
 
 def as_advice(remedy: str | Advice) -> Advice:
-    """Plain words are advice that has no command for a script."""
+    """Return `remedy` as an Advice. Plain words become advice that has no command for a script."""
     return remedy if isinstance(remedy, Advice) else Advice(remedy)
 
 
 def advise_repair(node: str, words: str, then: tuple[str, ...] = ()) -> Advice:
-    """Work on a node, or on several if `node` is "". `then`: our command after it."""
+    """Return advice to do work on a node, or on several if `node` is "". `then`: the `orchestrate` command to run
+    afterwards."""
     return Advice(command=then, first=ManualTask(ManualTaskKind.REPAIR_NODE, words, node))
 
 
 def advise_edit(words: str, then: tuple[str, ...] = ()) -> Advice:
-    """A change of cluster.toml. `then`: our command after it."""
+    """Return advice to change cluster.toml. `then`: the `orchestrate` command to run afterwards."""
     return Advice(command=then, first=ManualTask(ManualTaskKind.EDIT_CONFIG, words))
 
 
 def advise_decision(words: str, page: str = "") -> Advice:
-    """A choice that only a person can make. `page`: what `explain` has about it."""
+    """Return advice to make a choice that only a person can make. `page`: the page of `explain` about that choice."""
     task = ManualTask(ManualTaskKind.DECIDE, words)
     return Advice("to read how", orchestrate_command("explain", page), first=task) if page else Advice(first=task)
 
 
 def advise_script(node: str, reason: str, script: str) -> Advice:
-    """Several commands for the shell of a node."""
+    """Return advice to run several commands in the shell of a node."""
     return Advice(reason, ("sh", "-c", script), node)
 
 
@@ -116,16 +117,16 @@ RUN_AGAIN_TEXT = "run the same command again"
 
 
 def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:
-    """Advice of `task_then_retry_advice` with the command that is to be repeated. Any other advice stays as it is."""
+    """Fill in the command that advice of `task_then_retry_advice` asks to repeat. Any other advice stays as it is."""
     return evolve(advice, reason="", command=command, repeats=False) if command and advice.repeats else advice
 
 
 def reword_advice_for_status(remedy: str | Advice) -> Advice:
-    """The same advice for somebody who reads a status or an alarm, and so has no command to repeat."""
+    """Reword advice for a status or an alarm. Their reader has no command to repeat, so the advice names `up`."""
     advice = with_command_to_repeat(as_advice(remedy), UP)
     return evolve(advice, reason=advice.reason.replace(RUN_AGAIN_TEXT, shlex.join(UP)))
 
 
 def task_then_retry_advice(task: ManualTask, cost: str = "") -> Advice:
-    """Work for a person, after which the command that was refused can be repeated."""
+    """Return advice to do a task, and then to repeat the command that was refused."""
     return Advice(f"then {RUN_AGAIN_TEXT}", cost=cost, first=task, repeats=True)

@@ -136,7 +136,7 @@ class DrbdVolume:
         return [one.removeprefix("mount:") for one in self.holders if one.startswith("mount:")]
 
     def peer_device(self, peer: str) -> PeerDevice:
-        """All is unknown of one that was not seen."""
+        """Return the peer device for a peer. If it was not seen, all its facts are unknown."""
         return next((one for one in self.peer_devices if one.peer == peer), None) or PeerDevice(peer)
 
 
@@ -195,7 +195,7 @@ class ResourceOnNode:
 
     @property
     def volume(self) -> DrbdVolume:
-        """The worst one."""
+        """The volume in the worst state."""
         return self.volumes[0]
 
     @property
@@ -212,7 +212,7 @@ class ResourceOnNode:
         return tuple([evolve(self, volumes=(one,)) for one in sorted(self.volumes, key=lambda one: one.number)])
 
     def of_volume(self, number: int) -> ResourceOnNode:
-        """The resource with only this volume. All is unknown of one that was not seen."""
+        """The resource with only this volume. If the volume was not seen, all its facts are unknown."""
         found = next((one for one in self.each if one.volume.number == number), None)
         return found or ResourceOnNode(self.node, volumes=(DrbdVolume(number),), defined=self.defined)
 
@@ -235,7 +235,7 @@ class ResourceOnNode:
 
     @property
     def attached(self) -> bool:
-        """A backing disk is in use by DRBD, in whatever condition."""
+        """Whether DRBD has a backing disk attached, whatever the state of its data."""
         return self.volumes[0].disk not in _NOT_ATTACHED
 
     @property
@@ -245,7 +245,8 @@ class ResourceOnNode:
 
     @property
     def shown(self) -> tuple[tuple[str, Identifiers | None], ...]:
-        """What a consent is given on: node and identifiers; of several volumes each, as NODE/NUMBER."""
+        """The node and the identifiers that a consent is given on. With several volumes there is one entry for each,
+        named NODE/NUMBER."""
         if not self.has_several_volumes:
             return ((self.node, self.identifiers),)
         return tuple((f"{self.node}/{one.volume.number}", one.identifiers) for one in self.each)
@@ -266,12 +267,13 @@ class ResourceOnNode:
 
     @property
     def connected(self) -> bool:
-        """The two sides talk."""
+        """Whether this side is connected to its peer."""
         return self.connections[0].state is ConnectionState.CONNECTED
 
     @property
     def trying(self) -> bool:
-        """The kernel will connect by itself as soon as it can. Such a side counts as connected in every safety rule."""
+        """Whether the kernel is connected, or will connect by itself as soon as it can. Such a side counts as connected
+        in every safety rule."""
         return self.connections[0].state not in _NOT_TRYING
 
     @property
@@ -285,7 +287,8 @@ class ResourceOnNode:
         return tuple(sorted(self.connections, key=lambda one: one.peer)) if self.connections[0].peer else ()
 
     def towards(self, nodes: Collection[str]) -> ResourceOnNode:
-        """The same with its connection to one of these nodes first; as it is if it has none of that name."""
+        """Return this side with its connection to one of these nodes first. The order stays if no connection has such a
+        name."""
         if not self.connections[0].peer:
             if len(self.volumes) == 1 and not self.volumes[0].bitmaps:
                 return self
@@ -300,11 +303,13 @@ class ResourceOnNode:
         )
 
     def connection_to(self, peer: str) -> Connection:
-        """The first one if none has that name, because the only peer with a disk goes without its name."""
+        """Return the connection to a peer. If none has that name, return the first one, because the only peer with a
+        disk goes without its name."""
         return next((one for one in self.connections if one.peer == peer), self.connections[0])
 
     def changed_towards(self, peer: str, **facts: Any) -> ResourceOnNode:
-        """As `changed`, for `connection_to` a peer and its peer devices."""
+        """Return a copy with other values for the connection to a peer and for its peer devices. See `changed` and
+        `connection_to`."""
         places = _places_of_facts()
         if self.connections[0].peer == "":
             peer = self.connection_to(peer).peer
@@ -323,17 +328,18 @@ class ResourceOnNode:
         )
 
     def with_peers(self, peers: Iterable[tuple[Connection, PeerDevice]]) -> ResourceOnNode:
-        """With these connections in place of its own. Each volume gets the peer devices that come with them."""
+        """Return a copy with these connections in place of its own. Each volume gets the peer devices that come with
+        them."""
         connections, devices = zip(*peers, strict=True)
         return self.changed(peer_devices=devices, connections=connections)
 
     def with_tie(self, tie: Connection | None) -> ResourceOnNode:
-        """With this connection to a tie-breaker, or with none."""
+        """Return a copy with this connection to a tie-breaker, or with none."""
         others = [one for one in self.connections if not one.votes_only]
         return evolve(self, connections=(*others, *([] if tie is None else [evolve(tie, votes_only=True)])))
 
     def without_further_peers(self) -> ResourceOnNode:
-        """With only its first connection, and that to a tie-breaker."""
+        """Return a copy with only the first connection, and the connection to a tie-breaker."""
         if not self.peer:
             return self
         return evolve(
@@ -369,7 +375,7 @@ class ResourceOnNode:
 
     @property
     def stalled(self) -> bool:
-        """DRBD said that its resync has stalled, and nothing was copied since."""
+        """Whether DRBD reported its resync as stalled, and nothing was copied since."""
         return self.volume.stalled_at is not None and self.volume.stalled_at == self.out_of_sync
 
 
@@ -383,8 +389,8 @@ _NOT_TRYING = (
 
 
 def join_volumes(sides: tuple[ResourceOnNode, ...]) -> ResourceOnNode:
-    """The resource again that `ResourceOnNode.each` has taken apart. Role and connections are as the worst volume has
-    them; a volume that the kernel does not have yet will use those of the others."""
+    """Put a resource together again that `ResourceOnNode.each` has taken apart. Role and connections are as the worst
+    volume has them; a volume that the kernel does not have yet will use those of the others."""
     if len(sides) == 1:
         return sides[0]
     worst = min(sides, key=lambda one: _health_rank(one.volume))

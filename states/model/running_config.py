@@ -50,7 +50,7 @@ class DeviceGrowth:
     uncopied: bool = False
 
     def explains_out_of_sync(self, marked: int) -> bool:
-        """These KiB are the new part and nothing else. DRBD marks blocks of 4 KiB."""
+        """Whether the `marked` KiB are the new part and nothing else. DRBD marks blocks of 4 KiB."""
         return abs(marked - self.kib) < 8
 
 

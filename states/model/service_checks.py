@@ -44,8 +44,8 @@ NO_CONNECTION = (CheckOutcome.REFUSED, CheckOutcome.SILENT)
 
 @frozen
 class CheckReply:
-    """`check`: its name for people. `said`: what is wrong, as the rest of a sentence. `automatic`: cluster.toml does
-    not name it. `late`: its time limit ran out."""
+    """The result of one check. `check`: its name for people. `said`: what is wrong, as the rest of a sentence.
+    `automatic`: cluster.toml does not name it. `late`: its time limit ran out."""
 
     check: str
     heard: CheckOutcome
@@ -84,14 +84,15 @@ class CheckRound:
 
     @property
     def is_explained_by_load(self) -> bool:
-        """The address answers, no check has failed except by its time limit, and a busy node may need longer."""
+        """Whether load may explain the failure: a node is busy, the address answers, and checks have failed only by
+        their time limit. False for a round that had the longest time limit."""
         bad = [one for one in self.replies if one.heard not in (CheckOutcome.PASSED, CheckOutcome.NOT_ASKED)]
         only_late = bool(bad) and all(one.late for one in bad)
         return self.busy and self.patience < VERY_PATIENT and self.address_answered and only_late
 
     @property
     def address_answered(self) -> bool:
-        """Something answered at the address."""
+        """Whether anything answered at the address."""
         return self.pinged or any(
             one.heard in (CheckOutcome.PASSED, CheckOutcome.REFUSED, CheckOutcome.HUNG) for one in self.replies
         )
@@ -130,8 +131,8 @@ def layers_moving_with_service(goal: Goal, resource: str) -> tuple[PlacedLayer, 
 def choose_checker_and_server_nodes(
     goal: Goal, facts: ClusterFacts, service: str, wanted: WantedResource
 ) -> CheckRoute | None:
-    """Who asks whom. None unless one node runs all of the service, or cannot be looked at and is the Primary of the
-    other one's DRBD, or is late and may serve."""
+    """Choose the node that asks the checks of a service, and the node that is asked. None unless one node runs all of
+    the service, or cannot be looked at and is the Primary of the other one's DRBD, or is late and may serve."""
     if not (goal.stack or NO_STACK).profile.fails_over:
         return _route_to_address_of_ctdb(facts, service, wanted)
     for server, asker in (wanted.nodes[:2], wanted.nodes[1::-1]):
@@ -146,7 +147,8 @@ def choose_checker_and_server_nodes(
 
 
 def _route_to_address_of_ctdb(facts: ClusterFacts, address: str, wanted: WantedResource) -> CheckRoute | None:
-    """A node that cannot be looked at has the addresses that the other one lacks. A node that is cut off asks nothing."""
+    """Choose the node that asks at one of ctdb's addresses, and the node that has the address. A node that cannot be
+    looked at is taken to have the addresses that the other one lacks. A node that is cut off asks nothing."""
     for server, asker in (wanted.nodes[:2], wanted.nodes[1::-1]):
         there, here = facts.node(server), facts.node(asker).layer("addresses")
         unseen = not there.reachable and here.state is Layer.UP and server not in facts.nodes_fenced
@@ -157,7 +159,8 @@ def _route_to_address_of_ctdb(facts: ClusterFacts, address: str, wanted: WantedR
 
 
 def is_server_lost(facts: ClusterFacts, route: CheckRoute) -> bool:
-    """Nothing shows that it runs. Its own alarm says that, so a silent address is no further fault."""
+    """Whether the serving node cannot be looked at and shows no sign of life. The node's own alarm reports that, so a
+    silent address is no further fault."""
     return not facts.node(route.server).reachable and not facts.sign_of_life(route.server)
 
 
@@ -175,7 +178,7 @@ class CheckHistory:
 
     @property
     def next_patience(self) -> int:
-        """For the next round. Waiting longer does not help an address that is silent."""
+        """The factor for the time limit of the next round. Waiting longer does not help an address that is silent."""
         if self.slow and self.failures >= FAILED_ROUNDS_LIMIT - 1:
             return VERY_PATIENT
         decides = self.failures == FAILED_ROUNDS_LIMIT - 1
@@ -187,11 +190,12 @@ class CheckHistory:
         return self.last if self.failures >= FAILED_ROUNDS_LIMIT else None
 
     def with_failures_reset(self) -> CheckHistory:
-        """The service does not run, or somebody works on it: the rounds before do not count any more."""
+        """Return the history without its failed rounds. They do not count any more if the service does not run, or if
+        somebody works on it."""
         return evolve(self, failures=0, last=None, slow=False)
 
     def with_round(self, found: CheckRound, grace: float, at: float, *, dark: bool) -> CheckHistory:
-        """With one more round, which began at `at`. `dark`: the server cannot be looked at."""
+        """Return the history with one more round, which began at `at`. `dark`: the server cannot be looked at."""
         asker = found.route.asker
         good = [one.check for one in found.replies if one.heard is CheckOutcome.PASSED] + [
             ADDRESS_CHECK
@@ -251,8 +255,9 @@ class CheckHistory:
 
 
 def history_of_onlooker(facts: ClusterFacts, found: CheckRound) -> CheckHistory:
-    """A command has never seen a check pass, so it cannot tell a fault from a firewall that only keeps the other node
-    out. The leading supervisor can, and has then noted an alarm about that address or service."""
+    """Return the history that a command starts from. A command has never seen a check pass, so it cannot tell a fault
+    from a firewall that only keeps the other node out. The leading supervisor can, and has then noted an alarm about
+    that address or service."""
     route = found.route
     subject = route.service if route.of_ctdb else f"units {route.service} on {route.server}"
     noted = {one.about for node in facts.nodes if node.reachable and node.watcher for one in node.watcher.alarms}
@@ -277,8 +282,8 @@ class LayerWithFailedCheck(LayerFact):
 
 @frozen
 class PartlyServingLayer(LayerWithFailedCheck):
-    """`unserved`: those of its addresses or shares that clients do not get, each with what was seen. They have alarms of
-    their own."""
+    """A layer that fails to serve some of its addresses or shares. `unserved`: those that clients do not get, each with
+    what was seen. They have alarms of their own."""
 
     unserved: tuple[tuple[str, str], ...] = ()
 
@@ -286,7 +291,7 @@ class PartlyServingLayer(LayerWithFailedCheck):
 def facts_with_unserved(
     facts: ClusterFacts, node: str, layer: str, unserved: tuple[str, str], advice: Advice
 ) -> ClusterFacts:
-    """With one more address or share that clients do not get from this node."""
+    """Return the facts with one more address or share that clients do not get from this node."""
     fact = facts.node(node).layer(layer)
     all_unserved = (*(fact.unserved if isinstance(fact, PartlyServingLayer) else ()), unserved)
     detail = "; ".join(seen for _, seen in all_unserved)
@@ -304,8 +309,9 @@ def facts_with_unserved(
 
 
 def _facts_with_failed_addresses(facts: ClusterFacts, failing: list[ServiceFault]) -> ClusterFacts:
-    """An asker that hears nothing at all may be the one that is cut off. It is believed unless the other node has better
-    evidence, because otherwise the whole network has failed."""
+    """Return the facts with ctdb's failing addresses marked as unserved. An asker that hears nothing at all may be the
+    one that is cut off. It is believed unless the other node has better evidence, because otherwise the whole network
+    has failed."""
     proved = [one for one in failing if one.state is Layer.FAILED]
     unready = " and ".join(
         node.name
@@ -374,7 +380,8 @@ def facts_with_failed_checks(goal: Goal, facts: ClusterFacts, failing: Iterable[
 
 
 def facts_with_answering_addresses(facts: ClusterFacts, servers: Iterable[str]) -> ClusterFacts:
-    """`servers`: nodes that could not be looked at, while the other node got an answer from their service's address."""
+    """Return the facts with a sign of life for each of `servers` that could not be looked at. `servers`: nodes whose
+    service's address has answered the other node."""
     for node in map(facts.node, servers):
         if not node.reachable and not node.heard:
             facts = facts.with_node(evolve(node, heard="the clients' address answers"))

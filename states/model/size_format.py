@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 def format_size(kib: float | None) -> str:
-    """So many KiB, in the unit that people would use. A few bytes are not shown as nothing."""
+    """Format an amount of KiB in the unit that people would use. Less than 1 KiB is shown as 1 KiB, not as 0."""
     if kib is None:
         return "an unknown amount"
     amount, unit = 1.0 if 0 < kib < 1 else float(kib), "KiB"

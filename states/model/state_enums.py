@@ -1,5 +1,5 @@
-"""The field's own words. Every enum that describes something seen has an explicit UNKNOWN, and UNKNOWN never means
-"down".
+"""The enums for states, in the field's own words. Every enum that describes something seen has an explicit UNKNOWN, and
+UNKNOWN never means "down".
 
 Spelling follows `drbdsetup events2` (drbd-utils 9.22, which speaks DRBD 9's words for 8.4 kernels too).
 """
@@ -46,7 +46,8 @@ class DiskState(ToolOutputEnum):
 
     @classmethod
     def parse_or_unknown(cls, text: str) -> Self:
-        """As `ToolOutputEnum.parse_or_unknown`; DRBD itself says `DUnknown` for a peer's disk it cannot see."""
+        """Return the member spelt `text`, or UNKNOWN. DRBD itself says `DUnknown` for a peer's disk that it cannot
+        see."""
         return cls("Unknown") if text == "DUnknown" else super().parse_or_unknown(text)
 
 

@@ -98,8 +98,8 @@ ITSELF, RESOURCE, ALL = WaitsFor.ITSELF, WaitsFor.RESOURCE, WaitsFor.ALL
 
 
 class StepKey(str):
-    """Names a step within one run: the same facts give the same key. Nodes, the journal and `--json` get its text.
-    Code asks its fields."""
+    """The name of a step within one run: the same facts give the same key. Nodes, the journal and `--json` get its
+    text. Code reads its fields."""
 
     __slots__ = ("action", "destructive", "layer", "node", "resource")
 

@@ -123,7 +123,8 @@ def after_taking_samples(side: ResourceOnNode, peer: ResourceOnNode, wanted: Wan
 
 
 def after_comparing_samples(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedResource) -> Sides:
-    """Only a disk that lacks the other one's head is expected to differ."""
+    """Return the sides as expected after their samples are compared. The disk is expected to differ only if it has no
+    signature, while the peer's has one or is in use."""
     differs = side.volume.has_signature is False and bool(peer.volume.users or peer.volume.has_signature)
     return side.changed(record=DiskRecord.DIFFERS if differs else DiskRecord.EQUAL), peer
 
@@ -169,7 +170,7 @@ def after_take_down(side: ResourceOnNode, peer: ResourceOnNode, wanted: WantedRe
 
 
 def as_unconfigured(side: ResourceOnNode) -> ResourceOnNode:
-    """DRBD does not know the resource; its disk is as it was."""
+    """Return the side as it is when DRBD does not know the resource. Its disk stays as it was."""
     return ResourceOnNode(side.node).changed(
         configured=False,
         disk=DiskState.DISKLESS,
@@ -190,7 +191,8 @@ def as_unconfigured(side: ResourceOnNode) -> ResourceOnNode:
 
 
 def expected_net_settings(side: ResourceOnNode, wanted: WantedResource) -> Settings:
-    """What its connection will run: its definition, as far as cluster.toml does not say otherwise."""
+    """Return the settings that the side's connection will run: those of its definition, unless cluster.toml says
+    otherwise."""
     return side.due or wanted.net
 
 
@@ -207,8 +209,9 @@ def with_layers(
 
 
 def _with_revealed_layers(facts: ClusterFacts, step: Step) -> ClusterFacts:
-    """A layer that starts lets others be read. A new volume is blank, for every node; one that was there is expected
-    to hold its file system. A size is expected to be the one that another node shows, and else the wanted one."""
+    """Return the facts with the expected states of layers that can be read once the step's layer has started. A new
+    volume is blank, for every node; one that was there is expected to hold its file system. A size is expected to be
+    the one that another node shows, and else the wanted one."""
 
     def unread_on(layer: str, *nodes: NodeFacts) -> list[str]:
         return [
@@ -236,7 +239,8 @@ def after_layer_start(planned: PlannedStep) -> ClusterFacts:
 
 
 def with_layer_state(facts: ClusterFacts, step: Step, state: Layer) -> ClusterFacts:
-    """The step's layer is in this state. What one node does for all is seen by all."""
+    """Return the facts with the step's layer in this state. A layer that one node sets up for all changes on all
+    nodes."""
     lacking = (
         node.name
         for node in facts.nodes
@@ -246,7 +250,8 @@ def with_layer_state(facts: ClusterFacts, step: Step, state: Layer) -> ClusterFa
 
 
 def layers_after_promote(planned: PlannedStep) -> ClusterFacts:
-    """A device that becomes Primary can be read. What is made once and was not blank before is expected to be there."""
+    """Return the facts with the layers that can be read once the device is Primary. A layer that is made once, and was
+    not seen blank before, is expected to be there."""
     unread = (
         one.name for one in planned.layers if one.spec.once and planned.node.layer(one.name).state is Layer.UNKNOWN
     )
@@ -263,6 +268,7 @@ def layers_after_release(planned: PlannedStep) -> ClusterFacts:
 
 
 def with_new_generation(side: ResourceOnNode) -> ResourceOnNode:
-    """Only that the identifier is another one matters."""
+    """Return the side with a new current identifier. The value does not matter, as long as it differs from the old
+    one."""
     ids = side.identifiers
     return side.changed(identifiers=ids and evolve(ids, current=ids.current ^ 0x10, bitmap=ids.current))

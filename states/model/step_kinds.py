@@ -27,7 +27,7 @@ class SampledArea:
 
 @frozen
 class Samples:
-    """Those of the other node's disk, as its look has them."""
+    """The samples of the other node's disk, as its look has them."""
 
     text: str
 

@@ -33,7 +33,8 @@ class SupervisorIdentity:
 
 @frozen
 class SupervisorStatus:
-    """`watched`, `same_file`: None if that is not known. `advice`: None if there is nothing to do."""
+    """Whether a supervisor watches, and with which cluster.toml. `watched`, `same_file`: None if that is not known.
+    `advice`: None if there is nothing to do."""
 
     watched: bool | None
     same_file: bool | None
@@ -42,15 +43,16 @@ class SupervisorStatus:
 
 
 def reload_advice(where: str = "", reason: str = "") -> Advice:
-    """How a supervisor is made to read its files again. `where`: USER@HOST, "" for the reader's own supervisor."""
+    """Return the advice to make a supervisor read its files again. `where`: USER@HOST, "" for the reader's own
+    supervisor."""
     host = where.rpartition("@")[2] or "the supervisor's machine"
     words = f"on {host}, type `systemctl reload orchestrate`, or send SIGHUP to the supervisor"
     return Advice(first=ManualTask(ManualTaskKind.EDIT_CONFIG, f"{reason}. Then, {words}" if reason else words))
 
 
 def describe_supervisor_status(watchers: Iterable[SupervisorIdentity | None], digest: str) -> SupervisorStatus:
-    """`watchers`: what each node that answers says. `digest`: of the asker's cluster.toml, "" if the asker has no
-    file."""
+    """Describe whether a supervisor watches, and whether it has the asker's cluster.toml. `watchers`: what each node
+    that answers says. `digest`: of the asker's cluster.toml, "" if the asker has no file."""
     seen = list(watchers)
     found = next((one for one in seen if one is not None), None)
     if not seen:

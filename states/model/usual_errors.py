@@ -1,4 +1,5 @@
-"""The way on after the usual messages of the kernel and of other programs. They choose words, and never a step."""
+"""Advice for the usual error messages of the kernel and of other programs. A message chooses only words, never a
+step."""
 
 from __future__ import annotations
 
@@ -41,5 +42,6 @@ READ_THE_LOG = "correct what the quoted message complains of. `journalctl -e` th
 
 
 def way_on(said: str, otherwise: str = READ_THE_LOG) -> str:
-    """An instruction without its full stop. `otherwise`: for a message that is not known."""
+    """Return what to do about an error message, as an instruction without its full stop. `otherwise`: for a message
+    that is not known."""
     return next((task for message, task in USUAL_ERRORS.items() if re.search(message, said)), otherwise)

@@ -1,4 +1,4 @@
-"""Where both nodes serve: empties a node of its addresses, keeps it so, and gives them back."""
+"""Moves the addresses away from a node, keeps them away, and gives them back, in a cluster where both nodes serve."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from states.rules.stack_layers import why_node_cannot_serve
 
 
 def decide_address_move(run: RunState, emptied: str) -> Decision:
-    """All that `orchestrate move` does. `emptied`: "" to give the addresses back."""
+    """Decide the next steps of `orchestrate move`. `emptied`: the node that gives up its addresses; "" to give the
+    addresses back."""
     if run.ledger.in_flight:
         return wait_for_answers()
     wished = _wished_move(run.facts, emptied, unasked=run.goal.unasked)
@@ -31,7 +32,8 @@ def decide_address_move(run: RunState, emptied: str) -> Decision:
 
 
 def _refuse_unfit_node(run: RunState, name: str, emptied: str) -> Refused | None:
-    """A move needs the node itself, so the advice is neither to fence it nor to go on without it."""
+    """Refuse the move if this node cannot take part in it. A move needs the node itself, so the advice is neither to
+    fence it nor to go on without it."""
     node, lacks = run.facts.node(name), Advice("to see what it lacks", STATUS)
     if not node.reachable:
         seen = f"{name} cannot be reached: {node.why}"
@@ -45,7 +47,8 @@ def _refuse_unfit_node(run: RunState, name: str, emptied: str) -> Refused | None
 
 
 def refuse_stop_beside_unreached_node(facts: ClusterFacts, stopping: str) -> Refused | None:
-    """For a node with addresses. ctdb would give them to the node from which a supervisor has taken them."""
+    """Refuse to stop a node with addresses if clients did not reach the other node. ctdb would give the addresses back
+    to that node, from which a supervisor has taken them."""
     unreached = unreached_node(facts)
     if unreached in ("", stopping) or not facts.node(stopping).layer(ADDRESSES_LAYER).held:
         return None
@@ -54,7 +57,8 @@ def refuse_stop_beside_unreached_node(facts: ClusterFacts, stopping: str) -> Ref
 
 
 def steps_to_keep_move(run: RunState) -> tuple[Step, ...]:
-    """For `up` and a supervisor. Clients are served either way, so a step that cannot be taken holds nothing back."""
+    """Return the steps with which `up` and a supervisor keep a recorded move in force. Clients are served either way,
+    so a step that cannot be taken holds nothing back."""
     goal = run.goal
     if goal.direction is Direction.DOWN or any(goal.leaves_layer_alone(ADDRESSES_LAYER, one) for one in _nodes(run)):
         return ()
@@ -67,7 +71,8 @@ def _nodes(run: RunState) -> tuple[str, ...]:
 
 
 def _wished_move(facts: ClusterFacts, emptied: str, *, unasked: bool) -> AddressMove:
-    """What a node has got by an earlier move is not its own. A supervisor does not overrule the owner's move."""
+    """Return the move that the nodes are to record. Addresses that a node has got by an earlier move do not count as
+    its own. A supervisor does not overrule the owner's move."""
     earlier = recorded_move(facts)
     if emptied in ("", earlier.node) or (unasked and earlier.node):
         return earlier if emptied else NO_MOVE
@@ -77,7 +82,8 @@ def _wished_move(facts: ClusterFacts, emptied: str, *, unasked: bool) -> Address
 
 
 def _next_steps(run: RunState, wished: AddressMove) -> list[Step]:
-    """Those of the earliest state. ctdb's leader may be either node, so no address moves unless both have the record."""
+    """Return the steps for the nodes that are in the earliest state of the move. ctdb's leader may be either node, so
+    no address moves unless both have the record."""
     found = {name: placement(run.facts, name, wished) for name in _nodes(run) if run.facts.node(name).reachable}
     first = min((state for state, _ in found.values()), key=list(Placement).index, default=None)
     row = choose_row(TABLE, first)

@@ -58,7 +58,7 @@ from states.rules.other_cluster_managers import find_resource_manager, refuse_fo
 
 
 def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
-    """What to do now."""
+    """Decide what to do now to reach the goal."""
     run = RunState(goal, facts, ledger)
     if goal.empties is not None:
         return decide_address_move(run, goal.empties)
@@ -131,7 +131,8 @@ def _if_any(steps: tuple[Step, ...]) -> ReadySteps | None:
 
 
 def _wait_for_record_of_disk_use(run: RunState) -> Waiting | None:
-    """A refusal follows that record, and nothing is prepared on the way to a refusal."""
+    """Wait while a step records that a disk was used. A refusal follows that record, and nothing is prepared on the way
+    to a refusal."""
     return wait_for_answers() if any(key.action is Action.NOTE_USE for key in run.ledger.in_flight) else None
 
 
@@ -161,7 +162,8 @@ def _upgrade_or_refuse_moves(run: RunState, wanted: WantedResource, moves: tuple
 
 
 def _person_starts_service(goal: Goal, answer: Decision) -> bool:
-    """Its parts are put on record first. A take-over does not wait for that."""
+    """Whether a person's command is about to start a part of a service. The service's parts are then put on record
+    first. A take-over does not wait for that."""
     return not goal.unasked and any(
         step.kind is Action.START_LAYER and layer_id(step.layer).kind in SERVICE_PART_KINDS
         for step in ready_steps_of((answer,))

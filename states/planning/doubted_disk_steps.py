@@ -10,7 +10,8 @@ from states.rules.doubted_disk import choose_doubt_row, why_doubted
 
 
 def step_to_end_doubt(pair: Pair) -> Step | None:
-    """None if no disk is in doubt, or if only a person can end that."""
+    """Return the next step that ends the doubt about a disk. None if no disk is in doubt, or if only a person can end
+    the doubt."""
     if (chosen := choose_doubt_row(pair)) is None:
         return None
     row, side, peer = chosen

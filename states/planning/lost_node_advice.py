@@ -23,7 +23,7 @@ from states.rules.stale_copy import advise_manual_promotion
 
 
 def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice:
-    """The next step. At least one node of a resource is not reachable."""
+    """Return the advice for a lost node. At least one node of a resource has to be unreachable."""
     storage = list(dict.fromkeys(name for wanted in goal.resources for name in wanted.nodes))
     dark = [name for name in storage if not facts.node(name).reachable]
     lost = dark[0]
@@ -57,7 +57,8 @@ def advice_for_lost_node(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
 
 
 def _advice_to_keep_node_out(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger) -> Advice:
-    """The lost node may still be running."""
+    """Return the advice for a lost node that may still be running: keep it from writing if that helps, or else bring it
+    back."""
     if goal.arbiter.shuts_out:
         asked = build_plan(evolve(goal, degraded=True), facts, ledger)
         if _plan_has_steps(asked) and asked.refused is None and not _asks_arbiter_in_vain(goal, facts, asked):
@@ -73,7 +74,8 @@ def _advice_to_keep_node_out(goal: Goal, facts: ClusterFacts, lost: str, ledger:
 
 
 def _advice_without_fencing(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger) -> Advice:
-    """Nothing kept the lost node from writing alone, so only a person can choose to go on without it."""
+    """Return the advice for a lost node in a cluster with DRBD alone. Nothing kept the lost node from writing alone, so
+    only a person can choose to go on without it."""
     ours_to_promote = (
         one
         for one in goal.resources
@@ -97,7 +99,7 @@ def _advice_without_fencing(goal: Goal, facts: ClusterFacts, lost: str, ledger: 
 
 
 def _as_risky_alternative(advice: Advice, lost: str, cost: str) -> Advice:
-    """The same advice as a choice beside the way that loses nothing."""
+    """Reword advice as the second choice, after bringing the lost node back, which loses nothing."""
     words = (
         f"if you can, switch {lost} on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} "
         "has no power"
@@ -121,14 +123,15 @@ def _asks_arbiter_in_vain(goal: Goal, facts: ClusterFacts, found: Plan) -> bool:
 
 
 def _are_fence_scripts_installed(facts: ClusterFacts) -> bool:
-    """`fence` and `fence-ack` run a script on the other node, which `up` writes there."""
+    """Whether the nodes have the script that `fence` and `fence-ack` run on the other node. `up` writes it there."""
     return not any(
         node.layer("files").state is Layer.DOWN and not _has_configured_drbd(node) for node in facts.nodes if node.sides
     )
 
 
 def _has_configured_drbd(node: NodeFacts) -> bool:
-    """Its files are then only older than ours, and do their work."""
+    """Whether DRBD has a resource configured on the node. The node's files are then only older than ours, and still
+    work."""
     return any(side.configured for _, side in node.sides)
 
 
@@ -148,7 +151,7 @@ def _plan_as_if_fenced(goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLe
 
 
 def advise_fencing(goal: Goal, facts: ClusterFacts, lost: str) -> Advice:
-    """Have a node switched off by its agent, or by a person if there is no agent that works."""
+    """Return the advice to have a node switched off by its agent, or by a person if there is no agent that works."""
     agent_failed = any(one.victim == lost and one.said for node in facts.nodes for one in node.fencing)
     if goal.arbiter.switches_off and not agent_failed:
         cost = (
@@ -177,7 +180,7 @@ def _advise_degraded_start(goal: Goal, alone: Plan, lost: str) -> Advice:
 
 
 def _advise_restoring_lost_node(facts: ClusterFacts, lost: str, alone: Plan | None = None) -> Advice:
-    """`alone`: the plan without that node, if there can be one."""
+    """Return the advice to bring the lost node back. `alone`: the plan without that node, if there can be one."""
     if lost in facts.nodes_known_off:
         task = ManualTask(
             ManualTaskKind.SWITCH_ON, f"switch {lost} on. If it is on already, repair the network to it", lost

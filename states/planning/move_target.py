@@ -1,4 +1,4 @@
-"""Could a node run a service? That is asked before the other node is stopped or fenced."""
+"""Checks whether a node could run a service, before the other node is stopped or fenced."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ MOVABLE_DISK_STATES = frozenset({DiskState.UP_TO_DATE, DiskState.DISKLESS})
 
 
 def refuse_unfit_move_target(run: RunState, wanted: WantedResource, to: str) -> Refused | None:
-    """Why this node could not take over what moves with the resource, as far as it can be told before anything is
-    stopped."""
+    """Refuse a move if the node `to` could not take over what moves with the resource, as far as that is known before
+    anything is stopped."""
     what, works = f"move {wanted.name} to {to}", _is_service_up_on_other_node(run, wanted, to)
     if small := why_node_cannot_mount(run.facts, wanted, to):
         return Refused("same-sector-size", what, *small)
@@ -60,7 +60,7 @@ def _why_disks_are_unfit(asked: RuleContext, *, works: bool) -> tuple[str, Advic
 
 
 def refuse_failed_prerequisite(run: RunState, wanted: WantedResource, to: str, what: str) -> Refused | None:
-    """The service needs something on this node before it can run there, and does not find it."""
+    """Refuse if a layer has failed that the service needs on the node `to` before it can run there."""
     for fact in (run.facts.node(to).layer(one.name) for one in moving_layers(run.goal, wanted) if not one.spec.data):
         if fact.state is Layer.FAILED:
             advice = advise_install_or_repair(run.facts.node(to), advise_repair_on_node(to))

@@ -109,7 +109,8 @@ def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diag
 def _is_healthy_under_other_manager(
     refused: Refused, troubles: list[Diagnosis], goal: Goal, facts: ClusterFacts
 ) -> bool:
-    """Another program is in charge, or the owner of a resource with many copies is, and nothing is wrong."""
+    """Whether nothing is wrong, and `up` refuses only because another program, or the owner of a resource with many
+    copies, is in charge."""
     only_watched = refused.rule == "cannot-describe" and any(is_only_watched(facts, one) for one in goal.resources)
     return (
         (refused.rule == OTHER_MANAGER or only_watched)
@@ -129,13 +130,14 @@ def _describe_wait(item: PlanItem, facts: ClusterFacts) -> str:
 
 
 def _advice_if_wait_cannot_end(goal: Goal, facts: ClusterFacts, troubles: list[Diagnosis]) -> Advice | None:
-    """`up` would begin with a wait. What to do if that wait cannot end by itself, else None."""
+    """Return the advice if `up` would begin with a wait that cannot end by itself; else None."""
     stuck = next((one for one in troubles if one.kind in CAUSES_THAT_BLOCK_WAITING), None)
     return advice_while_locks_await_fencing(goal, facts) if stuck is None else stuck.advice
 
 
 def _advice_if_no_primary_wanted(goal: Goal, facts: ClusterFacts) -> Advice | None:
-    """`up` has nothing to do, because cluster.toml asks for no Primary, and so the data cannot be used."""
+    """Return the advice for a resource that has no Primary because cluster.toml asks for none. `up` then has nothing to
+    do, but the data cannot be used."""
     wanted = next((one for one in goal.resources if not one.primaries and _has_no_primary(one, facts)), None)
     if wanted is None:
         return None

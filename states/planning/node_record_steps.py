@@ -32,7 +32,7 @@ RECORDED_RESYNC_KIB = 256 * 1024
 
 
 def pending_record_steps(run: RunState) -> ReadySteps | None:
-    """What the nodes have not written down yet, of all resources; None if there is nothing."""
+    """Return the steps for the records that the nodes still lack, of all resources; None if there are none."""
     found = (
         record_steps_for_resource(run, wanted)
         for wanted in run.goal.resources
@@ -43,8 +43,8 @@ def pending_record_steps(run: RunState) -> ReadySteps | None:
 
 
 def record_steps_for_resource(run: RunState, wanted: WantedResource) -> ReadySteps | None:
-    """The same for one resource. A run tries each record once. With more than two copies, DRBD's quorum keeps an old
-    one from serving."""
+    """Return the steps for the missing records of one resource. A run tries each record once. With more than two copies
+    there are no such steps, because DRBD's quorum keeps an old copy from serving."""
     facts, ledger = run.facts, run.ledger
     nodes = [facts.node(name) for name in wanted.nodes]
     if (
@@ -109,18 +109,19 @@ def _steps_for_missing_records(run: RunState, wanted: WantedResource) -> Iterato
 
 
 def _peer_cannot_be_promoted(run: RunState, wanted: WantedResource, side: ResourceOnNode) -> bool:
-    """DRBD's fencing has made sure that the other copy is old, and that its node knows it."""
+    """Whether DRBD's fencing has made sure that the other copy is marked as old, on its own node too."""
     fenced = wanted.needs_ticket or (run.goal.on_nodes and wanted.fencing != "dont-care")
     return fenced and side.peer_disk in (DiskState.OUTDATED, DiskState.INCONSISTENT)
 
 
 def _may_have_own_changes(side: ResourceOnNode) -> bool:
-    """DRBD keeps a bitmap identifier for as long as the peer lacks writes of this volume."""
+    """Whether this side may have writes that its peer lacks. DRBD keeps a bitmap identifier for as long as the peer
+    lacks writes of this volume."""
     return side.identifiers is None or side.identifiers.bitmap != 0
 
 
 def _may_be_marked_outdated(side: ResourceOnNode, peer: ResourceOnNode) -> bool:
-    """It claims to have good data, and nothing uses that."""
+    """Whether this side may be marked as outdated: it claims to have good data, and nothing uses that data."""
     # that one may be about to lose its quorum. If it keeps it, DRBD marks this side
     if has_quorum_and_peer_io_fails(side) and peer.role is Role.PRIMARY:
         return False
@@ -134,7 +135,8 @@ def _may_be_marked_outdated(side: ResourceOnNode, peer: ResourceOnNode) -> bool:
 
 
 def _peer_serves_without_this_side(run: RunState, side: ResourceOnNode, peer: ResourceOnNode) -> bool:
-    """A service goes on without this side. DRBD 9's identifiers would show that only after the next write."""
+    """Whether the peer runs a service without this side. DRBD 9's identifiers would show that only after the next
+    write."""
     goal = run.goal
     alone = peer.role is Role.PRIMARY and peer.trying and not peer.connected and not is_primary_without_quorum(peer)
     watched = goal.unasked and goal.stack is not None and goal.stack.profile.fails_over
@@ -144,7 +146,7 @@ def _peer_serves_without_this_side(run: RunState, side: ResourceOnNode, peer: Re
 def _peer_seen_with_newer_data(
     run: RunState, wanted: WantedResource, side: ResourceOnNode, peer: ResourceOnNode
 ) -> bool:
-    """The other node shows newer data now, or did when it was last seen. A journal that is merely old proves
+    """Whether the other node shows newer data now, or did when it was last seen. A journal that is merely old proves
     nothing."""
     own = side.identifiers
     if own is None:
@@ -166,7 +168,7 @@ def _peer_seen_with_newer_data(
 
 
 def _is_lone_primary_unrecorded(side: ResourceOnNode) -> bool:
-    """It is Primary without its peer, and its record is missing or of an earlier time."""
+    """Whether this side is Primary without its peer, while its record of that is missing or out of date."""
     serves = (
         side.role is Role.PRIMARY and side.disk is DiskState.UP_TO_DATE and not side.connected and not side.suspended
     )
@@ -178,8 +180,8 @@ def _is_lone_primary_unrecorded(side: ResourceOnNode) -> bool:
 
 
 def _is_only_good_copy_unrecorded(side: ResourceOnNode) -> bool:
-    """It serves during a resync. The other node gets no ticket before this one has seen the resync end, and that ends
-    the record."""
+    """Whether this side serves as the source of a long resync, and has no record of that yet. The other node gets no
+    ticket before this one has seen the resync end, and that ends the record."""
     copies = all(is_resync_source(one) and one.identifiers is not None and one.identifiers.bitmap for one in side.each)
     rest = estimate_resync((side,))
     lasts = rest.is_long or rest.left >= RECORDED_RESYNC_KIB

@@ -62,7 +62,8 @@ ROWS_THAT_AWAIT_RESYNC = tuple(row for row in PAIR_ROWS if row.on is not OnNodes
 
 
 def decide_sides(run: RunState, wanted: WantedResource, moves: tuple[Step, ...]) -> Decision:
-    """`moves`: the steps that start DRBD's own layers. They are sent beside those of the sides."""
+    """Decide the next steps for the two sides of a resource. `moves`: the steps that start DRBD's own layers. They are
+    sent beside those of the sides."""
     goal, facts, ledger = run.goal, run.facts, run.ledger
     if goal.skipped_off_nodes(facts) & set(wanted.nodes) or (goal.only and goal.direction is Direction.DOWN):
         return decide_across_volumes(run, wanted, lambda part, one: decide_without_peer(part, one, moves))
@@ -89,7 +90,8 @@ def decide_sides(run: RunState, wanted: WantedResource, moves: tuple[Step, ...])
 
 
 def _record_disk_use_then_refuse(run: RunState, wanted: WantedResource, answer: Refused) -> Decision:
-    """The refusal; but that something uses a disk is written down on the node first, for afterwards nothing tells."""
+    """Return the refusal, but first have the node record that something uses its disk, because nothing shows that
+    afterwards."""
 
     def record_disk_use(part: RunState, one: WantedResource) -> Decision:
         used = [
@@ -104,7 +106,7 @@ def _record_disk_use_then_refuse(run: RunState, wanted: WantedResource, answer: 
 
 
 def steps_not_in_flight(steps: tuple[Step, ...], ledger: RunLedger) -> tuple[Step, ...]:
-    """Those that are not under way."""
+    """Return the steps that are not under way."""
     return tuple(step for step in steps if step.key not in ledger.in_flight)
 
 
@@ -112,7 +114,7 @@ def steps_not_in_flight(steps: tuple[Step, ...], ledger: RunLedger) -> tuple[Ste
 
 
 def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...], whole: ClusterFacts) -> Decision:
-    """`run` has the facts of one volume, and `whole` those of all."""
+    """Decide the next steps of the pair for one volume. `run` has the facts of one volume, and `whole` those of all."""
     goal, ledger = run.goal, run.ledger
     pair = worst_pair(run.facts, wanted, ledger)
     busy = wait_for_answers(wanted.name) if ledger.in_flight else None  # nothing is final while steps are under way
@@ -153,13 +155,14 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
 
 
 def _move_primary_with_diskless_side(run: RunState, pair: Pair) -> Decision | None:
-    """Only the role moves: the disk that is lost waits for people, and clients do not wait for it."""
+    """Move only the Primary role. The lost disk needs a person, and clients must not wait for that."""
     row = next_row_towards_goal(resources.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
     return None if row is None else _gate_steps_of_table_rows(run, pair.wanted, target_sides_for_row(pair, row))
 
 
 def _target_keeping_primaries(pair: Pair, target: Resource) -> Resource:
-    """`up` takes no role away: where more sides are Primary than is wanted, the way leads there."""
+    """Return the target state, raised to the number of sides that are Primary already, because `up` takes no role
+    away."""
     return resources.HEALTHY[max(resources.HEALTHY.index(target), len(pair.primary_sides))]
 
 
@@ -171,7 +174,8 @@ def _is_goal_state_reached(goal: Goal, pair: Pair, state: Resource, target: Reso
 
 
 def _confirm_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
-    """Being there has to be seen: identifiers of both sides, and every layer."""
+    """Confirm that the goal is reached. On the way up, the identifiers of both sides and every layer have to be
+    seen."""
     wanted = pair.wanted
     if goal.direction is Direction.DOWN:
         return GoalReached()
@@ -222,8 +226,8 @@ def _single_side_transitions(pair: Pair, target: Resource, way: Direction) -> li
 
 
 def _must_attach_after_peer(pair: Pair, side: ResourceOnNode) -> bool:
-    """The peer's step comes first: its data, or, where attaching is meeting (somebody typed `connect`), its
-    metadata."""
+    """Whether this side has to wait with attaching its disk. A Primary without a disk attaches first. If this side is
+    connecting already (somebody typed `connect`), the peer gets its metadata first."""
     peer = next(one for one in pair.sides if one is not side)
     # what a Primary without a disk wrote alone may be on no other disk than its own
     diskless_primary = (
@@ -233,7 +237,8 @@ def _must_attach_after_peer(pair: Pair, side: ResourceOnNode) -> bool:
 
 
 def _side_state_for_target(side: ResourceOnNode, target: Resource) -> Resource:
-    """A configured side without a disk still has something to take down."""
+    """Return the state from which a side moves towards the target. A configured side without a disk still has something
+    to take down."""
     state = classify_single_side(side)
     if target is Resource.DOWN and side.configured and state in (Resource.DOWN, Resource.UNCONFIGURED):
         return Resource.ATTACHED
@@ -256,7 +261,8 @@ def _would_promote_beside_primary(wanted: WantedResource, side: ResourceOnNode, 
 
 
 def _reread_if_identifiers_stale(facts: ClusterFacts, wanted: WantedResource) -> FreshFactsNeeded | None:
-    """Nothing is refused on identifiers that an event has made unknown: they have to be read again."""
+    """Ask for a new look at the nodes whose identifiers an event has made unknown. Nothing is refused before they are
+    read again."""
     stale = tuple(
         name
         for name in wanted.nodes
@@ -291,7 +297,8 @@ def _decide_when_no_row_applies(run: RunState, pair: Pair, state: Resource) -> D
 
 
 def _refuse_if_connect_was_rejected(run: RunState, pair: Pair, row: Row) -> Refused | None:
-    """We asked the sides to connect in this run, and DRBD said no since: saying it again changes nothing."""
+    """Refuse to connect again if DRBD has rejected a connection that this run asked for. A second attempt would change
+    nothing."""
     if row.step is not Action.CONNECT:
         return None
     for side in pair.sides:

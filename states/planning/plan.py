@@ -1,4 +1,5 @@
-"""A plan is `decide` run against expectations instead of looks: a partial order in which every edge names its need.
+"""Builds a plan by running `decide` against expectations instead of looks. A plan is a partial order in which every
+edge names its need.
 
 Nothing here knows what a good order is; the order is whatever the tables and rules let through.
 """
@@ -117,8 +118,8 @@ class PlanBuilder:
 
 
 def build_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Plan:
-    """What would be done from `facts` to `goal`, and why. However many steps that takes: it ends where the same facts
-    come again."""
+    """Plan the steps from `facts` to `goal`, with their reasons. Their number has no limit, but the plan ends if the
+    same facts come again."""
 
     ledger = ledger_preferring_last_primary(goal, facts, ledger or RunLedger())
     draft = PlanBuilder()
@@ -172,7 +173,8 @@ def _endless_loop_refusal(goal: Goal, answer: ReadySteps | Waiting) -> Refused:
 
 
 def _end_plan_until_module_loaded(refused: Refused, items: list[PlanItem], facts: ClusterFacts) -> Refused | None:
-    """A refusal for want of a version that will be known once the module is loaded is the plan's end, not the run's."""
+    """End the plan with a request for fresh facts, if it is refused for want of a version that will be known once the
+    module is loaded. The run itself would go on."""
     unread = tuple(node.name for node in facts.nodes if node.generation is DrbdGeneration.UNKNOWN)
     loads = any(item.step is not None and item.step.layer == "module" for item in items)
     if refused.rule != "fresh-facts" or not unread or not loads:
@@ -183,7 +185,8 @@ def _end_plan_until_module_loaded(refused: Refused, items: list[PlanItem], facts
 
 
 def _end_plan_until_disk_released(items: list[PlanItem]) -> Refused | None:
-    """A disk that something else has cannot be read: what is on it is known once it is released."""
+    """End the plan with a request for fresh facts, if it releases a disk. A disk that something else uses cannot be
+    read until it is released."""
     nodes = tuple(
         dict.fromkeys(item.node for item in items if item.step is not None and item.step.kind is Action.RELEASE)
     )
@@ -205,7 +208,8 @@ def _needs_fresh_facts_refusal(answer: FreshFactsNeeded) -> Refused:
 
 
 def _refusal_instead_of_waiting(waiting: Waiting, facts: ClusterFacts, wanted: WantedResource) -> Refused:
-    """A plan does not hope that a suspicion goes away."""
+    """Return the refusal that would follow if this wait timed out. A plan does not assume that a suspicion goes
+    away."""
     pair = worst_pair(facts, wanted, RunLedger())
     return refusal_for_wait_timeout(waiting, facts, pair, resources.classify_pair(pair), 0.0)
 

@@ -41,14 +41,14 @@ MAX_NAMES_SHOWN = 3
 
 
 def describe_plan_purpose(found: Plan) -> str:
-    """The furthest that a plan with steps gets. One that ends before its goal says so."""
+    """Describe the furthest result of a plan with steps. If the plan ends before its goal, the words say so."""
     steps = [item.step for item in found.items if item.step is not None]
     said = _describe_main_outcome(steps)
     return f"to {said}" if found.refused is None else f"to {said}, and to learn what is needed after that"
 
 
 def _describe_copy_to_new_disk(steps: list[Step]) -> str:
-    """Empty unless a blank or spoilt disk gets data that another node has."""
+    """Describe the copy of another node's data to a blank or spoilt disk; "" if the steps make no such copy."""
     kept = {step.resource for step in steps if step.kind is ADD_METADATA}
     new_pairs = {step.resource for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)} - kept
     blank = [step for step in steps if step.kind is Action.CREATE_METADATA and step.resource not in new_pairs]

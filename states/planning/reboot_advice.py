@@ -10,13 +10,14 @@ from states.model.state_enums import DiskState
 
 
 def advice_if_only_a_reboot_helps(goal: Goal, facts: ClusterFacts) -> Advice | None:
-    """For the first node that has such a layer."""
+    """Return the advice for the first node with a layer that needs a reboot; None if there is no such node."""
     node = next((one.name for one in facts.nodes if any(fact.needs_reboot for fact in one.layers)), None)
     return None if node is None else advise_power_cut(goal, facts, node)
 
 
 def advise_power_cut(goal: Goal, facts: ClusterFacts, node: str) -> Advice:
-    """An orderly shutdown would wait for the layer that hangs."""
+    """Return the advice to cut a node's power, or to wait first if the node is the source of a resync. An orderly
+    shutdown would wait for the layer that hangs."""
     sides = [side for _, side in facts.node(node).sides]
     if any(map(is_resync_source, sides)):
         task = f"wait until the other node has all the data. After that, {node} needs a reboot"

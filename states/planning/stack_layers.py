@@ -102,7 +102,7 @@ def _stop_layers_for_restart(run: RunState, stack: LayerStack) -> Decision | Non
 
 
 def _stop_layers_that_give_way(run: RunState, stack: LayerStack) -> Decision | None:
-    """None if none is left to stop."""
+    """Stop the layers of `left_alone` on the node that gives way. None if none is left to stop."""
     node = run.goal.gives_way
     if not node:
         return None
@@ -137,21 +137,21 @@ class _StackPlanner:
 
     @cached_property
     def nodes_with_mounts(self) -> frozenset[str]:
-        """Nodes where a file system is mounted, or may be: nothing is taken away from who is served."""
+        """Nodes where a file system is mounted, or may be. Their clients must not lose a layer that runs."""
         mounts = [
             (placed.name, node) for placed in self.stack.layers if placed.spec.name == "mount" for node in placed.nodes
         ]
         return frozenset(node for name, node in mounts if not is_layer_down(self.facts.node(node).layer(name)))
 
     def _effective_fact(self, placed: PlacedLayer, node: str) -> LayerFact:
-        """Each layer above asks for it again."""
+        """Return the effective fact of a layer on a node. It is cached, because each layer above asks for it again."""
         known, key = self._effective_facts, (placed.name, node)
         if key not in known:
             known[key] = effective_layer_fact(self.stack, self.facts, placed, node)
         return known[key]
 
     def decide_start_steps(self) -> Decision:
-        """Every layer whose needs are met is started; what is started already is waited for."""
+        """Start every layer whose needs are met, and wait for layers that are starting already."""
         for placed, node in () if self.goal.leaves_all_layers else self._layer_node_pairs(self.stack.layers):
             if not self.goal.leaves_layer_alone(placed.name, node) and (end := self._start(placed, node)):
                 return end
@@ -186,7 +186,7 @@ class _StackPlanner:
         return find_version_conflict(self.facts, placed, node, starting)
 
     def decide_stop_steps(self) -> Decision:
-        """Every layer nothing stands on any more is stopped."""
+        """Stop every layer that nothing stands on any more."""
         for placed, node in self._layer_node_pairs(tuple(reversed(self.stack.layers))):
             fact = self.facts.node(node).layer(placed.name)
             if (
@@ -234,11 +234,13 @@ class _StackPlanner:
         return [(placed, node) for placed in order for node in placed.nodes if node in acting]
 
     def _is_unreachable_quorum_node(self, node: str) -> bool:
-        """A node without storage that cannot be seen: nobody waits for it, and the goal is not reached without it."""
+        """Whether this node has no storage and cannot be reached. No layer waits for it, but the goal is not reached
+        without it, except for a service."""
         return node in self.stack.voters and not self.facts.node(node).reachable
 
     def _why_started_out_of_order(self, placed: PlacedLayer, node: str) -> str:
-        """What a running layer needs and has not, in words: a boot script or a hand started it out of order."""
+        """Describe what a running layer needs and lacks, because a boot script or a person started it out of order; ""
+        if it need not be stopped for that."""
         if not placed.spec.stop or node in self.nodes_with_mounts:
             return ""
         if placed.spec.volume and any(
@@ -256,7 +258,8 @@ class _StackPlanner:
         )
 
     def _is_ready_to_start(self, placed: PlacedLayer, node: str) -> bool:
-        """What it needs on this node is there; what is made once is made by the first node that can."""
+        """Whether all that the layer needs on this node is there. A layer that is made once is made by the first node
+        that can."""
         below = self.stack.layers_below(placed.name)
         for need in reversed(below):  # the highest is the most likely to be missing
             if self._effective_fact(need, node).state is not Layer.UP:
@@ -295,20 +298,20 @@ class _StackPlanner:
         )
 
     def _does_group_lack_disks(self, placed: PlacedLayer, node: str) -> bool:
-        """A new volume waits for them. It does not need their layer, or smbd could not be repaired while a new disk is
-        copied."""
+        """Whether further disks are still to be added to the volume group. A new volume waits for them. It does not
+        need their layer, or smbd could not be repaired while a new disk is copied."""
         return any(
             one.spec.further and effective_layer_fact(self.stack, self.facts, one, node).state is not Layer.UP
             for one in self.stack.layers_on_resource(placed.resource)
         )
 
     def _is_group_still_growing(self, placed: PlacedLayer) -> bool:
-        """A disk of its volume group is yet to get the room that this layer may need."""
+        """Whether a disk of the layer's volume group is yet to get the room that this layer may need."""
         run = RunState(self.goal, self.facts, self.ledger)
         return any(may_still_grow(run, wanted) for wanted in self.goal.resources if wanted.name in placed.resources)
 
     def _is_step_in_flight(self, do: StepKind, placed: PlacedLayer, node: str) -> bool:
-        """Such a step is on its way, and how that layer was seen is not how it will be."""
+        """Whether such a step is under way, so that the layer's last seen state is about to change."""
         return bool(self.ledger.in_flight) and Step(do, node, "", placed.name).key in self.ledger.in_flight
 
     def _wait_for_shared_layer_creation(self, placed: PlacedLayer) -> Waiting | None:
@@ -327,7 +330,7 @@ class _StackPlanner:
         return None
 
     def _wait_for_earlier_run(self, step: Step, nodes: Iterable[NodeFacts]) -> Waiting | None:
-        """An earlier run's command for this layer has not ended on one of these nodes."""
+        """Wait if an earlier run's command for this layer has not ended on one of these nodes."""
         for node in nodes:
             if any(claim.running and claim.resource == step.claim_subject for claim in node.claims):
                 return Waiting(
@@ -342,8 +345,8 @@ class _StackPlanner:
         return None
 
     def _could_start_on_node(self, placed: PlacedLayer, node: str) -> bool:
-        """It runs there, or all that it needs there is Up. Who cannot be seen could; the rule says what is wrong with
-        that."""
+        """Whether the layer runs on this node, or all that it needs there is Up. True for a node that cannot be seen,
+        because a safety rule reports that case."""
         if node not in self.goal.participating_nodes(placed.nodes, self.facts) or not self.facts.node(node).reachable:
             return True
         if self.facts.node(node).layer(placed.name).state is not Layer.DOWN:
@@ -354,7 +357,7 @@ class _StackPlanner:
         )
 
     def _is_ready_on_all_nodes(self, placed: PlacedLayer) -> bool:
-        """Wherever the volume is active, this node's copy of what is below has been made."""
+        """Whether each node on which the volume is active has made its copy of the layers below."""
         copies = [one for one in self.stack.layers_below(placed.name) if one.spec.copied and one.spec.data]
         return all(
             self.facts.node(node).layer(one.name).state is Layer.UP
@@ -364,7 +367,8 @@ class _StackPlanner:
         )
 
     def _may_lower_layers_be_up(self, placed: PlacedLayer, node: str) -> bool:
-        """What it stands on directly is there, or may be: also while it is being started."""
+        """Whether the layers directly below this one are there, or may be. That includes a layer that is being
+        started."""
         starting = any(Step(Action.START_LAYER, node, "", need).key in self.ledger.in_flight for need in placed.needs)
         own = (need for need in placed.needs if not self.stack.layer_by_name(need).spec.once)  # others made the rest
         return starting or not any(is_layer_down(self.facts.node(node).layer(need)) for need in own)
@@ -375,7 +379,8 @@ class _StackPlanner:
         return next((node for node in able if can_side_serve_layer(self.goal, self.facts, placed, node)), None)
 
     def _has_nothing_running_above(self, placed: PlacedLayer, node: str) -> bool:
-        """Nothing that needs it is running on this node; no Primary is left where it carries the role."""
+        """Whether no layer that needs this one runs on the node. On the way down, a layer that a Primary needs also
+        waits until the node has no Primary."""
         stops = [one for one in self.stack.layers_above(placed.name) if one.spec.stop and node in one.nodes]
         if any(
             not is_layer_down(self.facts.node(node).layer(one.name))
@@ -390,7 +395,7 @@ class _StackPlanner:
         )
 
     def _decide_for_stuck_layer(self, placed: PlacedLayer, node: str, fact: LayerFact) -> Decision:
-        """No row leads on from what was seen."""
+        """Decide what to do if no row leads on from a layer's state: wait, look again, or refuse."""
         if self.ledger.in_flight:
             return wait_for_answers()
         if not self.facts.node(node).fresh:
@@ -447,7 +452,7 @@ class _StackPlanner:
         )
 
     def _unreachable_node_refusal(self, node: str) -> Decision:
-        """All the others are there."""
+        """Return the refusal for a node without storage that cannot be reached, when all other nodes are done."""
         remedy = (
             f"the other nodes are done; make {node} reachable. "
             f"{advice_for_unreachable_node(self.goal, self.facts, node)}"
@@ -462,12 +467,12 @@ class _StackPlanner:
         )
 
     def _describe_attempt(self, layer: str, node: str) -> str:
-        """What a refusal refuses."""
+        """Describe the action that is refused: to start, set up or stop a layer on a node."""
         start = "start" if layer_spec_by_name(layer).stop else "set up"
         return f"{start if self.goal.direction is Direction.UP else 'stop'} {plain_name(layer, node)}"
 
     def _safety_warnings(self) -> tuple[str, ...]:
-        """What is up and yet not as safe as people may think."""
+        """Return warnings about layers that are up, but not as safe as people may think."""
         if self.goal.direction is Direction.DOWN:
             return ()
         if self.stack.profile.fails_over:
@@ -519,12 +524,12 @@ REMEDY_BY_LAYER_STATE: dict[Layer, tuple[str, str]] = {
 
 
 def is_layer_needed_by_primary(stack: LayerStack, placed: PlacedLayer) -> bool:
-    """A Primary needs it, or something it carries is needed by a Primary."""
+    """Whether a Primary needs this layer, or a layer above it."""
     return placed.spec.holds_role or any(one.spec.holds_role for one in stack.layers_above(placed.name))
 
 
 def node_has_no_primary(goal: Goal, node: NodeFacts) -> bool:
-    """Every wanted side on this node was seen not to be Primary."""
+    """Whether every wanted side on this node was seen not to be Primary."""
     return all(
         node.side(wanted.name).role is Role.SECONDARY or node.side(wanted.name).configured is False
         for wanted in goal.resources

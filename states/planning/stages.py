@@ -34,7 +34,8 @@ STAGE_OF_KIND = {
 
 
 def stage_of(step: Step, *, has_shares: bool = True) -> str | None:
-    """Empty for a step that is not worth a line. None for an unusual one, which is told with its reason."""
+    """Return the stage that a step belongs to, in words. Empty for a step that is not worth a line. None for an unusual
+    step, which is reported with its reason."""
     kind = step.kind
     if kind in (Action.START_LAYER, Action.STOP_LAYER):
         both = STAGE_OF_LAYER.get(layer_id(step.layer).kind)

@@ -49,7 +49,8 @@ def step_for_side(row: Row, side: ResourceOnNode, wanted: WantedResource, **deta
 
 
 def failed_step_refusal(run: RunState, step: Step, said: str) -> Refused:
-    """The usual refusal. It names the command that installs what the node lacks, if it lacks anything."""
+    """Return the usual refusal for a step that has failed. It names the command that installs what the node lacks, if
+    the node lacks anything."""
     advice = advise_install_or_repair(run.facts.node(step.node), task_then_retry_advice(task_after_failure(step, said)))
     return StepFailed("step-failed", step.description, said, advice, RefusalKind.FAILED, step.stack_machine, step=step)
 
@@ -88,7 +89,7 @@ def admit_optional_steps(run: RunState, steps: Iterable[Step]) -> tuple[Step, ..
 
 
 def must_wait_for_step_in_flight(run: RunState, step: Step) -> bool:
-    """A step is under way that changes what this one stands on."""
+    """Whether a step is under way that changes what this step depends on."""
     ledger = run.ledger
     if not ledger.in_flight:
         return False
@@ -104,7 +105,8 @@ def must_wait_for_step_in_flight(run: RunState, step: Step) -> bool:
 
 
 def refuse_if_rule_violated(run: RunState, wanted: WantedResource | None, step: Step) -> Refused | None:
-    """Ask the machine of the step's table. The executor asks this again, right before it sends the step."""
+    """Refuse a step if it breaks a safety rule, by asking the machine of the step's table. The executor asks this
+    again, right before it sends the step."""
     if not step.resource:
         violation = find_layer_step_violation(run.facts, step, run.goal)
     else:
@@ -121,7 +123,7 @@ def refuse_ahead(run: RunState, wanted: WantedResource, step: Step, what: str, *
 
 
 def _refuse_if_layer_missing(run: RunState, wanted: WantedResource | None, step: Step) -> Refused | None:
-    """A layer that the row needs is not Up. No side is told to connect before all of them can."""
+    """Refuse a step if a layer that its row needs is not Up. No side is told to connect before all of them can."""
     row = step.row
     if row is None or wanted is None or run.goal.direction is Direction.DOWN:
         return None

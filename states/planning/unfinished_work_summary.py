@@ -11,8 +11,8 @@ from states.model.state_enums import Layer
 
 
 def describe_unfinished_work(goal: Goal, facts: ClusterFacts) -> tuple[str, ...]:
-    """For a run up: resources that are not where they should be, then each node's layers that are not Up, lowest
-    first."""
+    """Describe what a run up has left undone: resources that are not where they should be, then each node's layers that
+    are not Up, lowest first."""
     found = []
     for wanted in goal.resources:
         state = classify_pair(worst_pair(facts, wanted, RunLedger()))

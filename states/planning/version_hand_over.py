@@ -12,7 +12,7 @@ from states.rules.mixed_versions import version_conflicts
 
 
 def without_conflicting_layers(goal: Goal, facts: ClusterFacts) -> Goal:
-    """The same goal, but for the layers that cannot start beside the other node's version."""
+    """Return the goal without the layers that cannot start beside the other node's version."""
     stack = goal.stack or NO_STACK
     for conflict in version_conflicts(stack, facts):
         if facts.node(conflict.node).layer(conflict.layer).state is Layer.DOWN:

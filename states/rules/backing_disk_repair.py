@@ -1,8 +1,9 @@
 """What `up` mends by itself below the pair's table: a backing disk that something else has, or had, behind DRBD's back.
 
-Boot scripts and hands activate a volume group on the disk below DRBD. Where nothing of it was mounted it is taken away
-again, and that side counts as old from then on, whatever DRBD says: seen on real kernels, Connected, UpToDate, no block
-marked, and `verify` found ten that differ. What was mounted may hold what somebody wrote: that is for a human.
+A boot script or a person may activate a volume group on the disk below DRBD. If nothing of the group was mounted, `up`
+deactivates it. That side then counts as old, whatever DRBD says, because real kernels have shown Connected and UpToDate
+with no block marked while `verify` found ten blocks that differ. A volume that was mounted may hold what somebody
+wrote, so a person has to decide about it.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ def choose_disk_record_row(side: ResourceOnNode) -> Row | None:
 
 
 def is_disk_use_unrecorded(side: ResourceOnNode) -> bool:
-    """Something has a disk with DRBD's metadata on it, and the node has not written that down yet."""
+    """Whether something other than DRBD uses a disk with DRBD's metadata, and the node has not recorded that yet."""
     if not side.volume.holders or side.attached:
         return False
     mounted = bool(side.volume.backing_mounts)
@@ -53,12 +54,12 @@ def is_disk_use_unrecorded(side: ResourceOnNode) -> bool:
 
 
 def advise_recording_disk_use(side: ResourceOnNode) -> Advice:
-    """What to type while the use of a disk is not written down. Once the use has ended, nothing shows it."""
+    """Return the advice for a disk whose use is not on record yet. Once the use has ended, nothing shows it."""
     return Advice(f"leave the disk as it is until {side.node} has recorded its use. To record it", TYPE_UP)
 
 
 def is_held_only_by_device_mapper(side: ResourceOnNode) -> bool:
-    """Only device mapper has the disk, and nothing of that is mounted."""
+    """Whether only the device mapper uses the disk, and nothing on it is mounted."""
     return bool(side.volume.holders) and all(holder.startswith("dm-") for holder in side.volume.holders)
 
 

@@ -1,4 +1,4 @@
-"""When a snapshot of one node's disk has everything that was written."""
+"""Rules that say when a snapshot of one node's disk has everything that was written."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ def primary_nodes(facts: ClusterFacts, wanted: WantedResource) -> list[str]:
 
 
 def node_for_backup(facts: ClusterFacts, wanted: WantedResource) -> str:
-    """A standby if its copy will do, else the last Primary whose copy will. If none will, the best standby."""
+    """Choose the node for a backup: a standby if its copy will do, else the last Primary whose copy will. If no copy
+    will do, choose the last standby, or the last Primary if there is no standby."""
     primaries = primary_nodes(facts, wanted)
     nodes = sorted(wanted.nodes, key=lambda node: (node in primaries, -wanted.nodes.index(node)))
     return next((node for node in nodes if refuse_backup(facts, wanted, node) is None), nodes[0])

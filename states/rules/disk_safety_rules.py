@@ -111,7 +111,7 @@ def _refuse_force_primary_over_data(asked: RuleContext) -> Found:
 
 
 def _is_disk_blank(side: ResourceOnNode) -> bool:
-    """The device was read, and holds no data."""
+    """Whether the device was read, and holds no data."""
     return side.volume.contents in (DiskContents.BLANK, DiskContents.ZEROS)
 
 
@@ -209,14 +209,15 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
 
 
 def _peer_has_newer_data(asked: RuleContext) -> bool:
-    """The handshake would copy from the peer. What the peer wrote for a Primary without a disk may be nowhere else."""
+    """Whether the handshake would copy from the peer. What the peer wrote for a Primary without a disk may be nowhere
+    else."""
     source = asked.resource_pair.predicted_handshake.source
     return source is not None and asked.resource_pair.sides[source].node == asked.peer_side.node
 
 
 def _was_initial_sync_interrupted(asked: RuleContext) -> bool:
-    """What the just created target holds is part of a first copy of ours: DRBD 9's target keeps "just created" until
-    its end.
+    """Whether the data on a just created target is part of a first copy that `orchestrate` began. DRBD 9's target keeps
+    "just created" until the copy ends.
 
     The source's node remembers that it was forced by us, which is only done to two blank sides, and its bitmap
     identifier says that the resync is still open.

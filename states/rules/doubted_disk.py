@@ -48,7 +48,8 @@ def why_doubted(pair: Pair, side: ResourceOnNode) -> str:
 
 
 def _what_head_lacks(side: ResourceOnNode, peer: ResourceOnNode) -> str:
-    """Plain dm-crypt has no signature either, so only a mount of DRBD's own device proves that there has to be one."""
+    """Describe what the start of this disk lacks, compared with the peer's; "" if nothing. Plain dm-crypt has no
+    signature either, so only a mount of DRBD's own device proves that there has to be one."""
     own, theirs = side.volume, peer.volume
     if own.has_signature is not False:
         return ""
@@ -63,7 +64,8 @@ def _peer_of(pair: Pair, side: ResourceOnNode) -> ResourceOnNode:
 
 
 def _may_be_copied_anew(pair: Pair, side: ResourceOnNode) -> bool:
-    """DRBD knows of nothing that only this disk has, and of two disks that differ it is evidently the wrong one."""
+    """Whether the peer's data may be copied over this disk. DRBD has to know of nothing that only this disk has, and of
+    two disks that differ this one has to be evidently the wrong one."""
     peer = _peer_of(pair, side)
     is_peer_in_use = peer.attached and bool(pair.primary_sides)
     is_given_up = side.volume.has_signature is False and bool(peer.volume.has_signature)
@@ -84,7 +86,7 @@ def _can_be_compared(pair: Pair, side: ResourceOnNode) -> bool:
 
 
 def classify_doubt(pair: Pair, side: ResourceOnNode) -> BackingDisk:
-    """FREE if nothing speaks against its metadata."""
+    """Classify how far the doubt about this side's disk is resolved. FREE if nothing speaks against its metadata."""
     if not why_doubted(pair, side):
         return BackingDisk.FREE
     if side.volume.record is DiskRecord.DIFFERS:
@@ -129,7 +131,8 @@ def describe_doubt(pair: Pair, side: ResourceOnNode) -> tuple[str, Advice] | Non
 
 
 def _refuse_doubted_disk(asked: RuleContext) -> tuple[str, Advice] | None:
-    """A disk that DRBD has already may serve until samples were seen to differ."""
+    """Refuse to use a disk whose metadata is in doubt. A disk that is attached already may serve until samples were
+    seen to differ."""
     side = asked.own_side
     if asked.step.kind is not Action.ATTACH and side.volume.record is not DiskRecord.DIFFERS:
         return None

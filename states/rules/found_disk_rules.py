@@ -25,7 +25,7 @@ Found = tuple[str, Advice] | None
 
 
 def wipe_advice(wanted: WantedResource, node: str, otherwise: str) -> Advice:
-    """The way on with a used disk. `otherwise`: what to do if its data is needed."""
+    """Return the advice to wipe a used disk. `otherwise`: what to do if its data is needed."""
     return Advice(
         "if nothing on it is needed",
         orchestrate_command("wipe", wanted.drbdadm_name, node),
@@ -34,12 +34,14 @@ def wipe_advice(wanted: WantedResource, node: str, otherwise: str) -> Advice:
 
 
 def advise_moving_metadata(wanted: WantedResource, node: str) -> Advice:
-    """For an enlarged disk whose old end a look cannot read. drbdadm needs no loop device for that."""
+    """Return the advice to move the metadata of an enlarged disk whose old end a look cannot read. drbdadm needs no
+    loop device for that."""
     return Advice("to move DRBD's metadata to the new end", ("drbdadm", "apply-al", wanted.drbdadm_name), node)
 
 
 def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
-    """The step's `says` is the path of the disk."""
+    """Refuse to wipe a disk that is in use, cannot be read, or may be needed. The step's `Disk` argument has the path
+    of the disk."""
     side, node, disk = asked.own_side, asked.step.node, asked.step.arguments(Disk).path
     volume = side.volume
     if side.attached or volume.elsewhere:

@@ -201,7 +201,7 @@ def _is_whole_number(word: str) -> bool:
 
 
 def _float_or_zero(word: str) -> float:
-    """A number in a line. 0 if it is none, because nothing is decided by it."""
+    """Parse a number in a line. Return 0 if the word is no finite number, because no decision depends on it."""
     try:
         value = float(word)
     except ValueError:

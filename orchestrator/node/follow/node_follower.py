@@ -127,7 +127,8 @@ class NodeFollower:
 
     @property
     def holds_lock(self) -> bool:
-        """False if our lock on the node may have run out, so that another supervisor may have taken it."""
+        """Whether our lock on the node is certainly still valid. If it may have run out, another supervisor may have
+        taken it."""
         return anyio.current_time() - self._signed_at < LOCK_EXPIRES_SECONDS
 
     async def _renew_lock_forever(self) -> None:
@@ -144,7 +145,7 @@ class NodeFollower:
                     self._signed_at = sent
 
     def shorten_silence_timeout(self) -> None:
-        """DRBD on another node has lost this one, so a short silence is enough to count it as unreachable."""
+        """Count the node as unreachable after a shorter silence, because DRBD on another node has lost it."""
         short = max(self._heard_at + 2 * self.wish.beat + SILENCE_SLACK_SECONDS, anyio.current_time())
         self._patience.deadline = min(self._patience.deadline, short)
 

@@ -26,10 +26,10 @@ SERVICE_FUNCTIONS = strip_shell_comments(read_scripts("layers/service/look_mount
 
 @frozen
 class PeriodicProbe:
-    """`name`: one word, unique on its node. `script`: it sets `$sign`, and has every function that it calls. `inputs`:
-    a call of `probe_inputs.sh`, which is made every `every` seconds. The script runs if these inputs have changed, and
-    at least every five minutes. It runs beside the follower, so it may hang; it pauses while a run has just taken the
-    lease."""
+    """A script that a follower runs from time to time. `name`: one word, unique on its node. `script`: it sets `$sign`,
+    and has every function that it calls. `inputs`: a call of `probe_inputs.sh`, which is made every `every` seconds.
+    The script runs if these inputs have changed, and at least every five minutes. It runs beside the follower, so it
+    may hang; it pauses while a run has just taken the lease."""
 
     name: str
     script: str
