@@ -16,7 +16,8 @@ HEAD = """\
 
 @cache
 def join_handler(*arbiter_files: str, settings: str = "") -> str:
-    """The common files around those of one arbiter. The comments are left out, because every look reads the program."""
+    """Return the handler's script: the common files around those of one arbiter. The comments are left out, because
+    every look reads the program."""
     names = ("common", "power", "stop_locks", "shared_file_system", "service")
     common = (f"layers/fencing/handler/{name}.sh" for name in names)
     script = read_scripts(*common, *arbiter_files, "layers/fencing/handler/modes.sh")

@@ -240,14 +240,14 @@ def _split_off_config_args(args: list[str]) -> tuple[tuple[str, ...], tuple[str,
 
 
 def _store_config_option(ctx: click.Context, _: click.Parameter, value: Path | None) -> None:
-    """`orchestrate status -c FILE` is `orchestrate -c FILE status`."""
+    """Store a -c that follows the command, so that `orchestrate status -c FILE` means `orchestrate -c FILE status`."""
     if value is not None:
         ctx.ensure_object(dict)["config"] = value
         GIVEN_CONFIG_PATH.set(value)
 
 
 def _print_version(ctx: click.Context, _option: click.Parameter, asked: bool) -> None:
-    """The first line is for scripts, which take its last word."""
+    """Print the version and the commit, and exit. Scripts take the last word of the first line."""
     if asked and not ctx.resilient_parsing:
         from orchestrator.commit import source_commit
 
@@ -374,7 +374,7 @@ def _redirect_stdout_to_null() -> None:
 
 
 def _print_error_text_and_json(text: str, code: int) -> int:
-    """Tell people and scripts. Returns the exit code."""
+    """Print an error on stderr, and with --json also on stdout. Return the exit code."""
     from orchestrator.cli.error_report import ErrorReport
 
     _print_to_stderr(text)

@@ -34,7 +34,7 @@ def run_on_accounts(config: Config, what: str, work: Callable[[AccountNodes], Aw
 
 
 def change_warnings(stored: StoredChange) -> Iterator[str]:
-    """About each node that lacks the change."""
+    """Yield a warning for each part of the change that a node lacks."""
     if stored.without_password:
         yield (
             f"Samba on {stored.before.server} has not stored the password of {', '.join(stored.without_password)}. "
@@ -55,7 +55,8 @@ def report(text: str, document: Mapping[str, object], warnings: list[str], as_js
 
 
 def exit_code_of(stored: StoredChange) -> int:
-    """A change that is only partly made is reported, and still counts as failed."""
+    """Return the exit code for a stored change. A change whose passwords were not all stored is reported, and still
+    counts as failed."""
     return StepFailedError.code if stored.without_password else 0
 
 

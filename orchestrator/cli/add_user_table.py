@@ -32,7 +32,7 @@ type the same again. Each one holds unless that command shows a new one:"""
 
 
 def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bool, as_json: bool) -> int:
-    """`groups`: each user is also put into these. Returns the exit code."""
+    """Add the users of a table, and return the exit code. `groups`: each user is also put into these."""
     seen = run_on_accounts(config, "Reading the users", read_directory)
     users = _in_spelling_of_list(seen.pair, [evolve(one, groups=(*one.groups, *groups)) for one in table.users])
     planned = refusing(operations.with_users, seen, users)
@@ -70,7 +70,8 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
 
 
 def _in_spelling_of_list(pair: Accounts, users: Sequence[NewUser]) -> list[NewUser]:
-    """SMB ignores case, so "Sales" and "sales" are one group. The first spelling holds."""
+    """Return the users with their names and groups spelled as in the pair's list. SMB ignores case, so "Sales" and
+    "sales" are one group. The first spelling holds."""
     names, groups = ({one.lower(): one for one in listed} for listed in (pair.users, pair.groups))
     return [
         evolve(

@@ -111,7 +111,8 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
 
 
 async def _has_job_begun(nodes: BackupNodes, before: KnownBackups) -> bool:
-    """Waits for that. A job that has ended meanwhile has changed the record."""
+    """Wait up to OTHER_START_SECONDS for another job to begin, and return whether one has. A job that has already ended
+    shows in the changed record."""
     with anyio.move_on_after(OTHER_START_SECONDS):
         while True:
             known = await nodes.read(before.copies)
@@ -128,7 +129,8 @@ def _require_server(config: Config, facts: ClusterFacts) -> str:
 
 
 def _raise_if_failed(known: KnownBackups) -> None:
-    """Only for the last attempt. The record keeps an earlier failure until the same work succeeds."""
+    """Raise an error if the last backup or its trial restore has failed. Only the last attempt counts, because the
+    record keeps an earlier failure until the same work succeeds."""
     record = known.record
     if record.backup_failure is not None and record.backup_failure.at >= record.started:
         raise NodeFailedError("the backup", record.backup_failure)
@@ -202,7 +204,8 @@ def print_sheet(obj: Options, as_json: bool) -> int:
 
 
 def _make_output_file_private() -> None:
-    """After `> FILE`, the shell has made a file that every user of this machine can read."""
+    """Make stdout private if it is a file. After `> FILE`, the shell has made a file that every user of this machine
+    can read."""
     try:
         found = os.fstat(descriptor := sys.stdout.fileno())
         if stat.S_ISREG(found.st_mode):
@@ -214,7 +217,8 @@ def _make_output_file_private() -> None:
 
 
 def restore_before_serving(config: Config, facts: ClusterFacts, screen: ProgressScreen, *, quiet: bool) -> None:
-    """For `up`, with the file systems mounted. Raises what `restore_backup` does."""
+    """Restore the configured backup during `up`, once the file systems are mounted. Raises what `restore_backup`
+    does."""
 
     async def restore(_: NodeScriptRunner, nodes: BackupNodes, __: KnownBackups) -> bool:
         with job_progress(f"Restoring the backup of {chosen}.\n{MAY_LEAVE_RESTORE}", quiet=quiet) as show:
@@ -229,7 +233,8 @@ def restore_before_serving(config: Config, facts: ClusterFacts, screen: Progress
 
 
 def table_of_backups(stored: list[StoredBackup]) -> str:
-    """A line for each. `--backup` takes the first column, and `status` shows the last one."""
+    """Return a table with a line for each backup. `--backup` takes the first column, and `status` shows the last
+    one."""
     rows = [
         (
             one.time,
@@ -248,7 +253,8 @@ def _local_time(at: float) -> str:
 
 @contextmanager
 def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[Job], None]]:
-    """On stderr: one line that is written anew on a terminal, else a line every ten seconds."""
+    """Yield a function that shows a job's progress on stderr. A terminal gets one line that is rewritten; any other
+    output gets a line every ten seconds."""
     in_place, last = sys.stderr.isatty(), list[float]()
 
     def show(job: Job) -> None:
@@ -275,7 +281,8 @@ def _read_config_with_backup(obj: Options) -> Config:
 
 
 def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBackups], Awaitable[Result]]) -> Result:
-    """Raises RefusedError if no node answers."""
+    """Connect to the nodes, read what they know about the backups, and run `work`. Raises RefusedError if no node
+    answers."""
 
     async def connect_and_work() -> Result:
         async with connect_to_nodes(config) as remote:

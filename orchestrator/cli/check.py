@@ -118,7 +118,7 @@ async def _test_fence_agents(remote: NodeScriptRunner, facts: ClusterFacts) -> t
 def _fence_agent_findings(
     config: Config, facts: ClusterFacts, shooter: str, victim: str, power: PowerStatus, took: float
 ) -> Iterator[Problem]:
-    """What follows from the answers of one node's agents. `took`: seconds, for all of them."""
+    """Yield the findings from the answers of one node's fence agents. `took`: seconds, for all of the agents."""
     older = power.code == 0 and victim in config.nodes_with_fence_agent and not power.on and not power.off
     if older or power.code in (126, 127):
         yield Problem(

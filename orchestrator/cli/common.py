@@ -69,7 +69,8 @@ def read_config(obj: dict[str, Path | None]) -> Config:
 
 
 async def complete_config_from_nodes(config: Config) -> Config:
-    """The configuration with what it leaves to the nodes. Raises ConfigError, RefusedError."""
+    """Return the configuration, completed with the settings that the file leaves to the nodes. Raises ConfigError and
+    RefusedError."""
     if not config.resources_without_disk_keys:
         return config
     from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
@@ -83,22 +84,22 @@ async def complete_config_from_nodes(config: Config) -> Config:
 
 
 def require_known_node(config: Config, name: str) -> str:
-    """The node that was typed. Raises ConfigError for one that cluster.toml does not have."""
+    """Return the typed name of a node. Raises ConfigError if cluster.toml has no such node."""
     return _require_name_in_config(config, "node", name, config.node_names)
 
 
 def require_storage_node(config: Config, name: str) -> str:
-    """The same, for a node that has the data."""
+    """Return the typed name of a node with storage. Raises ConfigError if cluster.toml has no such node."""
     return _require_name_in_config(config, "node", name, config.storage_nodes, " with storage")
 
 
 def require_known_resource(config: Config, name: str) -> str:
-    """The resource that was typed. Raises ConfigError for one that cluster.toml does not have."""
+    """Return the typed name of a resource. Raises ConfigError if cluster.toml has no such resource."""
     return _require_name_in_config(config, "resource", name, config.resource)
 
 
 def require_known_service(config: Config, name: str) -> str:
-    """The service that was typed. Raises ConfigError for one that cluster.toml does not have."""
+    """Return the typed name of a service. Raises ConfigError if cluster.toml has no such service."""
     return _require_name_in_config(config, "service", name, config.service)
 
 
@@ -129,7 +130,8 @@ def confirm_or_abort(question: str) -> None:
 
 
 def make_transport(config: Config) -> Transport:
-    """SSH to the nodes, as [ssh] and [node.*] say. What is not written there is left to ssh's own configuration."""
+    """Return an SSH transport to the nodes, as [ssh] and [node.*] say. Settings that are not written there come from
+    ssh's own configuration."""
     import random
 
     from orchestrator.config.ssh_settings import bypass_ssh_to_own_node, node_targets, ssh_identity, ssh_timing
@@ -204,7 +206,7 @@ def wall_clock() -> float:
 
 
 def add_next_step_to_refusal(error: RefusedError, config: Config, facts: ClusterFacts) -> RefusedError:
-    """The refusal of an `up`. If a node cannot be reached, the next step is the one that `status` gives."""
+    """Return the refusal of an `up`, with the next step that `status` gives if a node cannot be reached."""
     refused = error.refused
     advice = next_step(config.build_goal(Direction.UP), facts) if len(facts.nodes) == len(config.node_names) else None
     if advice is None or (advice.first is None and advice.command in ((), UP)):
@@ -218,7 +220,8 @@ def add_next_step_to_refusal(error: RefusedError, config: Config, facts: Cluster
 
 
 def shows_stages(config: Config) -> bool:
-    """The running command has --verbose, which was not typed, and the cluster is a file server. Or it is the demo."""
+    """Whether to show stages in place of single steps. That is so in the demo, and for a file server if the command has
+    --verbose but it was not typed."""
     context = click.get_current_context(silent=True)
     meta = context.meta if context else {}
     return ALWAYS_STAGES in meta or (meta.get(VERBOSE) is False and bool(config.share or config.export))

@@ -149,7 +149,7 @@ def _run_demo_in_lab(
 
 
 def _require_power_switches() -> None:
-    """Raises LabError without them, because no node takes over unless it can switch its peer off."""
+    """Raise LabError if the lab has no power switches, because no node takes over unless it can switch its peer off."""
     from fixtures.lab import LabError, bmc
 
     if not bmc.available():

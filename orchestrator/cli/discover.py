@@ -31,8 +31,8 @@ class BlankServersError(ConfigError):
 async def discover_cluster(
     nodes: tuple[str, ...], *, wait: bool = True
 ) -> tuple[Config, SurveyResults, tuple[str, ...]]:
-    """The cluster of the nodes that were typed. With one node, its definitions name the others. `wait`: for every
-    node's answer."""
+    """Survey the typed nodes, and return their configuration, the surveys, and what was left out. With one node, its
+    DRBD definitions name the others. `wait`: for every node's answer."""
     for text in (text for text in nodes if not text.rpartition("@")[2]):
         raise ConfigError(f"{text!r} has no host. Type each node as for ssh, such as USER@HOST, without a space")
     typed = {text: SshDestination.parse(text) for text in nodes}
@@ -80,7 +80,7 @@ async def _survey_nodes(typed: Mapping[str, SshDestination], *, wait: bool) -> S
 def _require_usable_nodes(
     typed: Mapping[str, SshDestination], names: Mapping[str, str], answers: SurveyResults
 ) -> None:
-    """Raises for nodes that no cluster can be made of."""
+    """Raise RefusedError or ConfigError unless the typed nodes are two or more different machines with known names."""
     unknown = [text for text in typed if text not in names]
     if unknown:
         raise RefusedError(

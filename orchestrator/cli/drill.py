@@ -130,7 +130,8 @@ class Rehearsal:
     record: DrillRecord
 
     def run(self, move_back: Callable[[str], object], start_victim: Callable[[], object]) -> None:
-        """Raises OrchestrateError, KeyboardInterrupt."""
+        """Crash the victim, wait until it is back and in sync, and move the services back. Raises OrchestrateError and
+        KeyboardInterrupt."""
         self._stage(self._crash)
         self._stage(Drill.wait_for_victim)
         self.screen.show_message(f"{self.plan.victim} is back. Waiting until it has all data.")
@@ -163,7 +164,8 @@ class Rehearsal:
         return DrillBrokenOffError(what, seen, steps, UserDeclinedError.code if cause is None else cause.code)
 
     def _stage(self, work: Callable[[Drill], Awaitable[Result]]) -> Result:
-        """Each stage has new connections, because one to the node that crashed may take long to fail."""
+        """Run one stage of the drill on new connections, because a connection to the crashed node may take long to
+        fail."""
 
         async def connected() -> Result:
             async with connect_to_nodes(self.config) as remote:
@@ -185,7 +187,7 @@ class Rehearsal:
         await self._keep_record(drill, (self.plan.standby,))
 
     async def _tell_history(self, drill: Drill, deed: Deed) -> None:
-        """So that `history` tells the drill from a real fault."""
+        """Add a deed to the history on the standby, so that `history` can tell the drill from a real fault."""
         deed = evolve(deed, by=describe_this_run("drill", self.record.at).split()[1])
         try:
             await append_history_on_node(drill.remote.transport, self.plan.standby, self.config.cluster.name, [deed])
@@ -193,7 +195,8 @@ class Rehearsal:
             self.screen.show_message(f"warning: the history on {self.plan.standby} lacks this command: {error}")
 
     async def _keep_record(self, drill: Drill, nodes: tuple[str, ...]) -> None:
-        """After the crash, a record that cannot be written must not keep the pair from becoming whole."""
+        """Store the drill's record on these nodes. A failure is only a warning, because after the crash it must not
+        keep the pair from recovering."""
         if self.record.result is not DrillResult.TAKEN_OVER and self.plan.standby in nodes:
             until = round(wall_clock(), 3) if self.record.result is DrillResult.PASSED else 0.0
             await self._tell_history(
@@ -233,7 +236,7 @@ def _plan_or_refuse(config: Config, facts: ClusterFacts, service: str, node: str
 
 
 def _refuse_if_changed(agreed: DrillPlan, now: DrillPlan, service: str, node: str) -> None:
-    """The answer may have come long after the question."""
+    """Refuse the drill if its plan has changed since the question, because the answer may have come much later."""
     if (now.victim, now.boot_id, now.services) != (agreed.victim, agreed.boot_id, agreed.services):
         seen = "a service has moved, or the node has booted, since the question was asked"
         chosen = ("--node", node) if node else filter(None, [service])
@@ -260,7 +263,8 @@ def _announcement(plan: DrillPlan) -> str:
 
 @contextmanager
 def _terminate_as_interrupt() -> Iterator[None]:
-    """`kill` and `timeout` end a drill as Ctrl-C does. Only the main thread can have signals."""
+    """Treat SIGTERM as Ctrl-C, so that `kill` and `timeout` end a drill in the same way. Only the main thread can
+    handle signals."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return

@@ -129,7 +129,8 @@ def _write_report(path: Path, page: str) -> None:
 
 
 def _print_history(out: Console, cluster: str, found: History, *, verbose: bool) -> None:
-    """The newest incident and the totals come last, where a terminal shows them."""
+    """Print the incidents, the verifies and the totals. The newest incident and the totals come last, where a terminal
+    shows them."""
     for incident in found.incidents:
         _print_incident(out, incident, verbose=verbose)
     for verify in {one.about: one for one in found.verifies}.values():

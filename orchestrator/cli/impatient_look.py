@@ -64,7 +64,7 @@ class ImpatientLook:
         self.probed, self.unanswered, self.activities = found.problems, found.unanswered, found.activities
 
     def lines_so_far(self, _height: int) -> list[Text]:
-        """For `run_with_passing_lines`."""
+        """Return the lines about the answers so far, for `run_with_passing_lines`."""
         from orchestrator.render.first_answers import first_answer_lines
 
         now = anyio.current_time()
@@ -72,13 +72,13 @@ class ImpatientLook:
         return first_answer_lines(self.config, self.answers, now - self._began) if now >= due else []
 
     def record_answer(self, node: NodeFacts) -> None:
-        """A look at one node has ended."""
+        """Store the facts of a node whose look has ended, and wake the tasks that wait for an answer."""
         self.answers[node.name] = node
         self._answered.set()
         self._answered = anyio.Event()
 
     async def wait_until_hopeless(self, node: str, transport: Transport) -> str:
-        """Returns why a look at this node is given up. For most nodes it never returns."""
+        """Wait until the look at this node is to be given up, and return why. For most nodes it never returns."""
         with anyio.move_on_at(math.inf if node in self.answers else self._began + self.limit):
             while not self._is_probably_off(node):
                 await self._answered.wait()
@@ -91,7 +91,7 @@ class ImpatientLook:
         return f"no answer within {self.limit:.3g} s"
 
     def _is_probably_off(self, node: str) -> bool:
-        """By the answers of the other nodes so far."""
+        """Whether the other nodes' answers so far say that this node is off."""
         others = (one for name, one in self.answers.items() if name != node)
         return node in ClusterFacts((NodeFacts(node, Node.UNREACHABLE), *others)).nodes_known_off
 

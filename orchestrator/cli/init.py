@@ -158,7 +158,8 @@ def _report_new_pair(path: Path, remarks: list[str], *, is_unchanged: bool, as_j
 
 
 async def _fetch_file_in_force(config: Config, path: Path) -> tuple[str, ClusterFacts] | None:
-    """If the nodes look after themselves: the node that the file is from, and what is seen."""
+    """Copy the cluster.toml that is in force on the nodes to `path`. Return the node that it came from, and the
+    cluster's facts. None if the nodes have no such file."""
     async with connect_to_nodes(config, compare=False) as remote:
         if (found := await read_file_in_force(config, remote.transport)) is None:
             return None
@@ -174,8 +175,8 @@ async def _read_facts_and_file_server(
 
 
 def _count_primaries(config: Config, facts: ClusterFacts) -> dict[str, int]:
-    """How many nodes each resource is or was Primary on; none for one that another program manages, or that is not
-    used. Two that are not connected are a split brain, and no wish."""
+    """Return on how many nodes each resource is or was Primary. A resource that is unused, or managed by another
+    program, is left out. Two Primaries that are not connected count as one, because they are a split brain."""
     sides = {name: [facts.node(node).side(name) for node in config.storage_nodes] for name in config.resource}
     found = {name: len(last_primary_nodes(both)) for name, both in sides.items()}
     found |= {name: 1 for name, both in sides.items() if found[name] > 1 and not all(side.connected for side in both)}

@@ -18,7 +18,8 @@ Where shall alerts go"""
 
 
 def alerts_table(answer: str) -> str:
-    """Empty for `nowhere`. Raises ConfigError, without the answer, which may hold a password."""
+    """Return the [supervise.alerts] table for an answer; "" for `nowhere`. Raises ConfigError without quoting the
+    answer, which may hold a password."""
     if answer.lower() in (NOWHERE, "none"):
         return ""
     if re.fullmatch(r"[^\s:@]+@[^\s:@]+", answer):
@@ -31,7 +32,7 @@ def alerts_table(answer: str) -> str:
 
 
 def remark_on_alerts(table: str) -> str:
-    """What its owner should know or do."""
+    """Return what the owner should know or do about the alerts."""
     if table:
         return "After `up`, try the alerts: orchestrate test-alert"
     return "Nobody is told if something fails. To add alerts later: orchestrate explain 'how they are sent'"

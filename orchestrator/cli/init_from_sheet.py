@@ -40,8 +40,8 @@ INSTALL_SECONDS = 1800.0
 def write_rebuilt_pair(
     path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions, sheet: BackupSection, time: str | None
 ) -> list[str]:
-    """`time`: of the backup; None for the newest. Returns remarks. Raises ConfigError, StepFailedError and
-    UserDeclinedError."""
+    """Write the cluster.toml for two blank servers from the settings in a backup, and return remarks. `time`: of the
+    backup; None for the newest. Raises ConfigError, StepFailedError and UserDeclinedError."""
     stored, chosen, settings = run_with_notice_on_terminal("reading the backup", partial(_read, typed, sheet, time))
     click.echo(f"The last backups of {chosen.cluster}:\n{table_of_backups(stored[-SHOWN_BACKUPS:])}", err=True)
     files, first = {name: unpack(text) for name, text in settings["files"].items()}, settings["first"]
@@ -74,7 +74,8 @@ def write_rebuilt_pair(
 
 
 def _write_beside(path: Path, name: str, content: bytes) -> None:
-    """A file that is there already stays. The programs among them have to be executable."""
+    """Write a file from the backup into the folder of `path`, unless that file exists. A file that may be a program is
+    made executable."""
     place = path.parent / name
     if ".." in PurePosixPath(name).parts or place.exists():
         return

@@ -86,7 +86,8 @@ class NewPairOptions:
 
 
 def require_usable_options(given: NewPairOptions) -> None:
-    """Those that can be judged without the servers, so that no answer is typed in vain. Raises ConfigError."""
+    """Check the options that can be judged without the servers, so that no answer is typed in vain. Raises
+    ConfigError."""
     if given.name and (why := why_no_cluster_name(given.name, has_filesystem=bool(given.both_serve))):
         raise ConfigError(f"the pair cannot be called {given.name}: {why}\n  Type the same with another --name")
     if given.share and (why := why_no_new_share(given.share)):
@@ -123,7 +124,7 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
 
 
 def look_at_blank_servers(typed: Mapping[str, SshDestination]) -> tuple[Hardware, ...]:
-    """Also shows what they have. Raises ConfigError."""
+    """Read the servers' hardware, show it, and return it. Raises ConfigError."""
     servers = run_with_notice_on_terminal("reading their disks and networks", partial(_read_hardware, typed))
     _say(f"{' and '.join(typed)} have no DRBD resource, so this describes a new file server.")
     for server in servers:
@@ -132,7 +133,8 @@ def look_at_blank_servers(typed: Mapping[str, SshDestination]) -> tuple[Hardware
 
 
 def ask_about_alerts(given: NewPairOptions) -> str:
-    """The lines for cluster.toml. A command line with an address is not asked, so that scripts never wait here."""
+    """Ask where alerts go, and return the lines for cluster.toml. There is no question if --address was typed, so that
+    scripts never wait here."""
     answer = given.alerts or (init_alerts.NOWHERE if given.address else None)
     return _ask(init_alerts.QUESTION, "--alerts URL", answer, init_alerts.alerts_table, init_alerts.NOWHERE)
 
@@ -143,7 +145,8 @@ def ask_about_pair(
     given: NewPairOptions,
     former: Sequence[str] = (),
 ) -> NewPair:
-    """`former`: the addresses that the clients have used so far. Raises ConfigError and UserDeclinedError."""
+    """Ask the questions that the options leave open, and return the new pair. `former`: the addresses that the clients
+    have used so far. Raises ConfigError and UserDeclinedError."""
     if not (networks := shared_networks(servers)):
         raise ConfigError("the servers have no network in common, so the clients' address cannot move between them")
     if len({one.login for one in servers}) > 1:
@@ -205,7 +208,8 @@ def _name_of(disk: FoundDisk) -> str:
 
 
 def _ask(question: str, option: str, given: str | None, read: Callable[[str], Answer], default: str = "") -> Answer:
-    """`read` raises ConfigError for a wrong answer. A person is then asked again."""
+    """Return the `given` answer as `read` parses it, or else ask for one. `read` raises ConfigError for a wrong answer,
+    and a person is then asked again."""
     if given:
         return read(given)
     _require_terminal(question, option)
@@ -264,7 +268,8 @@ def _named_disks(servers: Sequence[Hardware], text: str) -> dict[str, FoundDisk]
 
 
 def _choose_layout(given: NewPairOptions) -> bool:
-    """True if both serve. A command line with an address or a witness is not asked, so that scripts never wait here."""
+    """Return whether both servers serve. There is no question if --address or --witness was typed, so that scripts
+    never wait here."""
     if given.both_serve is not None:
         return given.both_serve
     return not (given.address or given.witness) and sys.stdin.isatty() and click.confirm(LAYOUT, err=True)
@@ -363,7 +368,8 @@ def _choose_protection(
 
 
 def _require_usable_address(device: SshDestination, taken: Mapping[str, str]) -> None:
-    """`taken`: what has each address that no BMC and no witness can have."""
+    """Raise ConfigError unless a BMC or a witness can have this address. `taken`: the addresses that are in use, each
+    with what uses it."""
     try:
         host = str(ip_address(device.host))
     except ValueError:

@@ -64,7 +64,8 @@ TABLE = (
 
 
 def _arbiter_of(wanted: WantedResource) -> FencingArbiter:
-    """If DRBD does not freeze a resource, only a power switch stops its Primary. The goal says whether there is one."""
+    """Return the resource's arbiter, or the fence agents if that arbiter does not fence. If DRBD does not freeze a
+    resource, only a power switch stops its Primary. The goal says whether there is a power switch."""
     return wanted.arbiter if isinstance(wanted.arbiter, FencingArbiter) else AGENTS
 
 
@@ -95,7 +96,8 @@ def _leave_state(
 
 
 def take_over_from_lost_node(run: RunState, wanted: WantedResource) -> Decision | None:
-    """None unless one node cannot be reached, and this run may do something about that."""
+    """Decide the next step of a take-over from an unreachable node. None unless exactly one node is unreachable, and
+    this run may act on that."""
     facts = run.facts
     lost = [name for name in wanted.nodes if not facts.node(name).reachable]
     if len(lost) != 1 or run.goal.direction is not UP:
@@ -115,7 +117,8 @@ def take_over_from_lost_node(run: RunState, wanted: WantedResource) -> Decision 
 def take_over_from_stuck_node(
     run: RunState, wanted: WantedResource, victim: str, node: str, *, outvoted: bool
 ) -> Decision | None:
-    """The victim answers, and cannot stop the service: fence it, or go on by DRBD's quorum. None if neither can be."""
+    """Decide the take-over from a victim that answers but cannot stop the service: fence it, or go on by DRBD's quorum.
+    None if neither is possible."""
     arbiter, side = _arbiter_of(wanted), run.facts.node(node).side(wanted.name)
     row = choose_row(TABLE, F.STUCK, arbiter)
     asked = row is not None and run.ledger.uptime_when_sent(Step.from_row(row, node, wanted.name).key) is not None
@@ -133,7 +136,7 @@ def take_over_from_stuck_node(
 
 
 def _fence(run: RunState, wanted: WantedResource, state: Failover, node: str, victim: str) -> Decision | None:
-    """None if the fencing has failed, and DRBD's quorum is enough."""
+    """Decide the step that fences the victim. None if the fencing has failed, and DRBD's quorum is enough."""
     side = run.facts.node(node).side(wanted.name)
     answer = _leave_state(run, wanted, state, node, victim)
     if side.identifiers is None and not run.facts.node(node).fresh and not isinstance(answer, Waiting):
@@ -146,7 +149,8 @@ def _fence(run: RunState, wanted: WantedResource, state: Failover, node: str, vi
 
 
 def take_over_by_quorum(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
-    """If the answer is that a node cannot be reached, the other one may still serve by its quorum."""
+    """Replace a refusal for an unreachable node with a take-over, if the other node has DRBD's quorum. Otherwise return
+    `answer`."""
     if not isinstance(answer, Refused) or answer.kind is not RefusalKind.UNREACHABLE or run.goal.direction is not UP:
         return answer
     seen = [run.facts.node(name).side(wanted.name) for name in wanted.nodes if run.facts.node(name).reachable]
@@ -154,7 +158,7 @@ def take_over_by_quorum(run: RunState, wanted: WantedResource, answer: Decision)
 
 
 def _promote_majority(run: RunState, wanted: WantedResource, side: ResourceOnNode) -> Decision | None:
-    """None if DRBD's quorum is not with this side."""
+    """Decide the promotion of the side that has DRBD's quorum. None if this side does not have it."""
     if not (has_quorum_and_peer_io_fails(side) if moving_layers(run.goal, wanted) else has_quorum_without_peer(side)):
         return None
     if side.role is Role.PRIMARY:  # nothing more can be done, and a supervisor has not failed
@@ -168,8 +172,8 @@ def _promote_majority(run: RunState, wanted: WantedResource, side: ResourceOnNod
 
 
 def take_over_from_leaving_node(run: RunState, wanted: WantedResource) -> Decision | None:
-    """A node that shuts down waits until a supervisor has moved its services. If none does, its own script stops them.
-    None if no node is shutting down."""
+    """Decide the next step of a hand-over from a node that is shutting down. A node that shuts down waits until a
+    supervisor has moved its services. If none does, its own script stops them. None if no node is shutting down."""
     victim = next((name for name in wanted.nodes if run.facts.node(name).leaving), None)
     if victim is None or run.goal.direction is not UP:
         return None
@@ -189,7 +193,8 @@ def take_over_from_leaving_node(run: RunState, wanted: WantedResource) -> Decisi
 
 
 def _classify_leaving_node(run: RunState, wanted: WantedResource, victim: str, node: str) -> Failover | None:
-    """None if it has nothing to hand over, or the other node could not take it."""
+    """Return the failover state of a node that is shutting down. None if it has nothing to hand over, or the other node
+    could not take over."""
     goal, pair = run.goal, worst_pair(run.facts, wanted, run.ledger)
     if run.facts.node(node).leaving or not pair.is_connected_and_in_sync:
         return None

@@ -13,8 +13,8 @@ from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 
 
 def _refuse_ticket_unless_copies_equal(asked: RuleContext) -> tuple[str, Advice] | None:
-    """Both nodes have to say it. If the link breaks just as a resync ends, one of them still takes the other for
-    Inconsistent, and DRBD does not freeze it."""
+    """Refuse a ticket unless both nodes report equal copies. If the link breaks just as a resync ends, one node still
+    takes its peer for Inconsistent, and DRBD does not freeze that node."""
     sides = (asked.own_side, asked.peer_side)
     if any(describe_quorum_fencing_drift(side, asked.wanted) for side in sides):
         apply = Advice(command=orchestrate_command("up", "--apply-config"))
@@ -30,7 +30,8 @@ def _refuse_ticket_unless_copies_equal(asked: RuleContext) -> tuple[str, Advice]
 
 
 def _refuse_fencing_without_ticket(asked: RuleContext) -> tuple[str, Advice] | None:
-    """A supervisor on a node misses what happens while that node is cut off. Only DRBD's fencing covers that time."""
+    """Refuse to fence the peer if this node may lack writes. A supervisor on a node misses what happens while that node
+    is cut off. Only DRBD's fencing covers that time."""
     side, name, victim = asked.own_side, asked.wanted.name, asked.peer_side.node
     by_hand = Advice(
         f"if {victim} does not come back, to switch it off",
@@ -45,7 +46,8 @@ def _refuse_fencing_without_ticket(asked: RuleContext) -> tuple[str, Advice] | N
 
 
 def _refuse_promote_while_on_record_as_off(asked: RuleContext) -> tuple[str, Advice] | None:
-    """With that record and a ticket, the other node would take over without switching this one off."""
+    """Refuse to promote a node while its peer has it on record as off, or is still a resync source. With that record
+    and a ticket, the peer would take over without switching this node off."""
     node, other = asked.step.node, asked.peer_side.node
     if asked.wanted.needs_ticket and node in asked.facts.node(other).off:
         return f"{other} still has {node} on record as off", Advice("to remove that record", UP)
@@ -55,8 +57,9 @@ def _refuse_promote_while_on_record_as_off(asked: RuleContext) -> tuple[str, Adv
 
 
 def _refuse_promote_on_unproven_disk(asked: RuleContext) -> tuple[str, Advice] | None:
-    """Beside a peer without a disk, DRBD calls an Outdated disk UpToDate. The lost disk may be too broken to show that
-    it is newer. A bitmap identifier shows that the disk that is left was written last."""
+    """Refuse a promotion with only one disk left, unless that disk is known to have all writes. Beside a peer without a
+    disk, DRBD calls an Outdated disk UpToDate. The lost disk may be too broken to show that it is newer. A bitmap
+    identifier shows that the disk that is left was written last."""
     if not asked.wanted.needs_ticket or not asked.resource_pair.has_one_diskless_side:
         return None
     left, lost = sorted(asked.resource_pair.sides, key=lambda side: side.disk is DiskState.DISKLESS)

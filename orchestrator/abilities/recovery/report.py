@@ -52,7 +52,8 @@ def archive_folder_name(consent: Consent) -> str:
 
 
 def how_to_get_files_back(victim: str, archive: Path) -> str:
-    """The last lines of a recovery; "" if the archive has no files."""
+    """Return the last lines of a recovery, which say how to put the victim's files back; "" if the archive has no
+    files."""
     if not any(archive.glob(FILE_LIST_NAME)) and not any(archive.glob(f"*/{FILE_LIST_NAME}")):
         return ""
     command = add_current_config_flag(shlex.join(["orchestrate", "splitbrain", "put-back", str(archive)]))
@@ -110,12 +111,12 @@ def unreported_recovery(records: Iterable[Record], resource: str, folder: Path) 
 
 
 def _discard_step_keys(consent: Consent) -> set[str]:
-    """The key of its discard: of a pair, and of a node with several connections."""
+    """Return both keys that the discard step can have: in a pair, and on a node with several connections."""
     return {Step(DISCARD, consent.victim, consent.resource, peer=peer).key for peer in ("", consent.survivor)}
 
 
 def records_since_consent(path: Path, consent: Consent) -> tuple[Record, ...]:
-    """The journal from the record on with which this machine began the recovery; none if it did not."""
+    """Return the journal's records, starting with this machine's first record of the consent; () if there is none."""
     mine = (
         one
         for one in read_records(path)
@@ -136,7 +137,8 @@ def records_since_consent(path: Path, consent: Consent) -> tuple[Record, ...]:
 
 
 def _records_of_recovery(records: Iterable[Record], consent: Consent) -> tuple[Record, ...]:
-    """From the first time this machine wrote this consent down to the end of the run that forgot it."""
+    """Return the records of one recovery, from its first consent record to the end of the run that forgot the
+    consent."""
     found: list[Record] = []
     for record in records:
         mine = (
@@ -158,7 +160,8 @@ def _records_of_recovery(records: Iterable[Record], consent: Consent) -> tuple[R
 
 
 def _steps_with_outcomes(records: tuple[Record, ...]) -> Iterator[dict[str, Any]]:
-    """Each step, with what came of it: all of them, for the victim's stack is part of it."""
+    """Yield each step with its outcome. No step is left out, because the steps on the victim's stack are part of the
+    recovery."""
     outcomes = {record["op"]: record for record in records if record["kind"] == "outcome"}
     for record in records:
         if record["kind"] == "intent":
@@ -184,7 +187,7 @@ def _saved_archive_location(records: tuple[Record, ...], consent: Consent) -> st
 
 
 def _archive_report_section(place: str, folder: Path) -> dict[str, Any]:
-    """Where the victim's changes are, and how it was seen that they are all there."""
+    """Return the report's section that says where the victim's changes are saved and how they were verified."""
     if place.startswith(NOT_SAVED):
         return {"place": None, "not_saved_because": place.removeprefix(NOT_SAVED)}
     if not place:

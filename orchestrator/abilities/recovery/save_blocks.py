@@ -40,17 +40,17 @@ SAMPLES, SAMPLE_BLOCKS = 1024, 4
 
 
 async def read_victim_extents(remote: NodeScriptRunner, request: SaveRequest) -> ChangedBlocks:
-    """What the victim changed while it was alone, from its metadata. Its resource has to be Down (secondary, disconnect
-    and down were done); the activity log is applied, which is what `up` would do too. Raises RefusedError if the node
-    is not as the request says, SaveFailedError for what a tool said or a lost connection."""
+    """Read from the victim's metadata which blocks it changed while it was alone. Its resource has to be Down
+    (secondary, disconnect and down were done). The activity log is applied, as `up` would do too. Raises RefusedError
+    if the node is not as the request says, and SaveFailedError if a tool fails or the connection is lost."""
     return await node_commands_for_saving.read_extents_while_down(remote, request, request.victim)
 
 
 async def read_survivor_extents(remote: NodeScriptRunner, request: SaveRequest) -> ChangedBlocks:
-    """What the survivor changed while it was alone. It may be Primary, mounted and serving: it stands still for a
-    moment (`fsfreeze`), while DRBD is made to write its bitmap down, with the replication port closed on it. Its
-    identifiers are the same before and after, or it raises. Raises RefusedError and SaveFailedError, as
-    `read_victim_extents`."""
+    """Read which blocks the survivor changed while it was alone. The survivor may be Primary, mounted and serving. It
+    is frozen for a moment (`fsfreeze`), with its replication port closed, while DRBD is made to write out the bitmap.
+    It is an error if the identifiers change meanwhile. Raises RefusedError and SaveFailedError, as
+    `read_victim_extents` does."""
     return await node_commands_for_saving.flush_and_read_survivor_extents(remote, request)
 
 
@@ -71,7 +71,8 @@ async def hash_victim_changes(
 
 
 def blocks_to_save(request: SaveRequest, victim: ChangedBlocks, survivor: ChangedBlocks) -> Extents:
-    """The victim's image also needs what the victim has where the survivor has written."""
+    """Return the blocks that the archive has to hold. The victim's image also needs what the victim has where the
+    survivor has written."""
     if request.whole:
         return Extents.whole_device(victim.size)
     if request.files_saved and not request.image and victim.size > LARGE_DISK_BYTES:
@@ -88,14 +89,13 @@ def _reads_the_rest(request: SaveRequest, size: int) -> bool:
 async def save_victim_blocks(
     remote: NodeScriptRunner, request: SaveRequest, into: Path, watch: ProgressListener
 ) -> Manifest:
-    """Save what the victim has and the survivor has not, into the folder `into`; back only when it is verified.
+    """Save the victim's blocks that the survivor lacks into the folder `into`, and return once the archive is verified.
 
     Calls `read_victim_extents` and `read_survivor_extents` itself. Until it is verified the archive is called
     `into`.partial; a second call goes on with the chunks that are there, if blocks and identifiers are the same. An
     archive of that name that is complete and of the same split is verified again and returned. Raises RefusedError
-    (rule
-    save-before-discard: no room, the nodes are not as the request says, the name is taken) and SaveFailedError (a tool,
-    a connection, a full disk).
+    (rule save-before-discard: no room, the nodes are not as the request says, the name is taken) and SaveFailedError (a
+    tool, a connection, a full disk).
     """
     began = time.time()
     victim = await read_victim_extents(remote, request)
@@ -165,7 +165,8 @@ async def _with_checksums_of_the_rest(
 
 
 def _samples_of(rest: Extents) -> Extents:
-    """A journal and a growing file go on right behind what was written, so a later copy often differs there."""
+    """Choose sample blocks of `rest`: at the start of its runs, and spread over the disk. A journal and a growing file
+    continue right behind the written blocks, so a later copy often differs there."""
     end = sum(rest.runs[-1])
     behind = (first for first, _ in rest.runs[:: -(-len(rest.runs) // SAMPLES)])
     return rest & Extents.from_runs((first, SAMPLE_BLOCKS) for first in (*behind, *range(0, end, -(-end // SAMPLES))))
@@ -183,7 +184,7 @@ def _tables_with_chunks(partial: PartialArchive) -> Iterator[tuple[Extents, rang
 async def _download_missing_chunks(
     remote: NodeScriptRunner, request: SaveRequest, partial: PartialArchive, watch: ProgressListener
 ) -> None:
-    """Take every chunk that is not there yet. Two wait at most: the disk here sets the pace of the disk there."""
+    """Download every chunk that the archive lacks. At most two chunks are buffered, so the local disk sets the pace."""
     watch.show_message(
         f"{request.volume_name}: saving {partial.total_bytes / 1024**2:.1f} MiB of {request.victim} into {partial.into}"
     )
@@ -221,7 +222,7 @@ async def _stream_chunks_from_victim(
     run: BlockRun,
     send: ObjectSendStream[tuple[int, bytes]],
 ) -> None:
-    """Cut a stream of consecutive chunks into them. One `dd` reads them all."""
+    """Read a run of consecutive chunks from the victim with one `dd`, and send them on one by one."""
     number, last = run[0], sum(run)
     length = sum(partial.chunk_length(one) for one in range(number, last))
     waiting = bytearray()
@@ -250,7 +251,7 @@ async def _stream_chunks_from_victim(
 async def _verify_against_victim(
     remote: NodeScriptRunner, request: SaveRequest, partial: PartialArchive, watch: ProgressListener
 ) -> str:
-    """A second read of both: the node's blocks, and what was written here. The sha256 that they share."""
+    """Read the victim's blocks and the archive a second time, compare them, and return their SHA-256."""
     for table, numbers in _tables_with_chunks(partial):
         far = await _hash_blocks_on_node(remote, request, partial, table, watch, "verifying")
         here = await anyio.to_thread.run_sync(partial.sha256_of_chunks, numbers)
@@ -283,7 +284,7 @@ async def _hash_blocks_on_node(
 
 
 def progress_callback(watch: ProgressListener, name: str, total: int) -> node_commands_for_saving.ProgressCallback:
-    """What is called with the bytes done so far."""
+    """Return a callback that takes the bytes done so far and reports the progress to `watch`."""
     progress = [ResyncProgress().with_sample(anyio.current_time(), total // 1024)]
 
     def report_progress(done: int) -> None:

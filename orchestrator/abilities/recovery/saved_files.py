@@ -74,7 +74,8 @@ class SavedFiles:
 
     @classmethod
     def from_folder(cls, folder: Path) -> SavedFiles:
-        """What an archive's folder has. NoSuchFileError if there are no saved files in it."""
+        """Read the list of saved files in an archive's folder. Raises NoSuchFileError if the folder has no saved
+        files."""
         try:
             data = json.loads((folder / FILE_LIST_NAME).read_text())
             large = {name: LargeFile.from_json(one) for name, one in dict(dict(data).get("large", {})).items()}
@@ -123,11 +124,12 @@ async def save_changed_files(
     *,
     changed_parts: bool = False,
 ) -> SavedFiles:
-    """Every name of `found.to_save()` from the victim's view into the folder `into`. The SHA-256 of each file is
-    computed on the node and again from what arrived. The list is written last: without it nothing was saved.
+    """Save every file of `found.changes_to_save()` from the victim's view into the folder `into`. The SHA-256 of each
+    file is computed on the node and again after the download. The list is written last, and without it nothing counts
+    as saved.
 
-    The victim's DRBD has to be down, or Secondary with nothing mounted. StepFailedError if the view cannot be had, a
-    file cannot be read there, or the sums are not the same; SaveFailedError for what the disk here has against it.
+    The victim's DRBD has to be down, or Secondary with nothing mounted. Raises StepFailedError if the view cannot be
+    made, a file cannot be read there, or the checksums differ. Raises SaveFailedError if the local disk fails.
     """
     site = NodeDisk.from_request(remote, request, request.victim)
     try:
@@ -163,7 +165,7 @@ async def save_changed_files(
 async def _save_large_files(
     site: NodeDisk, found: FileReport, into: Path, watch: ProgressListener, changed_parts: bool
 ) -> dict[str, LargeFile]:
-    """By name. The names of one file share what is saved."""
+    """Save the large files, and return them by name. Hard links to one file share one saved copy."""
     by_inode: dict[tuple[str, int], LargeFile] = {}
     by_name = {}
     for name, one in _names_to_save(site, found):
@@ -180,8 +182,8 @@ async def _save_large_files(
 
 
 def move_files_into_archive(archive: Archive, beside: Path) -> None:
-    """Move what `save_changed_files` has put into the folder `beside`, if anything, into the archive, which then says
-    that it is there. Broken off, it is done again."""
+    """Move the files that `save_changed_files` put into the folder `beside` into the archive, and note them in its
+    manifest. An interrupted call can be repeated."""
     if (beside / LARGE_FOLDER).exists() and (archive.folder / LARGE_FOLDER).exists():  # saved again after a break
         shutil.rmtree(archive.folder / LARGE_FOLDER)
     for name in (LARGE_FOLDER, TAR, FILE_LIST_NAME):
@@ -195,7 +197,8 @@ def move_files_into_archive(archive: Archive, beside: Path) -> None:
 
 
 def _names_to_save(site: NodeDisk, found: FileReport) -> list[tuple[str, FileChange]]:
-    """Names in the view, sorted. Unseen if a volume of the report is not in the view."""
+    """Return the changes to save, sorted by their names in the view. Raises CannotInspectError if a volume of the
+    report is not in the view."""
     if not site.viewed:
         raise CannotInspectError(
             "; ".join(site.unmapped)
@@ -242,7 +245,8 @@ async def _download_tar(site: NodeDisk, names: list[str], into: Path) -> None:
 
 
 async def _read_rights_of_folders(site: NodeDisk, chosen: list[tuple[str, FileChange]]) -> dict[str, SavedRights]:
-    """Of each folder above these names that is not among them. The survivor may lack it, or let more people in."""
+    """Read the rights of the parent folders that are not saved themselves. The survivor may lack such a folder, or give
+    more users access to it."""
     above = {
         str(site.volume_folder_name(one.volume) / folder)
         for _, one in chosen
@@ -265,7 +269,7 @@ async def _read_rights_of_large_files(site: NodeDisk, names: list[str]) -> dict[
 
 
 def _rights_in_tar(tar: bytes, count: int) -> dict[str, SavedRights]:
-    """Of its first members. Raises CannotInspectError."""
+    """Return the rights of the first `count` members of a tar archive. Raises CannotInspectError."""
     try:
         with _GnuTar.open(fileobj=io.BytesIO(tar), mode="r:", encoding="utf-8") as members:
             return {one.name.removeprefix("./"): SavedRights.from_tar(one) for one in islice(members, count)}
@@ -292,8 +296,9 @@ def _hash_tar_members(tar: Path) -> dict[str, str]:
 
 
 def extract_one_file(saved: SavedFiles, path: str, to: Path | None, base: Path | None = None) -> Path:
-    """One regular file out of an archive, checked against its sum, with its mode and times, for root also its owner;
-    where it is now. Nothing that exists is written over. `base`: the survivor's file, if only changed parts were saved."""
+    """Extract one regular file, verify its checksum, and return its new path. The file keeps its mode and times, and
+    for root also its owner. No existing file is overwritten. `base`: the survivor's file, if only changed parts were
+    saved."""
     name = saved.find_unique_name(path)
     target = to if to is not None else Path(PurePosixPath(name).name)
     if (large := saved.large.get(name)) is not None:
@@ -329,8 +334,8 @@ def extract_one_file(saved: SavedFiles, path: str, to: Path | None, base: Path |
 
 
 def extract_all_files(saved: SavedFiles, to: Path, *more: SavedFiles) -> int:
-    """Everything into a folder that is new or empty, checked; how many names. Owners are kept for root, ACLs are not.
-    `more`: of further volumes."""
+    """Extract and verify all files into a new or empty folder, and return the number of names. Owners are kept for
+    root, ACLs are not. `more`: the saved files of further volumes."""
     if to.exists() and (not to.is_dir() or any(to.iterdir())):
         raise NoSuchFileError(f"{to} is not an empty folder")
     to.mkdir(mode=0o700, parents=True, exist_ok=True)  # what others may run or read in there was chosen on the victim
@@ -384,7 +389,8 @@ def _hash_local_file(path: Path) -> str:
 
 
 def _tar_filter_keeping_mode(member: tarfile.TarInfo, folder: str) -> tarfile.TarInfo:
-    """Python's own check of where a member leads, which also takes the group's right to write away: that is kept."""
+    """Apply Python's `tar_filter` to a member, but keep its mode. That filter would remove the group's write
+    permission."""
     return tarfile.tar_filter(member, folder).replace(mode=member.mode, deep=False)
 
 
@@ -393,8 +399,8 @@ TAR_FILTER_ARGUMENTS: dict[str, Any] = {"filter": _tar_filter_keeping_mode} if h
 
 
 def _safe_tar_members(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-    """Every member, as long as none leads out of the folder. StepFailedError for one that does: it is not one of
-    ours."""
+    """Yield the members of a tar archive. Raises StepFailedError for a member that leads out of the folder, because
+    this program writes no such member."""
     links: set[PurePosixPath] = set()
     for member in tar.getmembers():
         for name in (member.name, *((member.linkname,) if member.islnk() else ())):
@@ -407,7 +413,8 @@ def _safe_tar_members(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
 
 
 class _GnuTar(tarfile.TarFile):
-    """Python calls a file with holes `GNUSparseFile.N/...` if its name is long, or not ASCII."""
+    """A TarFile that gives sparse files their real names. Python calls such a file `GNUSparseFile.N/...` if its name is
+    long, or not ASCII."""
 
     def next(self) -> tarfile.TarInfo | None:
         member = super().next()
@@ -417,7 +424,7 @@ class _GnuTar(tarfile.TarFile):
 
 
 class _WatchedFile(io.FileIO):
-    """Reports how far it has been read."""
+    """A file that reports how far it has been read."""
 
     def __init__(self, path: Path, progress: Callable[[int, int], None]) -> None:
         super().__init__(path)
@@ -430,7 +437,7 @@ class _WatchedFile(io.FileIO):
 
 @contextmanager
 def open_tar(path: Path, progress: Callable[[int, int], None] = lambda *_: None) -> Iterator[tarfile.TarFile]:
-    """A tar archive; on the way out it was read to its very end, where gzip's own checksum is."""
+    """Open a gzipped tar archive. On exit, read it to its end, so that gzip verifies its own checksum."""
     with translate_tar_errors(path), _WatchedFile(path, progress) as file, gzip.open(file) as packed:
         with _GnuTar.open(fileobj=packed, mode="r:", encoding="utf-8") as tar:
             yield tar
@@ -440,7 +447,8 @@ def open_tar(path: Path, progress: Callable[[int, int], None] = lambda *_: None)
 
 @contextmanager
 def translate_tar_errors(path: Path) -> Iterator[None]:
-    """Raises StepFailedError if this archive is damaged, NoSuchFileError if a file cannot be opened or written."""
+    """Turn the errors of a damaged archive into StepFailedError, and those of opening or writing a file into
+    NoSuchFileError."""
     try:
         yield
     except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, KeyError) as error:
@@ -451,7 +459,7 @@ def translate_tar_errors(path: Path) -> Iterator[None]:
 
 @contextmanager
 def _create_new_file(target: Path) -> Iterator[IO[Any]]:
-    """A file that was not there; gone again if something goes wrong."""
+    """Create and open a file that must not exist yet. The file is removed again after an error."""
     if os.path.lexists(target):
         raise NoSuchFileError(f"{target} exists already, and is not overwritten")
     target.touch(0o600, exist_ok=False)  # nobody else may read it before its own mode is set

@@ -9,7 +9,8 @@ from states.model.state_enums import Layer
 
 
 def describe_served(config: Config, goal: Goal, facts: ClusterFacts, resource: str, node: str) -> str:
-    """Its shares and exports; otherwise its services, or its mounts. "" if clients get nothing there."""
+    """Describe what a node serves from a resource: its shares and exports, otherwise its services, or its mounts. "" if
+    it serves nothing."""
     layers = goal.stack.layers_on_resource(resource) if goal.stack is not None else ()
     up = [one for one in layers if facts.node(node).layer(one.name).state is Layer.UP]
     kinds = {one.spec.name for one in up}

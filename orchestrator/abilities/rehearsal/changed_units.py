@@ -11,7 +11,8 @@ from states.diagnosis.formatting import join_with_and
 
 
 async def find_changed_units(runner: TrialRunner, node: str, peer: str) -> FailedTrial | None:
-    """A change that was made on both nodes is taken to be meant, as an update is."""
+    """Return a failure if a unit's files have changed since it started and differ from the peer's. A change that was
+    made on both nodes is taken to be meant, as an update is."""
     units = tuple(chain.from_iterable(units_of_layers(runner.config, node)))
     changed = await runner.read_dependencies(node, [("print_files_changed_since_start", *units)])
     theirs = await runner.read_dependencies(peer, [("print_unit_files", *units)]) if changed else None

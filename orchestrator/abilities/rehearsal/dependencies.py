@@ -27,14 +27,15 @@ BEGAN, ENDED = "began", "ended"
 
 
 def untried_names(own: Digests, serving: Digests, *served_with: Digests | None) -> list[str]:
-    """`served_with`: None where this node has no record."""
+    """Return the names whose digest on this node matches neither the serving node nor a record of this node.
+    `served_with`: None where this node has no record."""
     proofs = [serving, *(one for one in served_with if one is not None)]
     return sorted(name for name in {*own, *serving} if all(own.get(name) != one.get(name) for one in proofs))
 
 
 @define(eq=False)
 class DependencyComparer:
-    """For one service on the node of this supervisor."""
+    """Compares the files and settings that one service needs on this supervisor's node with those known to work."""
 
     runner: TrialRunner
     service: str
@@ -45,7 +46,8 @@ class DependencyComparer:
     _accepted: Digests | None = None
 
     async def remember_as_working(self, moment: str) -> None:
-        """`moment`: BEGAN or ENDED. Raises OSError."""
+        """Record this node's present settings as ones that it has served with. `moment`: BEGAN or ENDED. Raises
+        OSError."""
         found = await self.runner.read_dependencies(self.node, (*self._file_calls, *self._calls_of_each_round))
         if found is not None and found != self._served_with(moment):
             self.folder.mkdir(exist_ok=True)
@@ -58,7 +60,8 @@ class DependencyComparer:
         return *NETWORK, *(folders_down_to(mount) if mount else ())
 
     async def compare(self, *, changed: bool) -> FailedTrial | None:
-        """The peer is asked only if something is new here. `changed`: a file may be."""
+        """Return a failure if this node has settings that neither node has served with. The peer is asked only if
+        something is new on this node. `changed`: a file may have changed."""
         files = await self.runner.read_dependencies(self.node, self._file_calls) if changed else self._files
         others = await self.runner.read_dependencies(self.node, self._calls_of_each_round)
         if files is None or others is None:

@@ -42,14 +42,14 @@ def _functions() -> str:
 
 @frozen
 class TrialRunner:
-    """Uses the transport of the real steps, and so their user and their environment."""
+    """Runs trials on a node. It uses the transport of the real steps, and so their user and their environment."""
 
     config: Config
     transport: Transport
 
     async def run_trials(self, node: str, trials: Sequence[Trial]) -> dict[Trial, str] | None:
-        """Why each one has failed; "" if it has passed. Those behind one that hangs are missing. None if a command or
-        a repair has come in between."""
+        """Run the trials, and return why each one failed; "" for one that passed. Trials after one that hangs are
+        missing. None if a command or a repair interrupted the trials."""
         calls, limit = [("trial", str(at), *one.call) for at, one in enumerate(trials)], LIMIT_SECONDS
         if any(one.call[0] == "try_modules" for one in trials):
             calls.insert(0, ("export", f"next_kernel={await self._next_kernel(node)}"))
@@ -69,7 +69,8 @@ class TrialRunner:
         return found | dict.fromkeys(trials[len(found) :][:1], why)
 
     async def read_dependencies(self, node: str, calls: Sequence[Call]) -> dict[str, str] | None:
-        """A digest of each thing that these calls of `dependencies.sh` print. None without a whole answer."""
+        """Run these calls of `dependencies.sh`, and return a digest of each thing that they print. None if the answer
+        is incomplete."""
         text = _printed(await self._run(node, (*calls, ("say", "printed"))))
         found: dict[str, list[str]] = {}
         for name, line in re.findall(r"^([^\t\n]+)\t(.*)$", text, re.MULTILINE):
@@ -78,7 +79,7 @@ class TrialRunner:
         return digests if text.endswith("\n==printed\n") else None
 
     async def _next_kernel(self, node: str) -> str:
-        """Its release; "" if the node did not tell."""
+        """Return the release of the kernel that the node boots next; "" if the node did not report it."""
         script = f"{look.SCRIPT}\n{next_kernel.SCRIPT}\nlook_next_kernel ''"
         outcome = await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, LIMIT_SECONDS))
         found = next_kernel.parse_next_kernel(node, _printed(outcome))

@@ -17,13 +17,14 @@ MOST_FAILURES = 4
 
 
 def format_record(uptime: float, failures: Sequence[FailedTrial], *, complete: bool, changes: int = 0) -> str:
-    """The line, with its end. `changes`: of the system. They change the checksum, so that the node gets a look."""
+    """Return the record's line, with its newline. `changes`: the count of system changes. It changes the checksum, so
+    that the node gets a look."""
     body = json.dumps({"complete": complete, "failures": [astuple(one) for one in failures[:MOST_FAILURES]]})
     return f"{int(uptime)} {zlib.crc32(body.encode(), changes):08x} {body}\n"
 
 
 def parse_record(line: str, uptime: float) -> Rehearsal:
-    """A line that cannot be read promises nothing."""
+    """Parse the record's line. An unreadable line gives an incomplete rehearsal with no age."""
     try:
         written, _, body = line.split(" ", 2)
         found = json.loads(body)
@@ -44,7 +45,8 @@ def parse_record(line: str, uptime: float) -> Rehearsal:
 
 
 def write_record(path: Path, line: str) -> None:
-    """In place if /run is full, so that the record can say so. Raises OSError."""
+    """Replace the record's file. If /run is full, overwrite the file in place, so that the record can say so. Raises
+    OSError."""
     fresh = path.with_suffix(".new")
     try:
         fresh.write_text(line)

@@ -47,7 +47,7 @@ class Situation:
 
 @frozen
 class Failure:
-    """`times`: how often it was seen again. `at`: when it was last seen."""
+    """The failure of one trial. `times`: how often it was seen again. `at`: when it was last seen."""
 
     said: str
     times: int
@@ -56,7 +56,8 @@ class Failure:
 
 @define(eq=False)
 class Rehearser:
-    """`latest`: what this supervisor sees, whether it leads or not. `log`: a structlog logger."""
+    """Repeats the trials of this supervisor's node, and writes the result to the node's record. `latest`: what this
+    supervisor sees, whether it leads or not. `log`: a structlog logger."""
 
     runner: TrialRunner
     node: str
@@ -84,7 +85,8 @@ class Rehearser:
         return next(name for name in self.runner.config.storage_nodes if name != self.node)
 
     async def run(self) -> None:
-        """Until it is cancelled. After a bug it ends, so that its result goes stale, and supervision goes on."""
+        """Rehearse until cancelled. After a bug this task ends, so that its result goes stale while supervision goes
+        on."""
         for name in self.runner.config.service:
             self._comparers[name] = DependencyComparer(self.runner, name, self.node, self.peer)
         try:
@@ -101,7 +103,7 @@ class Rehearser:
             self.changes.close()
 
     def _count_changes(self, *, standing_by: bool) -> None:
-        """If the kernel cannot report them, each round has to expect one."""
+        """Update the count of system changes. If the kernel cannot report changes, each round has to assume one."""
         try:
             self._changes_seen, self._unwatched = self.changes.count(standing_by=standing_by), False
         except OSError as error:
@@ -110,7 +112,8 @@ class Rehearser:
             self._unwatched = True
 
     def _situation_if_calm(self) -> Situation | None:
-        """None while something else has to be done first."""
+        """Return the present situation; None during a repair, a command or a shutdown, or while this node is
+        unreachable or disconnected."""
         snapshot = self.latest()
         if snapshot is None or snapshot.repairing or any(holder for _, holder in snapshot.leases):
             return None
@@ -160,7 +163,8 @@ class Rehearser:
                 await self._comparers[name].remember_as_working(ENDED)
 
     async def _rehearse(self, situation: Situation, *, anew: bool, thorough: bool) -> bool:
-        """False if the pair has changed meanwhile, so that the results mean nothing."""
+        """Run the trials and comparisons that are due, and keep their results. Return False if the pair has changed
+        meanwhile, because the results then mean nothing."""
         trials = trials_of_node(self.runner.config, self.node, situation.standing_by)
         inputs = self._read_inputs(trials, situation)
         moved = {one for one, state in inputs.items() if thorough or state != self._inputs.get(one)}
@@ -214,7 +218,8 @@ class Rehearser:
         return {name: found for name in names if (found := await self._comparers[name].compare(changed=changed))}
 
     async def _compare_markers_forever(self, service: str) -> None:
-        """In each round, and as soon as a resync has ended. A result stands until DRBD makes a copy that passes."""
+        """Check whether this standby has an old copy, in each round and as soon as a resync has ended. A result stands
+        until DRBD makes a copy that passes."""
         comparer = MarkerComparer(self.runner.config, self.runner.transport, service, self.node, self.peer)
         resource, compared_at = self.runner.config.service[service].resource, -math.inf
         while True:
@@ -228,7 +233,7 @@ class Rehearser:
                     self._publish()
 
     def _stands_by_up_to_date(self, resource: str) -> bool:
-        """By DRBD's word, and while no step may want to unmount."""
+        """Whether the peer is Primary, DRBD reports both disks as UpToDate, and no step may want to unmount."""
         snapshot = self.latest()
         if snapshot is None or self._situation_if_calm() is None:
             return False
@@ -247,7 +252,8 @@ class Rehearser:
             self._publish()
 
     def _publish(self) -> None:
-        """A supervisor that cannot see its own node lets the record go stale."""
+        """Write the present failures to the node's record. A supervisor that cannot see its own node lets the record go
+        stale."""
         snapshot = self.latest()
         if snapshot is None or not snapshot.facts.node(self.node).reachable:
             return
@@ -273,7 +279,7 @@ class Rehearser:
 
     @contextmanager
     def _logging_os_errors(self) -> Iterator[None]:
-        """A trial reports a disk that takes no writes."""
+        """Log an OSError instead of raising it, because a trial already reports a disk that takes no writes."""
         try:
             yield
         except OSError as error:

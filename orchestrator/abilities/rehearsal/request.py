@@ -15,13 +15,14 @@ ASK_AND_WAIT = 'true >"$0" && while [ -e "$0" ]; do sleep 1; done'
 
 
 def nodes_to_rehearse(facts: ClusterFacts) -> list[str]:
-    """Those of a connected pair that have no result yet, or a bad one."""
+    """Return the nodes of a connected pair that have no result yet, or a bad one."""
     whole = all(node.reachable and all(side.connected for _, side in node.sides) for node in facts.nodes)
     return [node.name for node in facts.nodes if whole and (doubt_about_take_over(node) or doubt_about_next_boot(node))]
 
 
 async def rehearse_now(remote: NodeScriptRunner, nodes: list[str]) -> None:
-    """Returns when they have ended, or after WAIT_SECONDS. The next look has the result."""
+    """Ask the nodes to rehearse, and wait until they have finished, for at most WAIT_SECONDS. The next look has the
+    result."""
     argv = ("sh", "-c", ASK_AND_WAIT, RECORD_PATHS["REHEARSAL_WANTED_FILE"])
     async with anyio.create_task_group() as group:
         for node in nodes:

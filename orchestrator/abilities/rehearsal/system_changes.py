@@ -27,8 +27,9 @@ MAY_HANG = re.compile(
 
 @frozen
 class Watched:
-    """`patterns`: of folders below the root. `events`: those that count. `deep`: also the folders below them.
-    `only_folders`: files do not count. `while_standing_by`: a service that runs changes them all the time."""
+    """A set of folders that inotify watches. `patterns`: of folders below the root. `events`: those that count. `deep`:
+    also the folders below them. `only_folders`: files do not count. `while_standing_by`: a service that runs changes
+    them all the time."""
 
     patterns: tuple[str, ...]
     events: int
@@ -77,7 +78,8 @@ class SystemChanges:
         return self._count
 
     def state_of(self, pattern: str) -> object:
-        """The content of files of /proc and /sys, which report no change. Of any other path, its inode's facts."""
+        """Return the state of the paths that match a pattern. That is the content for files of /proc and /sys, which
+        report no change, and the inode's attributes for any other path."""
         return [(path, _state_of_path(path)) for path in self._matching(pattern)]
 
     def may_have_firewall(self) -> bool:
@@ -139,7 +141,8 @@ def _mounts_that_may_hang() -> tuple[str, ...]:
 
 
 def _folders_below(top: Path) -> Iterator[Path]:
-    """No link is followed, because it may lead to a replicated disk."""
+    """Yield a folder and the folders below it, except for mounts that may hang. No link is followed, because it may
+    lead to a replicated disk."""
     hanging = _mounts_that_may_hang()
     for folder, below, _ in () if top.is_symlink() else os.walk(top):
         below[:] = [name for name in below if f"{folder}/{name}/" not in hanging]

@@ -43,8 +43,9 @@ class Pace(Enum):
 
 @frozen
 class Trial:
-    """See `FailedTrial` for the words. `logs_in`: to another machine, which may lock out who fails too often.
-    `inputs`: patterns of what it depends on beside the system's files; see `SystemChanges.state_of`."""
+    """One check of a rehearsal. `FailedTrial` explains the fields that both classes have. `logs_in`: it logs in to
+    another machine, which may lock the account after too many failures. `inputs`: patterns of the paths that it depends
+    on beside the system's files; see `SystemChanges.state_of`."""
 
     call: Call
     what: str
@@ -57,7 +58,7 @@ class Trial:
 
 
 def trials_of_node(config: Config, node: str, standing_by: Collection[str]) -> tuple[Trial, ...]:
-    """`standing_by`: the services that the other node has now."""
+    """Return the trials of one node, in order. `standing_by`: the services that the other node has now."""
     layers = (one for one in (config.build_layer_stack() or NO_STACK).layers if one.subject in standing_by)
     of_layers = (
         trial
@@ -96,7 +97,8 @@ def _of_drbd(config: Config, node: str) -> Iterator[Trial]:
 
 
 def _of_arbiter(config: Config, node: str) -> Iterator[Trial]:
-    """The witness is tried by a unit of its own."""
+    """Yield the trials of DRBD's handler, of the fence agents, and of the login to the peer. The witness is tried by a
+    unit of its own."""
     peer = next(name for name in config.storage_nodes if name != node)
     if config.arbiter.fences:
         call = ("try_handler", next(iter(config.resource)))
@@ -113,7 +115,8 @@ def _of_arbiter(config: Config, node: str) -> Iterator[Trial]:
 
 
 def _of_shared_file_system(config: Config) -> Iterator[Trial]:
-    """Where both nodes serve, all runs already but for ctdb's helpers and an NFS server that follows an address."""
+    """Yield the trials for a pair whose nodes both serve. There, everything runs already except for ctdb's helpers and
+    an NFS server that follows an address."""
     rarely = Pace.AFTER_CHANGES
     yield Trial(("try_memory",), "has no memory left", "end the program that takes it")
     if config.share and config.samba.clustering == "ctdb":
@@ -140,13 +143,15 @@ def _layers_of_node(config: Config, node: str) -> set[str]:
 
 
 def units_of_layers(config: Config, node: str) -> list[tuple[str, ...]]:
-    """The names that distributions have for each one. The units of a service are not among them."""
+    """Return the systemd units of the node's layers, each with all the names that distributions have for it. The units
+    of a service are not among them."""
     layers = _layers_of_node(config, node)
     return [tuple(map(full_systemd_unit_name, all_unit_names(kind))) for kind in UNITS if kind in layers]
 
 
 def _of_next_boot(config: Config, node: str, standing_by: Collection[str]) -> Iterator[Trial]:
-    """What a standby would start is tried for the take-over, and DRBD's own module by the probe `next-kernel`."""
+    """Yield the trials of the node's next boot. The take-over's trials cover what a standby would start, and the probe
+    `next-kernel` covers DRBD's own module."""
     layers, serving = _layers_of_node(config, node), [name for name in config.service if name not in standing_by]
     ports = {port for name in config.service for port in ports_of_units(config, name)}
     modules = {"ext4" if one.type in ("ext2", "ext3") else one.type for one in config.service.values() if one.mount}
@@ -199,7 +204,8 @@ def _of_users(config: Config, _: str) -> Iterator[Trial]:
 
 
 def ports_of_units(config: Config, service: str) -> tuple[int, ...]:
-    """Those that are known. A port of a check may belong to a program that runs on both nodes."""
+    """Return the known ports of a service's units. The ports of its checks are left out, because they may belong to a
+    program that runs on both nodes."""
     section = config.service[service]
     of_units = (PORT_OF_UNIT.get(full_systemd_unit_name(one)) for one in section.units)
     return tuple(dict.fromkeys(filter(None, of_units)))

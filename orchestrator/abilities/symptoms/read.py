@@ -33,8 +33,8 @@ MOUNTED = re.compile(r"mounted (\S+) ([\w-]+) (.+) ([0-9]{1,18})")
 
 @frozen
 class FoundSymptoms:
-    """`problems`: the worst first. `answered`: the nodes that have told their symptoms. `shares_untried`: those on
-    which the trial of the shares has no result."""
+    """The result of asking the nodes for their symptoms. `problems`: the worst first. `answered`: the nodes that have
+    reported their symptoms. `shares_untried`: the nodes on which the trial of the shares has no result."""
 
     problems: tuple[Problem, ...]
     answered: frozenset[str]
@@ -44,8 +44,8 @@ class FoundSymptoms:
 async def find_symptoms(
     remote: NodeScriptRunner, facts: ClusterFacts, now: float, *, notes: bool, spared: Collection[str] = ()
 ) -> FoundSymptoms:
-    """`now`: seconds since the epoch. `notes`: also those, which takes longer. `spared`: nodes whose shares are not
-    tried."""
+    """Ask the reachable nodes for their symptoms, and return the problems. `now`: seconds since the epoch. `notes`:
+    also find notices, which takes longer. `spared`: nodes whose shares are not tried."""
     names = [name for name in remote.config.storage_nodes if facts.node(name).reachable]
     seen: dict[str, NodeSymptoms] = {}
     trials: dict[str, list[Problem] | None] = {}
@@ -85,7 +85,7 @@ async def find_symptoms(
 async def read_node_symptoms(
     remote: NodeScriptRunner, node: str, peers: Sequence[str], *, thorough: bool
 ) -> NodeSymptoms:
-    """Unless `thorough`, pings are sent only if DRBD has trouble with sending."""
+    """Read the symptoms of one node. Unless `thorough`, pings are sent only if DRBD has trouble with sending."""
     config = remote.config
     minors = {name: [one.minor for one in config.resource_placement(name, node).volumes] for name in config.resource}
     addresses = {config.resource_placement(name, peer).address for name in config.resource for peer in peers}

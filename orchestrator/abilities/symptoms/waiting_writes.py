@@ -20,8 +20,8 @@ POLLS = 4 * STALL_SECONDS
 async def find_waiting_writes(
     remote: NodeScriptRunner, facts: ClusterFacts, busy: list[tuple[str, str, int]]
 ) -> list[tuple[str, WaitingWrites]]:
-    """Those of the first volume that stands still, with their nodes. `busy`: node, resource and number of each volume
-    that has had writes under way."""
+    """Return the waiting writes of the first volume that stands still, each with its node. `busy`: node, resource and
+    number of each volume that has had writes under way."""
     found: list[tuple[str, WaitingWrites]] = []
 
     async def measure(node: str, resource: str, device: str, disk: str) -> None:
@@ -56,7 +56,8 @@ def _last_lines(log: str, now: float) -> str:
 
 
 def waits_for_own_disk(before: str, after: str, volume: int) -> bool:
-    """By two outputs of `drbdsetup events2 --statistics`: DRBD has requests open at its disk, and none has ended.
+    """Whether DRBD has requests open at its own disk, and none has ended between two outputs of `drbdsetup events2
+    --statistics`.
 
     A write that waits for room in the activity log counts as open, too, and that room may depend on the peer. So a node
     that waits for its peer, and owes it no answer, is not blamed."""
@@ -67,7 +68,7 @@ def waits_for_own_disk(before: str, after: str, volume: int) -> bool:
 
 
 def _counters(text: str, volume: int) -> Counter[str]:
-    """Those of the volume's device, and the sums over its peers."""
+    """Return the counters of the volume's device, and the sums of the counters of its peers."""
     found = Counter[str]()
     for event in filter(None, map(parse_events2_line, text.splitlines())):
         if event.get("volume") == str(volume):

@@ -29,7 +29,8 @@ ShowPercent = Callable[[float], None]
 
 
 async def look_for_updates(remote: NodeScriptRunner, node: str) -> NodeUpdates:
-    """Renews the node's package lists. Raises ConfigError, RefusedError and StepFailedError."""
+    """Renew the node's package lists, and return the updates that apt offers. Raises ConfigError, RefusedError and
+    StepFailedError."""
     call = ("look_for_updates", *SAME_ON_BOTH)
     outcome = await call_node(remote.transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=LOOK_SECONDS)
     if isinstance(outcome, CommandExited) and outcome.code == NO_APT:
@@ -42,7 +43,7 @@ async def look_for_updates(remote: NodeScriptRunner, node: str) -> NodeUpdates:
 
 
 def parse_updates(node: str, text: str) -> NodeUpdates:
-    """From what `look_for_updates` prints."""
+    """Parse the output of the shell function `look_for_updates`."""
     sections = OutputSections.parse(text)
     simulated = sections.get("simulated") or ""
     kept = re.search(r"(\d+) not upgraded\.", simulated)
@@ -58,12 +59,12 @@ def parse_updates(node: str, text: str) -> NodeUpdates:
 
 
 async def download_updates(remote: NodeScriptRunner, node: str, show: ShowPercent) -> None:
-    """Installs nothing. Raises RefusedError and StepFailedError."""
+    """Download the node's updates without installing them. Raises RefusedError and StepFailedError."""
     _output(await _call_with_progress(remote, node, ("download_updates",), show), node, "download the updates")
 
 
 async def install_updates(remote: NodeScriptRunner, updates: NodeUpdates, show: ShowPercent) -> bool:
-    """Returns whether the node needs a reboot now. Raises RefusedError and StepFailedError."""
+    """Install the updates, and return whether the node needs a reboot now. Raises RefusedError and StepFailedError."""
     node, call = updates.node, ("install_updates", "reboot" if updates.needs_reboot else "")
     _output(await _call_with_progress(remote, node, call, show), node, "install the updates")
     marked = output_of(await call_node(remote.transport, node, SCRIPT, ("is_reboot_marked",))) is not None

@@ -44,8 +44,8 @@ SLOWEST_KIB_PER_SECOND = 250
 
 @frozen
 class VerifyOutcome:
-    """What came of it. `node`: where it was started; the other side was compared with it. `marked`: KiB that DRBD has
-    marked as out of sync when it ended, those that were marked before among them; None where a look could not say."""
+    """The outcome of a verify. `node`: where it was started; the other side was compared with that node. `marked`: KiB
+    that DRBD had marked as out of sync at the end, including earlier marks; None if a look could not tell."""
 
     resource: str
     node: str
@@ -120,8 +120,8 @@ async def start_online_verify(
     watch: ProgressListener,
     clock: Callable[[], float],
 ) -> ResourceOnNode:
-    """Start it under the lease, and note that on the nodes. Returns the side that started it. Raises as
-    `run_online_verify`."""
+    """Start a verify under the lease, and note that on the nodes. Return the side that started it. Raises as
+    `run_online_verify` does."""
     async with hold_lease(remote, holder, watch) as (tenure, facts):
         missing = refuse_unreachable_node(goal, facts, wanted)
         if missing is not None:
@@ -142,12 +142,12 @@ async def start_online_verify(
 
 
 async def is_verify_running(remote: NodeScriptRunner, resource: str, node: str) -> bool:
-    """Raises RefusedError if the node does not answer."""
+    """Whether a verify of this resource runs on the node. Raises RefusedError if the node does not answer."""
     return await _kib_left(remote, resource, node, {}) is not None
 
 
 async def _kib_left(remote: NodeScriptRunner, resource: str, node: str, sizes: Mapping[int, int]) -> int | None:
-    """What still has to be compared; None if no verify runs. `sizes`: KiB of each volume."""
+    """Return the KiB that still have to be compared; None if no verify runs. `sizes`: KiB of each volume."""
     text = _stdout_or_refuse(await _run_verify_script(remote, node, ("verify_now", resource)), node)
     volumes = remote.config.resource_placement(resource, node).volumes
     found = [kib_left_to_verify(text, one.minor, sizes.get(one.number, 0), one.number) for one in volumes]
@@ -239,7 +239,7 @@ async def read_and_record_result(
     run_id: str,
     clock: Callable[[], float],
 ) -> VerifyOutcome:
-    """What the kernel has found, and what is marked now; written to the journal and to the nodes."""
+    """Read a verify's result from the kernel log and DRBD's counters, and record it in the journal and on the nodes."""
     place = remote.config.resource_placement(wanted.name, node)
     said = _stdout_or_refuse(
         await _run_verify_script(remote, node, ("verify_log", wanted.name, *map(str, place.minors))), node
@@ -283,7 +283,7 @@ async def read_and_record_result(
 
 
 def _combine_volume_results(volumes: list[VerifyLogResult]) -> VerifyLogResult:
-    """What came of all volumes."""
+    """Combine the results of all volumes into one."""
     last = next((one.said for one in volumes if not one.finished), volumes[-1].said)
     resumed = any(one.resumed for one in volumes) and all(one.resumed or one.finished for one in volumes)
     blocks = sum(one.blocks for one in volumes)
@@ -296,7 +296,7 @@ async def _run_verify_script(remote: NodeScriptRunner, node: str, call: tuple[st
 
 
 def _stdout_or_refuse(outcome: Outcome, node: str) -> str:
-    """Its answer. RefusedError if it does not answer: the verify goes on there by itself."""
+    """Return the command's output. Raises RefusedError if the command has failed; the verify then goes on by itself."""
     if isinstance(outcome, CommandExited) and outcome.code == 0:
         return decode_and_sanitize(outcome.stdout)
     raise RefusedError(

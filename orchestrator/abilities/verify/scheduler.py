@@ -37,8 +37,8 @@ AFTER_FAILURE_SECONDS = 300.0
 
 @define(eq=False)
 class VerifyScheduler:
-    """A listener. `holder`: this process, as a lease names it. `clock`: seconds since
-    the epoch. `records`: None until a node has answered."""
+    """A snapshot listener that starts the verifies that are due, and records their results. `holder`: this process, as
+    a lease names it. `clock`: seconds since the epoch. `records`: None until a node has answered."""
 
     remote: NodeScriptRunner
     journal: Journal
@@ -63,7 +63,8 @@ class VerifyScheduler:
         return KnownVerifies(self.records, self._results.last).last_results(self.remote.config.resource)
 
     def read_known_verifies(self) -> KnownVerifies:
-        """Asks no node. A typed `verify` writes its result into the journal. Raises OSError if that cannot be read."""
+        """Return what is known about the verifies, without asking a node. This reads the journal, because a typed
+        `verify` writes its result there. Raises OSError if the journal cannot be read."""
         self._results.read_new_records()
         return KnownVerifies(self.records, self._results.last, {name: why for name, (_, why) in self._failed.items()})
 
@@ -123,7 +124,8 @@ class VerifyScheduler:
         return VerifySchedule(section.verify_days_of(resource), section.verify_window)
 
     def _next_to_start(self, snapshot: ClusterSnapshot) -> WantedResource | None:
-        """One at a time, because resources share disks and cables."""
+        """Return the resource to verify now, if any. Only one verify runs at a time, because resources share disks and
+        cables."""
         records, now = self.records, self.clock()
         if records is None or any(one.running_on for one in records.values()) or _shows_verify(snapshot):
             return None

@@ -17,7 +17,7 @@ VOLUME_LINE = re.compile(r"^ *(\S+)\|(\d+)[.\d]*\|(\d+)[.\d]*\|(\S*)$", re.MULTI
 
 
 async def read_backing_volume(config: Config, transport: Transport, node: str) -> BackingVolume:
-    """Raises StepFailedError."""
+    """Ask a node's LVM about the volume below DRBD. Raises StepFailedError."""
     disk = config.backing_disk_of(versioned_resource(config), node)
     name = volume_of_disk(disk)
     said = await NodeShell(transport, node, SCRIPT).call("ask LVM", "describe_volume", name) if name else ""
@@ -25,7 +25,7 @@ async def read_backing_volume(config: Config, transport: Transport, node: str) -
 
 
 def parse_backing_volume(node: str, disk: str, said: str) -> BackingVolume:
-    """`said`: by `describe_volume`."""
+    """Parse `said`, the output of the shell function `describe_volume`."""
     name, listed = volume_of_disk(disk), {one[0]: one[1:] for one in VOLUME_LINE.findall(said)}
     if name not in listed:
         return BackingVolume(node, disk)
@@ -38,7 +38,8 @@ def parse_backing_volume(node: str, disk: str, said: str) -> BackingVolume:
 
 
 async def give_pool(transport: Transport, volume: BackingVolume) -> None:
-    """DRBD has to be down on that node if the volume is thick. Raises StepFailedError.
+    """Put a thick volume into a thin pool, and extend the pool to its wanted size. DRBD has to be down on that node if
+    the volume is thick. Raises StepFailedError.
 
     A converted volume fills its pool, but has all its chunks. So it needs no room before the pool is extended."""
     shell, layout = node_shell(transport, volume.node), volume.wanted_pool

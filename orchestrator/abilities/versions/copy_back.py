@@ -31,18 +31,19 @@ Names = tuple[str, ...]
 
 
 class RoomWatch(Protocol):
-    """Hears of each change before it is made."""
+    """Watches the room in the pool. It is called before each write, and after room is freed."""
 
     def before_writing(self, count: int) -> None:
         """Raises an error if the pool has no room for so many bytes."""
 
     def after_freeing(self, count: int) -> None:
-        """So many bytes are free in the file system, and can be given back to the pool."""
+        """Note that so many bytes have become free in the file system, and can be given back to the pool."""
 
 
 @define
 class Changes:
-    """`counts`, by what is done to a name. `listed`: the first names of each kind. `written_bytes`: of data."""
+    """The changes of a restore. `counts`: by what is done to a name. `listed`: the first names of each kind.
+    `written_bytes`: of file data."""
 
     counts: Counter[str] = Factory(Counter)
     listed: list[tuple[str, str, str]] = Factory(list)  # what is done, path, why it failed
@@ -50,7 +51,7 @@ class Changes:
     seen: int = 0
 
     def add(self, kind: str, names: Names, why: str = "") -> None:
-        """One name."""
+        """Count a change to one name, and list it if it is among the first MOST_LISTED of its kind."""
         self.counts[kind] += 1
         if self.counts[kind] <= MOST_LISTED:
             self.listed.append((kind, "/".join(names), why))
@@ -58,7 +59,7 @@ class Changes:
 
 @contextmanager
 def folder_at(top: int, names: Sequence[str]) -> Iterator[int | None]:
-    """None if there is no such folder."""
+    """Open the folder `names` below `top`, without following a link. Yields None if there is no such folder."""
     with ExitStack() as stack:
         folder: int | None = top
         for name in names:
@@ -69,7 +70,8 @@ def folder_at(top: int, names: Sequence[str]) -> Iterator[int | None]:
 
 
 def status_of(folder: int | None, name: str) -> os.stat_result | None:
-    """None if the name or its folder is missing."""
+    """Return the status of a name in an open folder, without following a link; None if the name or its folder is
+    missing."""
     try:
         return None if folder is None else os.stat(name, dir_fd=folder, follow_symlinks=False)
     except FileNotFoundError:
@@ -96,7 +98,8 @@ def _copy_rights(old: int, new: int) -> None:
 
 
 def _differing_runs(old: int, now: int | None) -> Iterator[tuple[int, bytes]]:
-    """Offset and data. Beyond its end `now` counts as zeros, so holes stay holes."""
+    """Yield the offset and the data of each run of blocks in which `old` differs from `now`. Beyond its end `now`
+    counts as zeros, so holes stay holes."""
     for offset in range(0, os.fstat(old).st_size, PIECE_BYTES):
         wanted = os.pread(old, PIECE_BYTES, offset)
         found = (b"" if now is None else os.pread(now, len(wanted), offset)).ljust(len(wanted), b"\0")
@@ -111,14 +114,16 @@ def _differing_runs(old: int, now: int | None) -> Iterator[tuple[int, bytes]]:
 
 
 def _is_untouched(old: os.stat_result, now: os.stat_result) -> bool:
-    """A program can set the time of the last write back, but not that of the last change."""
+    """Whether a file is unchanged since the version, by its inode, size and times. A program can set the mtime back,
+    but not the ctime."""
     return all(getattr(old, key) == getattr(now, key) for key in ("st_ino", "st_ctime_ns", "st_mtime_ns", "st_size"))
 
 
 @define
 class CopyBack:
-    """`old_top`, `top`: open folders, the version and the mount. `deletes`: also what the version lacks. `room`: None
-    if nothing is changed, and the changes are only counted. `only_adds`: no version keeps what would be overwritten."""
+    """Restores files from a version into the mounted file system. `old_top`, `top`: the open top folders of the version
+    and of the mount. `deletes`: also delete what the version lacks. `room`: None to change nothing, and only count the
+    changes. `only_adds`: overwrite nothing, because no version would keep it."""
 
     old_top: int
     top: int
@@ -130,7 +135,8 @@ class CopyBack:
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
 
     def run(self, source: Names, target: Names) -> Changes:
-        """Both are below the mount. Raises OSError, and what `room` raises."""
+        """Restore `source` from the version to `target`, and return the changes. Both paths are relative to the mount.
+        Raises OSError, and what `room` raises."""
         if source == target:
             self._make_missing_folders(source[:-1])
         with folder_at(self.old_top, source[:-1]) as old_folder, folder_at(self.top, target[:-1]) as folder:
@@ -181,7 +187,8 @@ class CopyBack:
             raise FileExistsError(errno.EEXIST, "it has changed since the files were compared")
 
     def _names_in(self, folder: int) -> list[str]:
-        """The server's own folders have the users and passwords, which never go back in time."""
+        """List a folder, without the server's own folders. Those hold the users and passwords, which must never go back
+        in time."""
         is_top = any(os.path.sameopenfile(folder, top) for top in (self.top, self.old_top))
         return sorted(name for name in os.listdir(folder) if not (is_top and name in HIDDEN_FOLDERS))
 
@@ -218,7 +225,7 @@ class CopyBack:
     # -- what the version has --------------------------------------------------------------------------------------------
 
     def _restore(self, old_above: int, old_name: str, above: int | None, name: str, names: Names) -> None:
-        """`above` is None only while changes are counted."""
+        """Restore one name, and everything below it. `above` is None only while changes are counted."""
         with self._noting_failure(names):
             old, now = os.stat(old_name, dir_fd=old_above, follow_symlinks=False), status_of(above, name)
             if above is not None and now is not None and stat.S_IFMT(now.st_mode) != stat.S_IFMT(old.st_mode):
@@ -266,7 +273,8 @@ class CopyBack:
     def _restore_further_name(
         self, old: os.stat_result, now: os.stat_result | None, above: int | None, names: Names
     ) -> bool:
-        """False if this is the first name of its file."""
+        """Restore a hard link to a file that is restored already. Return False if this is the first name of its
+        file."""
         if (first := self._first_names.get(old.st_ino)) is None:
             return False
         with folder_at(self.top, first[:-1]) as folder:
@@ -318,7 +326,8 @@ class CopyBack:
         self.changes.add(NEW if now is None else CHANGED, names)
 
     def write_in_place(self, old: int, file: int, room: RoomWatch) -> None:
-        """Both are open files."""
+        """Give the open `file` the content, rights and times of the open file `old`. Only blocks that differ are
+        written."""
         was = os.fstat(old)
         room.before_writing(0)
         _copy_rights(old, file)

@@ -20,7 +20,8 @@ MAPPER = Path("/dev/mapper")
 
 @frozen
 class MappedDevice:
-    """With its first target. `words`: the status of that target, or its line of the table."""
+    """A device of the device mapper, with its first target. `words`: the status of that target, or its line of the
+    table."""
 
     name: str
     is_suspended: bool
@@ -31,7 +32,8 @@ class MappedDevice:
 
 
 def ask_device(name: str = "", *, number: int = 0, table: bool = False) -> MappedDevice | None:
-    """By its name or by its device number. None if there is no such device. Raises OSError."""
+    """Return a device's status or table, by its name or by its device number. None if there is no such device. Raises
+    OSError."""
     flags = NO_FLUSH | (WANTS_TABLE if table else 0)
     request = HEADER.pack(4, 0, 0, BUFFER_BYTES, HEADER.size, 0, 0, flags, 0, 0, number, name.encode(), b"")
     buffer = bytearray(request.ljust(BUFFER_BYTES, b"\0"))
@@ -59,7 +61,8 @@ def pool_of(thin: MappedDevice) -> MappedDevice | None:
 
 
 def device_names(prefix: str) -> list[str]:
-    """As the kernel has them, which udev may not know yet."""
+    """Return the names of the mapped devices that begin with `prefix`. They come from the kernel, because udev may not
+    know them yet."""
     names = []
     for path in Path("/sys/block").glob("dm-*/dm/name"):
         try:

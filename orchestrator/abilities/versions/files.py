@@ -14,12 +14,12 @@ from orchestrator.text.read_shell_scripts import read_scripts
 
 
 def volume_of_mapper_name(name: str) -> str:
-    """ "GROUP/VOLUME", without the name of a layer of LVM's own, such as "-tpool"."""
+    """Return "GROUP/VOLUME" for a device mapper name, without the suffix of an LVM layer such as "-tpool"."""
     return "/".join(part.replace("--", "-") for part in re.split(r"(?<!-)-(?!-)", name)[:2])
 
 
 def volume_of_disk(disk: str) -> str:
-    """ "GROUP/VOLUME" if the path is that of a logical volume, else ""."""
+    """Return "GROUP/VOLUME" if the path is that of a logical volume, else an empty string."""
     if found := LOGICAL_VOLUME.fullmatch(disk):
         return f"{found[1]}/{found[2]}"
     volume = volume_of_mapper_name(disk.removeprefix("/dev/mapper/")) if disk.startswith("/dev/mapper/") else ""
@@ -27,7 +27,7 @@ def volume_of_disk(disk: str) -> str:
 
 
 def guard_settings(config: Config) -> GuardSettings | None:
-    """None without [versions]."""
+    """Return the settings of the pool's guard; None without [versions]."""
     resource = versioned_resource(config)
     if config.versions is None or not resource:
         return None

@@ -19,7 +19,8 @@ VOLUME_LINE = re.compile(r"^volume (\S+) (\S+) \d+ (\d+) thin (\d+) ", re.MULTIL
 
 
 async def full_copy_findings(config: Config, transport: Transport, nodes: Iterable[str]) -> list[Problem]:
-    """Of those nodes with storage that answer."""
+    """Return a problem for each thin pool that lacks room for a full copy. Only storage nodes that answer are
+    checked."""
 
     async def ask(node: str) -> list[Problem]:
         words = [
@@ -38,7 +39,8 @@ async def full_copy_findings(config: Config, transport: Transport, nodes: Iterab
 
 
 def parse_full_copy_problems(node: str, said: str) -> list[Problem]:
-    """Volumes that share a pool are added up."""
+    """Parse the output of `show_thin_volumes`, and return the problems that a full copy would cause. Volumes that share
+    a pool are added up."""
     unmapped: dict[str, Counter[str]] = {}
     for resource, pool, sectors, mapped in VOLUME_LINE.findall(said):
         unmapped.setdefault(volume_of_mapper_name(pool), Counter())[resource] += (int(sectors) - int(mapped)) * 512

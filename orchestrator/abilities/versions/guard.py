@@ -56,13 +56,13 @@ SECOND_NODE_SECONDS = 120.0
 
 
 def log(text: str) -> None:
-    """Into the journal."""
+    """Write a line to standard error, which goes to systemd's journal."""
     print(text, file=sys.stderr, flush=True)
 
 
 @define
 class Job:
-    """At most one runs at a time. After a failure it rests for `retry_seconds`."""
+    """Background work that runs in at most one thread at a time. After a failure it rests for `retry_seconds`."""
 
     retry_seconds: float
     failure: str = ""
@@ -71,11 +71,11 @@ class Job:
 
     @property
     def is_free(self) -> bool:
-        """It can be started."""
+        """Whether the job can be started: it neither runs nor rests."""
         return not (self._thread and self._thread.is_alive()) and time.monotonic() >= self.rests_until
 
     def start(self, work: Callable[[], None]) -> None:
-        """Does nothing unless it is free."""
+        """Run `work` in a new thread. Does nothing unless the job is free."""
         if self.is_free:
             self._thread = threading.Thread(target=self._run, args=(work,), daemon=True)
             self._thread.start()
@@ -93,7 +93,7 @@ class Job:
 
 
 def version_in_use() -> int | None:
-    """By a restore."""
+    """Return the version that a running restore has locked, or None."""
     if (at := read_time(places.RESTORING_FILE)) is None:
         return None
     with places.RESTORING_FILE.open() as file:
@@ -105,7 +105,8 @@ def version_in_use() -> int | None:
 
 
 def version_wanted() -> int | None:
-    """By a restore of the last day. That holds no lock while it asks, takes its own version, or is typed again."""
+    """Return the version that a restore has named within the last day, or None. A restore holds no lock while it asks a
+    question, takes its own version, or is typed again."""
     if (at := read_time(places.RESTORING_FILE)) is None:
         return None
     return at if abs(time.time() - places.RESTORING_FILE.stat().st_mtime) < DAY_SECONDS else None
@@ -113,7 +114,7 @@ def version_wanted() -> int | None:
 
 @define
 class Guard:
-    """`node`: the name of this one."""
+    """The guard of one node's pool. `node`: the name of this node."""
 
     settings: GuardSettings
     node: str
@@ -140,7 +141,7 @@ class Guard:
     _mounts: list[str] = Factory(lambda self: [one.real_path for one in self.settings.mounts], takes_self=True)
 
     def run(self) -> None:
-        """For ever."""
+        """Watch the pool for ever."""
         places.NOTES_DIR.mkdir(parents=True, exist_ok=True)
         notify("READY=1")
         while True:
@@ -152,7 +153,8 @@ class Guard:
             time.sleep(self._pause_seconds(volume))  # between two readings of the pool
 
     def _pause_seconds(self, volume: ThinVolume | None) -> float:
-        """No longer than clients need to reach the limit. While they are stopped, a restore needs the processor."""
+        """Return the pause before the next reading, which is no longer than clients need to reach the limit. While
+        writes are stopped the pause is fixed, because a restore needs the processor."""
         if volume is None:
             return MOST_PAUSE_SECONDS
         if self._are_shares_closed:
@@ -298,7 +300,8 @@ class Guard:
         self.store.activate_volume()
 
     def _release_one(self) -> None:
-        """Decides again, because the loop may have read the pool before the last version had given its room back."""
+        """Delete one version to free room. This decides again, because the loop may have read the pool before the last
+        version had given its room back."""
         volume = self.store.read_volume()
         action = self._choose(volume)
         if action.delete is None or volume is None:
@@ -317,7 +320,7 @@ class Guard:
         sync_paths(places.STOPPED_FILE, places.STOPPED_FILE.parent)
 
     def _tell_other_node(self) -> None:
-        """Its clients write to this pool, too, and it may take over."""
+        """Ask the other node to stop writes, because its clients write to this pool, too, and it may take over."""
         new = f"{places.STOP_WANTED_FILE}.new"
         script = (
             f"mkdir -p {places.NOTES_DIR} && echo {shlex.quote(self.node)} >{new} && mv {new} {places.STOP_WANTED_FILE}"

@@ -31,7 +31,8 @@ async def run_on_node(
     reword: Callable[[str], str] = str,
     **request: object,
 ) -> Any:
-    """The result. Raises StepFailedError, which says that the node could not `what`. `reword` gets the node's error."""
+    """Run the command `word` of `on_node.py` on a node, and return its result. Raises StepFailedError, which says that
+    the node could not `what`. `reword` gets the node's error."""
     # only such a command can be streamed. Each of these can be repeated
     command = Command(node, (*places.ON_NODE, word, json.dumps(request)), CommandEffect.READ, LIMIT_SECONDS)
     last: dict[str, Any] = {}
@@ -60,7 +61,8 @@ async def run_on_node(
 async def run_on_each(
     transport: Transport, nodes: Iterable[str], what: str, word: str, **request: Any
 ) -> dict[str, Any]:
-    """The same on several nodes at once. If one fails, the others still come to their end."""
+    """Run one command on several nodes at once, and return the results by node. If one node fails, the others still
+    finish."""
     failed: list[StepFailedError] = []
 
     async def attempt(node: str) -> Any:

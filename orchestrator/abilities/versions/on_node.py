@@ -46,7 +46,7 @@ FOLDER = os.O_RDONLY | os.O_DIRECTORY
 
 
 def say(**words: object) -> None:
-    """One line of the answer."""
+    """Print one JSON line of the answer."""
     print(json.dumps(words), flush=True)
 
 
@@ -90,7 +90,8 @@ class PoolWatch:
 
 
 def _check_spelling(tops: Iterable[str], names: list[str]) -> None:
-    """Raises NodeError if the path is only misspelled. It is not corrected, because both spellings can be files."""
+    """Raise NodeError if the path exists with another spelling. The path is not corrected, because both spellings can
+    be files."""
     for path in tops:
         with opened(path, FOLDER) as top:
             if spelled := other_spelling(top, names):
@@ -99,7 +100,7 @@ def _check_spelling(tops: Iterable[str], names: list[str]) -> None:
 
 @define
 class Commands:
-    """Each method raises NodeError and OSError."""
+    """The commands that `run_on_node` can call. Each method raises NodeError and OSError."""
 
     settings: GuardSettings
     store: VersionStore
@@ -111,8 +112,8 @@ class Commands:
         return found
 
     def history(self, mount: str, names: list[str]) -> list[dict[str, object]]:
-        """One name in each version, and last in the mount, whose time is None. If the name is nowhere, that last
-        row may have `similar` paths."""
+        """Return a row for one path in each version, and a last row for the mount, whose time is None. If the path
+        exists nowhere, that last row may have `similar` paths."""
         tops: dict[int | None, str] = {
             at: str(places.version_folder(mount, at)) for at in self.store.mounted_versions()
         }
@@ -143,7 +144,8 @@ class Commands:
         writes: bool,
         only_adds: bool = False,
     ) -> object:
-        """Without `writes` it only counts. The program of an earlier release knows no `only_adds`."""
+        """Restore `source` from the version `at` to `target`, and return the changes. Without `writes`, the changes are
+        only counted. The program of an earlier release knows no `only_adds`."""
         path, old_path = self._mount(mount).path, str(places.version_folder(mount, at))
         said_at = [time.monotonic()]
 
@@ -171,7 +173,8 @@ class Commands:
 
     @changing_versions()
     def delete(self, versions: list[int] | None) -> list[int]:
-        """None: all, and the unfinished snapshots, because the guard may be removed next. Returns those that were there."""
+        """Delete these versions, and return those that existed. None deletes all versions and the unfinished snapshots,
+        because the guard may be removed next."""
         there, unfinished = self.store.list_snapshots(spares_take=False)
         listed = [at for at in there if versions is None or at in versions]
         for at in listed:
@@ -201,13 +204,14 @@ class Commands:
         return deleted
 
     def let_writes_go_on(self) -> None:
-        """After `make_room` on both nodes."""
+        """Let clients write again. Call this after `make_room` on both nodes."""
         writers.let_writes_go_on([one.real_path for one in self.settings.mounts])
         places.CHANGED_FILE.touch()
 
 
 def _lock_for_restore(note: int) -> None:
-    """The guard takes the lock for an instant, to learn whether it is held."""
+    """Take the restore lock, or raise NodeError. This tries several times, because the guard takes the lock for an
+    instant to learn whether it is held."""
     for _ in range(20):
         try:
             fcntl.flock(note, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -219,7 +223,7 @@ def _lock_for_restore(note: int) -> None:
 
 
 def main(word: str, request: str = "{}") -> int:
-    """The exit code."""
+    """Run the guard or one command, and return the exit code."""
     settings, node = GuardSettings.from_json(places.SETTINGS_FILE.read_text()), os.uname().nodename
     store = VersionStore(settings.volumes.get(node, ""), settings.mounts)
     places.NOTES_DIR.mkdir(parents=True, exist_ok=True)

@@ -19,8 +19,8 @@ TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?")
 
 @frozen
 class PathInMount:
-    """`mount`: the name of a service or a file system. `names`: from its top down. `share`: the first name that was
-    typed. It stands for the first `share_depth` names."""
+    """A path below the mount of a service or a file system. `mount`: the name of a service or a file system. `names`:
+    from its top down. `share`: the first name that was typed. It stands for the first `share_depth` names."""
 
     mount: str
     names: tuple[str, ...]
@@ -29,7 +29,8 @@ class PathInMount:
     mount_path: str = field(default="", eq=False)
 
     def as_typed(self, path: str) -> str:
-        """`path`: from the top of the mount, and above or below this one. A folder above the share gets its whole path."""
+        """Return `path` as a person would type it. `path`: from the top of the mount, and above or below this path. A
+        folder above the share gets its absolute path."""
         names = path.split("/") if path else []
         if len(names) < self.share_depth:
             return "/".join((self.mount_path, *names))
@@ -37,7 +38,7 @@ class PathInMount:
 
 
 def parse_path(config: Config, text: str) -> PathInMount:
-    """`text`: the name of a share or an export, and a path in it. Raises ConfigError."""
+    """Parse a typed path: the name of a share or an export, and a path in it. Raises ConfigError."""
     known = served_folders(config)
     first, *rest = [name for name in text.split("/") if name not in ("", ".")] or [""]
     served = known.get(first) or next((one for name, one in known.items() if name.lower() == first.lower()), None)
@@ -61,7 +62,7 @@ def parse_path(config: Config, text: str) -> PathInMount:
 
 
 def format_time(at: float) -> str:
-    """By this machine's time zone."""
+    """Format a time in this machine's time zone."""
     return datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
 
 
@@ -84,13 +85,13 @@ def _clock_reading(at: int) -> datetime:
 
 
 def versions_of(versions: Sequence[int], text: str) -> list[int]:
-    """Those that are listed with this day, minute or second. Raises ConfigError."""
+    """Return the versions that are listed with this day, minute or second. Raises ConfigError."""
     first, last = parse_time(text)
     return [at for at in versions if first <= _clock_reading(at) <= last]
 
 
 def version_at(versions: Sequence[int], text: str) -> int:
-    """The newest one of this time, or else the newest one before it. Raises ConfigError."""
+    """Return the newest version of this day, minute or second, or else the newest one before it. Raises ConfigError."""
     first = parse_time(text)[0]
     if found := versions_of(versions, text) or [at for at in versions if _clock_reading(at) < first]:
         return max(found)

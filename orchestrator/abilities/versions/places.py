@@ -39,7 +39,7 @@ def stamp_of(at: int) -> str:
 
 
 def time_of(stamp: str) -> int | None:
-    """None for any other text."""
+    """Return the time of a stamp that `stamp_of` has made; None for any other text."""
     try:
         at = int(datetime.strptime(stamp, STAMP).replace(tzinfo=UTC).timestamp())
     except ValueError:
@@ -48,15 +48,15 @@ def time_of(stamp: str) -> int | None:
 
 
 def snapshot_name(volume: str, at: int) -> str:
-    """`volume` with or without its group."""
+    """Return the name of a version's snapshot. `volume`: with or without its group."""
     return f"{volume}{INFIX}{stamp_of(at)}"
 
 
 def version_folder(name: str, at: int) -> Path:
-    """`name`: of a service or a file system."""
+    """Return the folder on which a version is mounted. `name`: of a service or a file system."""
     return MOUNTS_DIR / name / f"@GMT-{stamp_of(at)}"
 
 
 def mapper_name(volume: str) -> str:
-    """Of "GROUP/VOLUME": LVM doubles the dashes of both."""
+    """Return the device mapper's name for "GROUP/VOLUME". LVM doubles the dashes of both parts."""
     return volume.replace("-", "--").replace("/", "-")

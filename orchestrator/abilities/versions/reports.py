@@ -24,20 +24,21 @@ POOL_LINE = re.compile(r"^pool (\S+) \d+ (\d+) thin-pool (.*)$", re.MULTILINE)
 
 @frozen
 class NodeAnswer:
-    """`report`: None if no guard runs. `pools`: those that it does not look after."""
+    """One node's answer about its thin pools. `report`: None if no guard runs. `pools`: those that the guard does not
+    look after."""
 
     report: GuardReport | None
     pools: tuple[NamedPool, ...]
 
 
 def possibly_thin_disks(config: Config, node: str) -> list[str]:
-    """By their names."""
+    """Return the node's backing disks that may be thin volumes, judged by their names."""
     disks = config.backing_disks_on_node(node)
     return [disk for disk in disks if volume_of_disk(disk) or disk.startswith(("/dev/disk/by-id/dm-", "/dev/dm-"))]
 
 
 async def read_reports(config: Config, transport: Transport, nodes: Iterable[str]) -> dict[str, NodeAnswer]:
-    """Of those nodes with storage that answer."""
+    """Ask the storage nodes for their pools and their guards' reports. Nodes that do not answer are left out."""
     resource = versioned_resource(config)
 
     async def ask(node: str) -> NodeAnswer | None:
@@ -51,7 +52,7 @@ async def read_reports(config: Config, transport: Transport, nodes: Iterable[str
 
 
 def parse_answer(node: str, said: str) -> NodeAnswer | None:
-    """None if it cannot be read."""
+    """Parse a node's answer about its pools; None if it cannot be read."""
     try:
         found = re.search(r"^report (.*)$", said, re.MULTILINE)
         report = _parse_report(node, found[1]) if found else None

@@ -12,7 +12,7 @@ from orchestrator.config.versions import VersionsSection
 
 @frozen
 class VersionedMount:
-    """`volume`: "GROUP/VOLUME" if the file system lies on LVM above DRBD."""
+    """A mounted file system that has versions. `volume`: "GROUP/VOLUME" if the file system lies on LVM above DRBD."""
 
     name: str
     path: str
@@ -20,26 +20,28 @@ class VersionedMount:
 
     @property
     def real_path(self) -> str:
-        """On a node: without links above it. The mount itself is not touched, because it may hang."""
+        """The mount's path on this node, with the links above it resolved. The mount itself is not touched, because it
+        may hang."""
         path = Path(self.path)
         return str(path.parent.resolve() / path.name)
 
 
 @frozen
 class GuardSettings:
-    """`volumes`: "GROUP/VOLUME" below DRBD on each node, or "" if its disk is no logical volume."""
+    """The settings of a node's guard. `volumes`: "GROUP/VOLUME" below DRBD on each node, or "" if its disk is no
+    logical volume."""
 
     rules: VersionsSection
     volumes: dict[str, str]
     mounts: tuple[VersionedMount, ...]
 
     def to_json(self) -> str:
-        """For the nodes."""
+        """Return the text of the settings file on the nodes."""
         return json.dumps(asdict(self))
 
     @classmethod
     def from_json(cls, text: str) -> GuardSettings:
-        """The reverse."""
+        """Parse the text that `to_json` returns."""
         found = json.loads(text)
         mounts = tuple(VersionedMount(**one) for one in found["mounts"])
         return cls(VersionsSection(**found["rules"]), found["volumes"], mounts)

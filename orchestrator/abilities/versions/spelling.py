@@ -44,8 +44,8 @@ def other_spelling(top: int, names: Sequence[str]) -> str:
 
 
 def similar_paths(tops: Sequence[int], names: Sequence[str]) -> list[str]:
-    """Paths that end with a name like the first one that is missing below all `tops`. Nobody can look up the name of a
-    deleted folder, and people often remember only a part of it."""
+    """Return paths that end with a name like the first of `names` that is missing below all `tops`. A user cannot look
+    up the name of a deleted folder, and often remembers only a part of it."""
     for depth, name in enumerate(names):
         there = {one for top in tops for one in _names_in(top, names[:depth]) if depth or one not in HIDDEN_FOLDERS}
         if name not in there:
@@ -56,6 +56,7 @@ def similar_paths(tops: Sequence[int], names: Sequence[str]) -> list[str]:
 
 
 def _close_matches(typed: str, names: Sequence[str]) -> list[str]:
-    """`names` are sorted. In a large folder, only the neighbours in the alphabet are compared."""
+    """Return the names that resemble `typed`. `names` have to be sorted. In a large folder, only the neighbours in the
+    alphabet are compared."""
     first = max(0, min(bisect.bisect(names, typed) - MOST_COMPARED // 2, len(names) - MOST_COMPARED))
     return difflib.get_close_matches(typed, names[first : first + MOST_COMPARED])

@@ -39,8 +39,8 @@ class NodeError(Exception):
 
 
 def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
-    """What the program prints. It has no time limit, because LVM that is killed leaves devices suspended. `keep`:
-    descriptors that it inherits. Raises NodeError."""
+    """Run a program, and return its output. There is no time limit, because a killed LVM leaves devices suspended.
+    `keep`: descriptors that the program inherits. Raises NodeError."""
     env = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
     try:
         done = subprocess.run(
@@ -55,7 +55,7 @@ def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
 
 
 def replace_file(path: Path, text: str, *, durably: bool = False) -> None:
-    """A reader sees the old text or the new one."""
+    """Replace a file atomically, so that a reader sees the old text or the new one."""
     path.parent.mkdir(parents=True, exist_ok=True)
     new = path.with_name(f".{path.name}.new")
     new.write_text(text)
@@ -67,7 +67,7 @@ def replace_file(path: Path, text: str, *, durably: bool = False) -> None:
 
 
 def sync_paths(*paths: Path) -> None:
-    """Files or folders."""
+    """Flush files or folders to disk."""
     for path in paths:
         descriptor = os.open(path, os.O_RDONLY)
         try:
@@ -77,7 +77,7 @@ def sync_paths(*paths: Path) -> None:
 
 
 def read_note(path: Path) -> str:
-    """Empty if there is none."""
+    """Return the stripped text of a file; "" if the file is missing."""
     try:
         return path.read_text(errors="surrogateescape").strip()
     except FileNotFoundError:
@@ -85,18 +85,18 @@ def read_note(path: Path) -> str:
 
 
 def read_time(path: Path) -> int | None:
-    """None if there is none."""
+    """Return the time that a file holds; None if the file is missing or holds no number."""
     return int(text) if (text := read_note(path)).isdecimal() else None
 
 
 def mount_points() -> set[str]:
-    """No file system is asked."""
+    """Return all mount points, without touching any file system."""
     lines = Path("/proc/self/mounts").read_text(errors="surrogateescape").splitlines()
     return {unescape(line.split(" ")[1]) for line in lines}
 
 
 def unescape(path: str) -> str:
-    """The kernel and exportfs write some bytes as octal numbers."""
+    """Decode the octal escapes that the kernel and exportfs write for some bytes of a path."""
     return os.fsdecode(re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), os.fsencode(path)))
 
 
@@ -107,7 +107,8 @@ def unwritten_bytes() -> int:
 
 
 def write_lvm_settings() -> None:
-    """Our LVM commands must never wait for DRBD, which may be suspended, or for the cluster's locks."""
+    """Write the settings for our LVM commands. They must never wait for DRBD, which may be suspended, or for the
+    cluster's locks."""
     own = run("lvmconfig", "--typeconfig", "full", "devices/global_filter").strip().partition("=")[2].strip("[]")
     rejects = ",".join(filter(None, ('"r|^/dev/drbd|"', "" if own == '"a|.*|"' else own)))
     settings = f"devices{{global_filter=[{rejects}]}} global{{use_lvmlockd=0}} backup{{archive=0}}"
@@ -126,7 +127,7 @@ class ThinVolume:
 
 @frozen
 class VersionStore:
-    """`volume`: "GROUP/VOLUME". Each method raises NodeError and OSError."""
+    """The versions of one thin volume. `volume`: "GROUP/VOLUME". Each method raises NodeError and OSError."""
 
     volume: str
     mounts: tuple[VersionedMount, ...]
@@ -134,7 +135,7 @@ class VersionStore:
     # -- without a process -----------------------------------------------------------------------------------------------
 
     def read_volume(self) -> ThinVolume | None:
-        """None unless it is thin and active."""
+        """Read the present state of the volume and its pool; None unless the volume is thin and active."""
         name = places.mapper_name(self.volume)
         table = ask_device(name, table=True) if name else None
         if table is None or table.kind != "thin" or (pool := pool_of(table)) is None:
@@ -145,18 +146,18 @@ class VersionStore:
         return ThinVolume(table.sectors * 512, int(mapped) * 512 if mapped.isdecimal() else 0, pool.name, use)
 
     def is_inactive(self) -> bool:
-        """Also if LVM does not know the volume."""
+        """Whether the volume has no active device. That is also so if LVM does not know the volume."""
         name = places.mapper_name(self.volume)
         return bool(name) and ask_device(name) is None
 
     def active_versions(self) -> list[int]:
-        """Those that take room in the pool, the oldest first."""
+        """Return the active versions that take room in the pool, the oldest first."""
         prefix = places.mapper_name(self.volume) + places.INFIX
         times = (places.time_of(name.removeprefix(prefix).replace("--", "-")) for name in device_names(prefix))
         return sorted(at for at in times if at is not None and self._kind_of(at) == "thin")
 
     def mounted_versions(self) -> list[int]:
-        """Those that clients see, the oldest first."""
+        """Return the mounted versions, which clients see, the oldest first."""
         prefix = f"{places.MOUNTS_DIR}/"
         stamps = (path.rpartition("/@GMT-")[2] for path in mount_points() if path.startswith(prefix))
         return sorted({at for at in map(places.time_of, stamps) if at is not None})
@@ -181,7 +182,8 @@ class VersionStore:
         run("dmsetup", "message", pool.name, "0", f"delete {table.words.split()[1]}")
 
     def resume_after_killed_lvm(self) -> None:
-        """LVM suspends the volume and its pool for a moment, and one of our commands may have ended meanwhile."""
+        """Resume the devices that a killed LVM command of ours has left suspended. LVM suspends the volume and its pool
+        for a moment."""
         with places.LVM_LOCK_FILE.open("r+") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -202,7 +204,8 @@ class VersionStore:
             return run(*argv, "--config", read_note(places.LVM_SETTINGS_FILE), keep=[lock])
 
     def list_snapshots(self, *, spares_take: bool = True) -> tuple[list[int], list[str]]:
-        """The versions, active or not, and the unfinished snapshots. `spares_take`: none of those while a take may run."""
+        """Return the versions, active or not, and the unfinished snapshots. `spares_take`: list no unfinished snapshot
+        while a take may be running."""
         group, _, name = self.volume.partition("/")
         listed = self._lvm("lvs", "--noheadings", "-o", "lv_name", group).split()
         stamps = [one.removeprefix(name + places.INFIX) for one in listed if one.startswith(name + places.INFIX)]
@@ -214,15 +217,15 @@ class VersionStore:
         return versions, [self.volume + places.INFIX + one for one in unfinished if one.endswith(places.UNFINISHED)]
 
     def remove_snapshot(self, name: str) -> None:
-        """`name`: "GROUP/VOLUME"."""
+        """Remove the snapshot `name`, given as "GROUP/VOLUME", with lvremove."""
         self._lvm("lvremove", "-qq", "-f", name)
 
     def is_released(self, at: int) -> bool:
-        """Only `remove` is left to do."""
+        """Whether `release` has freed the version's room, so that only `remove` is left to do."""
         return self._kind_of(at) == "error"
 
     def remove(self, at: int) -> bool:
-        """False if a program still has the version open."""
+        """Unmount and remove a version. Return False if a program still has it open."""
         is_unmounted = False
         try:
             self._unmount(at)
@@ -242,17 +245,19 @@ class VersionStore:
         return True
 
     def activate_volume(self) -> None:
-        """As a boot does, which includes the check of the pool. A new disk has no such volume, which is no error."""
+        """Activate the volume as a boot does, which includes the check of the pool. A new disk has no such volume,
+        which is no error."""
         if self.volume in self._lvm("lvs", "--noheadings", "-o", "lv_full_name", "--select", "segtype=thin").split():
             self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
 
     def activate(self, versions: Sequence[int]) -> None:
-        """A boot skips them, so that it reaches DRBD's volume sooner."""
+        """Activate the snapshots of these versions. A boot skips them, so that it reaches DRBD's volume sooner."""
         if names := [places.snapshot_name(self.volume, at) for at in versions if not self._kind_of(at)]:
             self._lvm("lvchange", "-qq", "--activate", "y", "--ignoreactivationskip", *names)
 
     def activate_or_remove(self, at: int) -> None:
-        """LVM still lists a version that was released just before a power cut."""
+        """Activate a version, or remove it if its data is gone. LVM still lists a version that was released just before
+        a power cut."""
         try:
             self.activate([at])
         except NodeError as error:
@@ -261,7 +266,7 @@ class VersionStore:
             self.remove(at)
 
     def mount(self, at: int) -> None:
-        """Each file system that the version has."""
+        """Mount each file system that the version has."""
         mounted = mount_points()
         for mount in self.mounts:
             folder = places.version_folder(mount.name, at)
@@ -269,7 +274,8 @@ class VersionStore:
                 _mount(device, folder, at)
 
     def _device_of(self, mount: VersionedMount, at: int) -> Path | None:
-        """LVM must not see a volume group twice, so a volume in the snapshot is mapped without it."""
+        """Return the device of one file system in a version; None if the version lacks its volume. LVM must not see a
+        volume group twice, so a volume in the snapshot is mapped without it."""
         snapshot, name = MAPPER / self._device(at), _view_name(mount, at)
         if not mount.volume:
             return snapshot
@@ -289,7 +295,7 @@ class VersionStore:
         return MAPPER / name
 
     def _unmount(self, at: int, *options: str) -> None:
-        """Samba would list an empty folder as a version."""
+        """Unmount a version and remove its folders, because Samba would list an empty folder as a version."""
         mounted = mount_points()
         for folder in places.MOUNTS_DIR.glob(f"*/{places.version_folder('-', at).name}"):
             if str(folder) in mounted:
@@ -299,7 +305,7 @@ class VersionStore:
 
 @contextmanager
 def changing_versions() -> Iterator[None]:
-    """So that the guard does not mount a version that a command is deleting."""
+    """Hold the lock for changing versions, so that the guard does not mount a version that a command is deleting."""
     with places.CHANGING_LOCK_FILE.open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
@@ -307,7 +313,7 @@ def changing_versions() -> Iterator[None]:
 
 @contextmanager
 def _lvm_lock() -> Iterator[int]:
-    """As `with_lvm` in take.sh."""
+    """Hold the lock for our LVM commands, as `with_lvm` in take.sh does."""
     with places.LVM_LOCK_FILE.open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         was_empty = not os.fstat(lock.fileno()).st_size

@@ -37,7 +37,7 @@ FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "C
 
 @frozen
 class TakenVersion:
-    """`left_out`: why each other node has not got it."""
+    """A version that was taken. `left_out`: why each other node has not got it."""
 
     at: int
     nodes: tuple[str, ...]
@@ -46,7 +46,7 @@ class TakenVersion:
 
 
 def node_shell(transport: Transport, node: str) -> NodeShell:
-    """With the functions of `take.sh`."""
+    """Return a shell on the node that has the functions of `take.sh`."""
     known = {name.lower(): getattr(places, name) for name in FILES}
     known["notes"] = places.NOTES_DIR / f"freeze.{secrets.token_hex(8)}"
     lines = (f"{name}={shlex.quote(str(path))}" for name, path in known.items())
@@ -72,7 +72,8 @@ async def take_version(
     *,
     if_due: bool = False,
 ) -> TakenVersion | None:
-    """None if it is not due. Raises RefusedError, and StepFailedError if no node has got it."""
+    """Take a version on each node that can get it. Return None if `if_due` is set and no version is due. Raises
+    RefusedError, and StepFailedError if no node has got the version."""
     wanted = remote.config.wanted_resource_state(versioned_resource(remote.config))
     answers = await read_reports(remote.config, remote.transport, (one.name for one in facts.nodes if one.reachable))
     reports = {node: answer.report for node, answer in answers.items() if answer.report is not None}
@@ -105,7 +106,8 @@ async def take_version(
 
 
 async def _trim(primary: NodeShell, mounts: Iterable[str], note: Callable[[str], None], *, is_needed: bool) -> None:
-    """Raises StepFailedError only if it `is_needed`, because a trim that always fails would prevent every version."""
+    """Trim the file systems. A failure raises StepFailedError only if the trim `is_needed`, because a trim that always
+    fails would prevent every version."""
     try:
         await primary.call("trim its file system", "trim", *mounts, limit=TRIM_SECONDS)
     except StepFailedError as error:
@@ -146,7 +148,8 @@ class _Take:
     async def run(
         self, facts: ClusterFacts, primary: NodeShell, mounts: list[str], why_not: dict[str, str]
     ) -> TakenVersion:
-        """`why_not`: for each node, "" if it is to get the version."""
+        """Take the snapshots during one freeze, and make a version of each whose node has stayed in sync. `why_not`:
+        for each node, "" if it is to get the version."""
         wanted = self.remote.config.wanted_resource_state(versioned_resource(self.remote.config))
         first = next(one.name for one in self.settings.mounts if one.path in mounts)
         nodes = tuple(node for node, why in why_not.items() if not why)

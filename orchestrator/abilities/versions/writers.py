@@ -35,7 +35,7 @@ def stopped_by() -> str:
 
 
 def note_stop(node: str) -> None:
-    """Every new SMB connection is then read-only. It does not wait for a disk."""
+    """Write the file that makes every new SMB connection read-only. This does not wait for a disk."""
     replace_file(places.STOPPED_FILE, f"# {node}\n{READ_ONLY}")
 
 
@@ -47,7 +47,7 @@ def _smbd_processes() -> Iterator[Path]:
 
 
 def is_clients_file(path: str, mounts: Sequence[str]) -> bool:
-    """It lies in one of the mounts, and is none of the server's own."""
+    """Whether a path lies in one of the mounts, and outside the server's own folders."""
     below = (path.removeprefix(f"{mount}/") for mount in mounts if path.startswith(f"{mount}/"))
     return any(rest.partition("/")[0] not in HIDDEN_FOLDERS for rest in below)
 
@@ -72,7 +72,7 @@ def _open_for_writing(process: Path) -> Iterator[str]:
 
 
 def writable_exports(table: str, mounts: Sequence[str]) -> list[tuple[str, str]]:
-    """For each one in the mounts: its options for reading only, and CLIENT:PATH. `table`: the text of etab."""
+    """Return the read-only options and CLIENT:PATH of each writable export in the mounts. `table`: the text of etab."""
     return [
         (re.sub(r"(?<![^,])rw(?![^,])", "ro", options), f"{f'[{client}]' if ':' in client else client}:{path}")
         for escaped, client, options in WRITABLE_EXPORT.findall(table)
@@ -81,25 +81,27 @@ def writable_exports(table: str, mounts: Sequence[str]) -> list[tuple[str, str]]
 
 
 def close_exports(mounts: Sequence[str]) -> None:
-    """Starts nothing if no export is writable. Each start of the NFS server makes them writable again."""
+    """Make the exports in the mounts read-only. Starts no process if none is writable. Each start of the NFS server
+    makes them writable again."""
     for options, export in writable_exports(read_note(EXPORT_TABLE), mounts):
         run("exportfs", "-i", "-o", options, export)
 
 
 def _serves(mounts: Sequence[str]) -> bool:
-    """A standby has no clients, but its trials start an smbd."""
+    """Whether this node has one of the mounts. A standby has no clients, but its trials start an smbd."""
     return not mount_points().isdisjoint(mounts)
 
 
 def reload_shares(mounts: Sequence[str]) -> None:
-    """A client whose rights have changed has to connect again."""
+    """Have smbd reload its configuration, if this node serves. A client whose rights have changed has to connect
+    again."""
     if _serves(mounts) and any(_smbd_processes()):
         run("smbcontrol", "smbd", "reload-config")
         run("smbcontrol", "smbd", "close-denied-share", "*")
 
 
 def let_writes_go_on(mounts: Sequence[str]) -> None:
-    """Can be repeated."""
+    """Let SMB and NFS clients write again. The call can be repeated."""
     places.STOP_WANTED_FILE.unlink(missing_ok=True)
     places.STOPPED_FILE.unlink(missing_ok=True)
     sync_paths(places.STOPPED_FILE.parent)
@@ -111,7 +113,8 @@ def let_writes_go_on(mounts: Sequence[str]) -> None:
 
 
 def _reload_exports() -> None:
-    """exportfs fails for a slip in the owner's files, but exports all else, and `check` names that slip."""
+    """Reload the exports, and ignore mistakes in the owner's own files. exportfs fails for such a mistake but exports
+    all else, and `check` names the mistake."""
     try:
         run("exportfs", "-r")
     except NodeError as error:

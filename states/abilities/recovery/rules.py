@@ -42,7 +42,7 @@ class DiscardContext:
 
     @property
     def operator_consent(self) -> Consent | None:
-        """What was agreed for the resource."""
+        """The consent to discard changes of this resource; None if there is none."""
         return next((one for one in self.goal.consents if one.resource == self.wanted.name), None)
 
     @property
@@ -58,13 +58,13 @@ class DiscardContext:
 
     @property
     def per_volume_contexts(self) -> tuple[DiscardContext, ...]:
-        """The same question about each volume; only this one where the resource has one."""
+        """One context for each volume; this context itself if the resource has only one volume."""
         views = facts_per_volume(self.facts, self.wanted.name)
         return (self,) if len(views) == 1 else tuple(evolve(self, facts=view) for view in views)
 
     @property
     def victim_changed_nothing(self) -> bool:
-        """The victim provably changed nothing since the two parted, on any volume."""
+        """Whether the victim provably changed nothing on any volume since the nodes lost contact."""
         volumes = self.per_volume_contexts
         several = len(volumes) > 1
         return all(
@@ -76,8 +76,8 @@ class DiscardContext:
 
     @property
     def has_overwrite_begun(self) -> bool:
-        """A discard under this consent was carried out, and the victim's disk is no whole image of anything any more:
-        what it had is in the archive on record, and nobody could have written there since."""
+        """Whether a discard under this consent was carried out and has left the victim's disk inconsistent. The
+        victim's old data is then in the recorded archive, and nothing can have written to the disk since."""
         victim, consent = self.victim_or_survivor(victim=True), self.operator_consent
         known = [one.identifiers for one in victim.each if one.identifiers is not None]
         if consent is None or all(MetadataFlag.CONSISTENT in ids.flags for ids in known):
@@ -102,9 +102,10 @@ class DiscardContext:
 
 
 def is_victim_volume_unchanged(victim: ResourceOnNode, survivor: ResourceOnNode, *, several: bool) -> bool:
-    """No block of the victim's volume is marked, both bitmaps count from one and the same generation, and no crash has
-    left the count in doubt. DRBD 9 marks every running Primary as DRBD 8.4 marks a crashed one. Of `several` volumes it
-    leaves those as they are that were not written: then the victim still has the identifiers that both had."""
+    """Whether the victim provably changed nothing on one volume. That is so if no block is marked, both bitmaps count
+    from the same generation, and no crash has left the count in doubt. DRBD 9 marks every running Primary as DRBD 8.4
+    marks a crashed one. With `several` volumes, DRBD 9 leaves the unwritten ones as they are, so the victim still has
+    the identifiers that both nodes had."""
     if victim.identifiers is None or survivor.identifiers is None or not victim.attached:
         return False
     flags, now = victim.identifiers.flags, victim.identifiers.current & ~1
@@ -117,8 +118,8 @@ def is_victim_volume_unchanged(victim: ResourceOnNode, survivor: ResourceOnNode,
 
 
 def refuse_without_valid_consent(loss: DiscardContext) -> Found:
-    """no-discard-without-consent: somebody agreed to this victim, on seeing just these identifiers, and both nodes have
-    it on disk."""
+    """Rule no-discard-without-consent: refuse unless there is a consent for this victim and for the present
+    identifiers."""
     consent = loss.operator_consent
     again = AGAIN.format(loss.wanted.name)
     if consent is None:
@@ -160,7 +161,7 @@ def describe_unreadable_record(facts: ClusterFacts, wanted: WantedResource) -> F
 
 
 def refuse_conflicting_victim(loss: DiscardContext) -> Found:
-    """one-victim: every record of this recovery, on either node, can be read and names the same side."""
+    """Rule one-victim: refuse unless the recovery records on both nodes can be read and name the chosen victim."""
     unread = refuse_if_record_unreadable(loss)
     if unread is not None:
         return unread
@@ -186,7 +187,7 @@ def refuse_conflicting_victim(loss: DiscardContext) -> Found:
 
 
 def refuse_late_victim_withdrawal(facts: ClusterFacts, wanted: WantedResource) -> Found:
-    """Part of rule one-victim: a victim can be withdrawn until its discard has begun."""
+    """Part of rule one-victim: refuse to withdraw a victim once its discard has begun."""
     unread = describe_unreadable_record(facts, wanted)
     if unread is not None:
         return unread
@@ -205,7 +206,7 @@ def refuse_late_victim_withdrawal(facts: ClusterFacts, wanted: WantedResource) -
 
 
 def refuse_if_victim_in_use(loss: DiscardContext) -> Found:
-    """victim-is-idle: it is Secondary or down, and nothing has its data open."""
+    """Rule victim-is-idle: refuse unless the victim is Secondary or down, and nothing has its data open."""
     victim = loss.victim_or_survivor(victim=True)
     if victim.configured is None or victim.role is Role.UNKNOWN:
         return f"the role of {victim.node} could not be read", "look again: orchestrate status"
@@ -225,8 +226,8 @@ def refuse_if_victim_in_use(loss: DiscardContext) -> Found:
 
 
 def refuse_if_third_node_primary(facts: ClusterFacts, wanted: WantedResource) -> Found:
-    """primary-first: no third node writes to either side. Such a victim would not have all that its side loses, and
-    such a survivor would not pass on what it gets."""
+    """Rule primary-first: refuse while a third node is Primary and writes to either side. Such a victim would not have
+    all the data that its side loses, and such a survivor would not pass on the data that it receives."""
     for side in facts.resource_sides(wanted.name, wanted.nodes):
         if side.tie is not None and side.tie.peer_role is Role.PRIMARY:
             return (
@@ -252,7 +253,7 @@ def how_to_free_backing_disk(side: ResourceOnNode) -> str:
 
 
 def refuse_if_device_in_use(side: ResourceOnNode, resource: str) -> Found:
-    """What has a Primary's device open, and how to stop that: DRBD does not make it Secondary while it is in use."""
+    """Refuse if a Primary's device is open, and say how to free it. DRBD does not demote a device that is in use."""
     if not side.users or side.role is not Role.PRIMARY:
         return None
     mounts = [user.removeprefix("mount:") for user in side.users if user.startswith("mount:")]
@@ -270,16 +271,16 @@ def refuse_if_device_in_use(side: ResourceOnNode, resource: str) -> Found:
 
 
 def refuse_if_survivor_unhealthy(loss: DiscardContext) -> Found:
-    """never-discard-the-only-good: the side that stays has all of its own data, on a disk that nobody else had.
-    Consistent is whole, too: with fencing DRBD calls a disk so after a boot, for it cannot know whether its peer went
-    on. Here that is known."""
+    """Rule never-discard-the-only-good: refuse unless the survivor has all of its own data, on a disk that only DRBD
+    has used. A Consistent disk passes, too. With fencing, DRBD reports that state after a boot, because it cannot know
+    whether the peer went on. A recovery knows that."""
     return next(
         (found for one in loss.per_volume_contexts if (found := _refuse_bad_survivor_volume(one)) is not None), None
     )
 
 
 def _refuse_bad_survivor_volume(loss: DiscardContext) -> Found:
-    """The same of one volume."""
+    """Apply `refuse_if_survivor_unhealthy` to one volume."""
     survivor = loss.victim_or_survivor(victim=False)
     what = f"choose {survivor.node} as the victim instead, or repair it first"
     if survivor.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
@@ -303,8 +304,8 @@ def _refuse_bad_survivor_volume(loss: DiscardContext) -> Found:
 
 
 def refuse_discard_before_save(loss: DiscardContext) -> Found:
-    """save-before-discard: what the victim alone has is in an archive that this run has verified, and both nodes know
-    where."""
+    """Rule save-before-discard: refuse unless the victim's changes are in an archive that this run has verified, and
+    both nodes have its location on record."""
     victim = loss.victim_or_survivor(victim=True)
     unasked = loss.operator_consent is not None and loss.operator_consent.by == NOTHING_CHANGED
     # what is marked on a disk that was being copied over is the survivor's
@@ -328,8 +329,8 @@ def refuse_discard_before_save(loss: DiscardContext) -> Found:
 
 
 def refuse_if_survivor_would_lose(loss: DiscardContext) -> Found:
-    """discards-the-victim-only (of look-before-connect): with the flag, DRBD's own rules make this side the loser and
-    nobody else."""
+    """Rule discards-the-victim-only, a part of look-before-connect: refuse unless DRBD's handshake with
+    --discard-my-data would discard only the victim's changes."""
     at = loss.both_sides.index(loss.victim_or_survivor(victim=True))
     found = [one.handshake_with_discard_flag for one in loss.per_volume_contexts]
     if any(one.uncounted for one in found):
@@ -362,8 +363,8 @@ def refuse_if_survivor_would_lose(loss: DiscardContext) -> Found:
 
 
 def refuse_unjustified_power_cycle(loss: DiscardContext) -> Found:
-    """fence-the-hung-victim-only: its stack hangs, so nothing but its power ends it; its peer is well, and has all data
-    of its own."""
+    """Rule fence-the-hung-victim-only: refuse a power cycle unless the victim's stack hangs, and the survivor is
+    UpToDate and does not hang. Only cutting the power ends a hung stack."""
     consent = loss.operator_consent
     again = AGAIN.format(loss.wanted.name)
     if consent is None or loss.step.victim != consent.victim or loss.step.node == consent.victim:
@@ -389,14 +390,14 @@ def refuse_unjustified_power_cycle(loss: DiscardContext) -> Found:
 
 
 def hung_layer_names(goal: Goal, node: NodeFacts) -> tuple[str, ...]:
-    """What of the stack hangs there."""
+    """Return the names of the layers that hang on this node."""
     layers = goal.stack.layers if goal.stack is not None else ()
     return tuple(one.name for one in layers if node.name in one.nodes and node.layer(one.name).state is Layer.HUNG)
 
 
 def is_connect_covered_by_consent(loss: DiscardContext) -> bool:
-    """The survivor may connect although the handshake costs somebody: it costs the victim, who waits flagged, and that
-    was agreed."""
+    """Whether the survivor may connect although the handshake discards data. It may if only the victim loses data, the
+    victim waits with --discard-my-data, and the consent covers that loss."""
     if (
         loss.operator_consent is None
         or loss.step.kind is not Action.CONNECT

@@ -10,9 +10,10 @@ STALE_SECONDS = 100
 
 @frozen
 class FailedTrial:
-    """`what`: words that follow the node's name, such as "cannot mount /srv". `said`: by the program that failed.
-    `task`: what a person does before `up`; "" if `up` is enough. `freezes`: a Primary needs it to go on alone.
-    `old_copy_of`: the resource that must not be served from this node. `at_boot`: only the next boot needs it."""
+    """A trial of a rehearsal that has failed. `what`: words that follow the node's name, such as "cannot mount /srv".
+    `said`: by the program that failed. `task`: what a person does before `up`; "" if `up` is enough. `freezes`: a
+    Primary needs it to go on alone. `old_copy_of`: the resource that must not be served from this node. `at_boot`: only
+    the next boot needs it."""
 
     what: str
     said: str
@@ -24,8 +25,8 @@ class FailedTrial:
 
 @frozen
 class Rehearsal:
-    """`age_seconds`: since the supervisor last renewed the result; None if there is no record.
-    `complete`: each trial was made."""
+    """The result of a node's last rehearsal. `age_seconds`: since the supervisor last renewed the result; None if there
+    is no record. `complete`: each trial was made."""
 
     age_seconds: float | None = None
     complete: bool = False

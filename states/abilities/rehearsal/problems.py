@@ -18,12 +18,13 @@ FIRST_RESULT_SECONDS = 600.0
 
 
 def rehearsal_of(node: NodeFacts) -> Rehearsal | None:
-    """None if no supervisor there rehearses."""
+    """Return the node's last rehearsal; None if no supervisor rehearses on the node."""
     return node.installation.rehearsal if node.installation and node.installation.supervisor_runs else None
 
 
 def failed_trials(node: NodeFacts) -> tuple[FailedTrial, ...]:
-    """A result that is no longer renewed counts as a failure, because the supervisor would have to take over."""
+    """Return the node's failed trials. A result that is no longer renewed counts as a failure, because the supervisor
+    would have to take over."""
     found = rehearsal_of(node)
     if found is None:
         return ()
@@ -52,13 +53,14 @@ def doubt_about_take_over(node: NodeFacts) -> str:
 
 
 def is_still_checking(node: NodeFacts) -> bool:
-    """Its first rehearsal has not ended, and nothing has failed so far."""
+    """Whether the node's first rehearsal is still running, with no failure so far that affects a take-over."""
     found = rehearsal_of(node)
     return found is not None and not found.complete and not _failures_of_take_over(node)
 
 
 def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
-    """What shows that this node's disk has gone back in time, and the way on while its peer runs."""
+    """Return the evidence that this node's disk has gone back in time, and the advice for while its peer runs. None if
+    there is no evidence."""
     found = node.installation.rehearsal if node.installation else None
     for one in found.failures if found else ():
         if one.old_copy_of == resource:
@@ -72,7 +74,8 @@ def doubt_about_going_on(node: NodeFacts) -> str:
 
 
 def rehearsal_problems(facts: ClusterFacts, kept: frozenset[str] = frozenset()) -> Iterator[Problem]:
-    """One for each node, about its first failure, which often causes the others. `kept`: nodes in maintenance."""
+    """Yield one problem for each node with failed trials. It names the first failure, which often causes the others.
+    `kept`: nodes in maintenance."""
     for node in (one for one in facts.nodes if one.name not in kept):
         for first in (_failures_of_take_over(node) or failed_trials(node))[:1]:
             repair = advise_repair(node.name, f"on {node.name}, {first.task}", UP)

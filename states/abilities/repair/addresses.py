@@ -37,7 +37,8 @@ def node_to_empty(
 
 
 def _node_with_closed_address(facts: ClusterFacts, faults: Collection[ServiceFault]) -> str:
-    """The asking node has to have an address that is checked, too, because otherwise the fault may be its own."""
+    """Return the node whose address has been closed for CLOSED_SECONDS, or "". The asking node has to hold an address
+    that is checked, too, because otherwise the fault may be its own."""
     proved = (one.route for one in faults if one.cure is not RepairAction.NONE and one.closed_seconds >= CLOSED_SECONDS)
     return next((one.server for one in proved if facts.node(one.asker).layer(ADDRESSES_LAYER).held), "")
 

@@ -81,10 +81,10 @@ class PlannedRepair:
 
 @frozen
 class SupervisorDecision:
-    """`why`: what holds a repair back, "" where nothing does. `look`: nodes to be looked at first. `history`: what of
-    it still counts. `again`: to be asked again then, seconds since the epoch, though nothing has happened. `unclear`:
-    machines of which nobody can tell now: an alarm about one of them stays, though its cause is not seen. `refused`:
-    why a machine is not repaired."""
+    """A supervisor's decision about repairs. `why`: what holds a repair back, "" if nothing does. `look`: nodes to look
+    at first. `history`: the part of the repair history that still counts. `again`: when to decide again even if nothing
+    happens, in seconds since the epoch. `unclear`: machines whose state is unknown now; an alarm about one of them
+    stays, although its cause is not seen. `refused`: why a machine is not repaired."""
 
     alarms: tuple[Problem, ...] = ()
     repair: PlannedRepair | None = None
@@ -106,9 +106,9 @@ def decide_repair(
     busy: str = "",
     failing: tuple[ServiceFault, ...] = (),
 ) -> SupervisorDecision:
-    """`goal`: everything up, as a human would ask for it. `busy`: who is at work under the lease, "" if nobody is.
-    `now`: seconds since the epoch. `failing`: services whose checks fail. The only alarms are those of repairs that were
-    given up."""
+    """Decide whether to start a repair now, and which one. `goal`: everything up, as a human would ask for it. `busy`:
+    the holder of the lease, "" if there is none. `now`: seconds since the epoch. `failing`: services whose checks fail.
+    The only alarms are those of repairs that were given up."""
     if history.given_up:
         run = RunState(goal, facts_with_failed_checks(goal, facts, failing), ledger)
         history = history.allow_retry_for_healthy(healthy_resources_and_layers(run))
@@ -176,7 +176,8 @@ def _layer_and_its_dependents(stack: LayerStack, layer: str, nodes: tuple[str, .
 
 
 class _AutoRepairPlanner:
-    """The way up that nobody asked for. `goal`: with all left out that has to be; `refused`: why, by machine."""
+    """Plans the automatic run towards "everything up". `goal`: leaves out every machine that must not be repaired.
+    `refused`: the refusals, by machine."""
 
     def __init__(
         self,
@@ -216,8 +217,8 @@ class _AutoRepairPlanner:
         )
 
     def _lossless_discard_consents(self, goal: Goal, wanted: WantedResource) -> tuple[Consent, ...]:
-        """A split brain that no human has to decide: one side provably changed nothing, and nothing stands on it; or
-        one that a supervisor has begun to end."""
+        """Return the consent for a split brain that no human has to decide, if there is one. Either one side provably
+        changed nothing and no layer runs on it, or a supervisor has already begun the recovery."""
         if wanted.node_pair_links or (
             worst_pair(self._facts, wanted, RunLedger()).is_connected
             and not any(node.recoveries for node in self._facts.nodes)
@@ -231,8 +232,8 @@ class _AutoRepairPlanner:
         return (found,) if found is not None else ()
 
     def plan_service_repairs(self, failing: tuple[ServiceFault, ...]) -> RepairHistory:
-        """Wish for a restart or a move of each service that serves nobody. Returns the history with what was given
-        up."""
+        """Add a restart or a move to the goal for each service that serves no client. Return the history, with the
+        repairs that were given up."""
         history, faults = self._history, {one.route.resource: one for one in failing}
         for wanted in self.goal.resources if self._stack.profile.fails_over else ():
             found = ServiceRepairPlanner(
@@ -258,7 +259,7 @@ class _AutoRepairPlanner:
         return decision
 
     def decide_allowed_steps(self) -> Decision:
-        """What is to be done of what may be done."""
+        """Decide the next steps, leaving out the machines that are refused or given up."""
         answers = [
             self._decide_resource_alone(wanted)
             for wanted in self.goal.resources
@@ -302,7 +303,7 @@ class _AutoRepairPlanner:
         return decision
 
     def _exclude_with_dependents(self, machine: str) -> None:
-        """It, and what is to be started on it."""
+        """Leave a machine out of the goal, and the layers that depend on it."""
         found = {machine}
         for placed in self._stack.layers:
             if placed.resource == machine:
@@ -313,7 +314,8 @@ class _AutoRepairPlanner:
         self.goal = evolve(self.goal, left_alone=self.goal.left_alone | found)
 
     def _exclude_refused_layer(self, refused: Refused) -> bool:
-        """Leave out the layer that is refused. False where the refusal is about none: then nothing can be done."""
+        """Leave out the layer that is refused. Return False if the refusal names no further layer, because then nothing
+        can be done."""
         machine = refused.machine if refused.machine not in self.goal.left_alone else ""
         self.refused[machine or "cluster"] = refused
         if machine:

@@ -34,7 +34,7 @@ class RepairGivenUp:
 
 @frozen
 class ServiceRepairPlanner:
-    """One service on the node that serves it. `now`: seconds since the epoch."""
+    """Chooses the repair for one service on the node that serves it. `now`: seconds since the epoch."""
 
     run: RunState
     wanted: WantedResource
@@ -53,11 +53,12 @@ class ServiceRepairPlanner:
 
     @property
     def movable_layers(self) -> tuple[PlacedLayer, ...]:
-        """What moves."""
+        """The layers that move with the service."""
         return layers_moving_with_service(self.run.goal, self.wanted.name)
 
     def choose_restart_or_move(self, failing: ServiceFault | None) -> WantedResource | RepairGivenUp:
-        """The wish that mends the service; the wish as it is, if there is nothing to mend or no way to."""
+        """Return the wanted state that repairs the service, or RepairGivenUp. The wanted state is unchanged if no
+        repair is needed or possible."""
         goal, node = self.run.goal, self.run.facts.node(self.serving_node)
         if (
             not self.movable_layers
@@ -117,7 +118,7 @@ class ServiceRepairPlanner:
         return self._wanted_on_standby_node() or self.wanted
 
     def _wanted_on_standby_node(self) -> WantedResource | None:
-        """The wish for the other node, if that one can serve."""
+        """Return the wanted state that moves the service to the standby; None if the standby cannot serve."""
         fit = (
             self.run.facts.node(self.standby_node).reachable
             and refuse_unfit_move_target(self.run, self.wanted, self.standby_node) is None
@@ -132,7 +133,7 @@ class ServiceRepairPlanner:
         return evolve(self.wanted, nodes=(self.standby_node, self.serving_node), to=self.standby_node)
 
     def _standby_is_seen_or_off(self) -> bool:
-        """A file system is mounted anew only if the other node is seen, or known to be off."""
+        """Whether the standby is reachable or fenced. Only then is a file system mounted anew."""
         return self.run.facts.node(self.standby_node).reachable or self.standby_node in self.run.facts.nodes_fenced
 
     def _is_excluded_from_repair(self, node: str) -> bool:

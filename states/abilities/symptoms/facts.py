@@ -73,7 +73,7 @@ class WaitingWrites:
 
 @frozen
 class NodeSymptoms:
-    """Those of one node."""
+    """The symptoms of one node."""
 
     node: str
     breaks: tuple[ConnectionBreak, ...] = ()

@@ -45,7 +45,8 @@ def task_after_failure(step: Step, said: str, device: str = "") -> ManualTask:
 
 
 def task_if_disk_has_failed(kind: StepKind, node: str, said: str) -> ManualTask | None:
-    """An attach reads only DRBD's own disk. A cause that comes before the IO error, such as a full pool, counts first."""
+    """Return the task to replace the disk if an attach has failed with an IO error. An attach reads only DRBD's own
+    disk. A cause that comes before the IO error, such as a full pool, counts first."""
     if kind is not Action.ATTACH or way_on(said) != USUAL_ERRORS[IO_ERROR]:
         return None
     words = f"replace the disk of {node}, as `orchestrate explain replacing-a-disk` says"

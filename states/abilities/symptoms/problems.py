@@ -61,7 +61,8 @@ QUIET_SECONDS = dict.fromkeys((PACKETS_LOST.code, LARGE_PACKETS_LOST.code), 300.
 def symptom_problems(
     goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms], verified_ago: Mapping[str, float]
 ) -> tuple[Problem, ...]:
-    """The worst first. `verified_ago`: seconds since the last complete verify of each resource began."""
+    """Return the problems that the nodes' symptoms show, the worst first. `verified_ago`: seconds since the last
+    complete verify of each resource began."""
     found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(nodes)]
     found += waiting_lock_problems(goal, facts, nodes)
     for name in (wanted.name for wanted in goal.resources):
@@ -85,8 +86,8 @@ def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem])
 
 
 def is_explained_by_maintenance(storage_nodes: Sequence[str], facts: ClusterFacts, problem: Problem) -> bool:
-    """Work on one node explains its own symptoms and those of the link, but not what happens to the clients of the
-    other node. A stored alarm has kept only the code of its kind."""
+    """Whether a node in maintenance explains this problem. Work on one node explains its own symptoms and those of the
+    link, but not what happens to the clients of the other node. A stored alarm has kept only the code of its kind."""
     kept = {name for name in storage_nodes if facts.node(name).maintenance}
     if isinstance(problem.subject, LayerOnNode | SideOf):
         return problem.subject.node in kept
@@ -96,7 +97,7 @@ def is_explained_by_maintenance(storage_nodes: Sequence[str], facts: ClusterFact
 
 
 def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:
-    """A machine that is no node has answered for the address of a service."""
+    """Return the problem that a machine outside the cluster answers for the address of a service."""
     return Problem(
         ADDRESS_TAKEN,
         service,
@@ -122,7 +123,8 @@ def _failed_steps(goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms]
 
 
 def _waiting_writes(resource: str, nodes: Sequence[NodeSymptoms], lost: Sequence[Problem]) -> Iterator[Problem]:
-    """A disk is blamed only if writes wait for it, and the network only if it loses packets."""
+    """Yield a problem if DRBD completes no writes on this resource. A disk is blamed only if writes wait for it, and
+    the network only if it loses packets."""
     waiting = [(seen.node, one) for seen in nodes for one in seen.waiting if one.resource == resource]
     for writer, above in [(node, one) for node, one in waiting if not one.disk][:1]:
         node, cause = next(((node, one) for node, one in waiting if one.disk), (writer, above))
@@ -164,7 +166,8 @@ def _advise_network_repair(words: str) -> Advice:
 
 
 def _lost_packets(resource: str, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
-    """Lost pings alone are a note, because some firewalls drop only large pings."""
+    """Yield a problem for each replication path that loses packets. Lost pings alone are a note, because some firewalls
+    drop only large pings."""
     paths = [(seen.node, one) for seen in nodes for one in seen.paths if one.resource == resource]
     causes = {one.cause for seen in nodes for one in _breaks_within(HOUR_SECONDS, resource, seen)}
     suffers = BreakCause.SEND_TIMEOUT in causes or any(one.resent >= STUCK_RESENDS for _, one in paths)
@@ -192,7 +195,8 @@ def _lost_packets(resource: str, nodes: Sequence[NodeSymptoms]) -> Iterator[Prob
 
 
 def _broken_connections(resource: str, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
-    """A changed buffer also shows as a wrong digest at the other end, so it is asked for first."""
+    """Yield a problem if the connection breaks often, or over a checksum. A changed buffer also shows as a wrong digest
+    at the other end, so that cause is checked first."""
     today = {seen.node: _breaks_within(DAY_SECONDS, resource, seen) for seen in nodes}
     for cause, kind, why, task in (
         (
@@ -230,7 +234,8 @@ def _describe_breaks(node: str, breaks: Sequence[ConnectionBreak]) -> str:
 def _standbys_that_may_be_restored(
     resource: str, facts: ClusterFacts, nodes: Sequence[NodeSymptoms], verified_ago: float
 ) -> Iterator[Problem]:
-    """To DRBD a restored disk looks like one that has lost its power, so only a comparison tells them apart."""
+    """Yield a notice for each virtual standby that may have been restored from a snapshot. To DRBD a restored disk
+    looks like one that has lost its power, so only a comparison tells them apart."""
     primaries = (seen for seen in nodes if facts.node(seen.node).side(resource).role is Role.PRIMARY)
     breaks = [one for seen in primaries for one in _breaks_within(min(verified_ago, WEEK_SECONDS), resource, seen)]
     for node in (facts.node(seen.node) for seen in nodes if seen.is_virtual):

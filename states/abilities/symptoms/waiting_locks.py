@@ -17,7 +17,8 @@ LOCK_WAIT_SECONDS = 60
 
 
 def waiting_lock_problems(goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
-    """A node is blamed only if its kernel has lost a request, because the other node may be the one that holds the lock."""
+    """Yield a problem if a task has waited too long for a lock of GFS2. A node is blamed only if its kernel has lost a
+    request, because the other node may be the one that holds the lock."""
     waiting = {seen.node: [one for one in seen.lock_waiters if one[0] >= LOCK_WAIT_SECONDS] for seen in nodes}
     if not any(waiting.values()) or any(_explains_the_wait(facts, seen) for seen in nodes):
         return

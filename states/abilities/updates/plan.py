@@ -18,9 +18,9 @@ FINISH_INSTALLATION = "sudo dpkg --configure -a; sudo apt-get --fix-broken insta
 
 @frozen
 class NodeUpdates:
-    """`new`: the version that each package would get. `installed`: the versions of SAME_ON_BOTH. `kept_back`: how many
-    updates apt leaves out. `unfinished`: what dpkg says of an installation that was broken off. `reboot_due`: an
-    earlier update waits for a reboot."""
+    """The updates that apt offers on one node. `new`: the version that each package would get. `installed`: the
+    versions of SAME_ON_BOTH. `kept_back`: how many updates apt leaves out. `unfinished`: what dpkg says of an
+    installation that was broken off. `reboot_due`: an earlier update waits for a reboot."""
 
     node: str
     new: Mapping[str, str] = field(factory=dict)
@@ -31,22 +31,24 @@ class NodeUpdates:
 
     @property
     def needs_reboot(self) -> bool:
-        """After these updates, even if they bring no kernel."""
+        """Whether the node needs a reboot after these updates, even if they bring no kernel."""
         return self.reboot_due or bool(NEED_A_REBOOT & self.new.keys())
 
     def version_afterwards(self, package: str) -> str:
-        """Empty if the node does not have the package."""
+        """Return a package's version after the updates; "" if the node does not have the package."""
         return self.new.get(package) or self.installed.get(package, "")
 
 
 def nodes_to_update(found: Sequence[NodeUpdates], serving: Collection[str], *, reboot: bool) -> list[NodeUpdates]:
-    """Those that serve come last, so that clients move only once. `reboot`: every node is to be rebooted."""
+    """Return the nodes that need an update or a reboot. Serving nodes come last, so that clients move only once.
+    `reboot`: every node is to be rebooted."""
     due = (one for one in found if one.new or one.reboot_due or reboot)
     return sorted(due, key=lambda one: one.node in serving)
 
 
 def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> Refused | None:
-    """Why no node should be stopped. `clustered`: the nodes that run ctdb."""
+    """Return the reason not to stop any node for updates; None if there is none. `clustered`: the nodes that run
+    ctdb."""
     for one in found:
         if one.unfinished:
             seen = f"an earlier installation on {one.node} was not finished: {one.unfinished}"

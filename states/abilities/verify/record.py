@@ -30,7 +30,7 @@ class VerifyRecord:
 
 
 def parse_verify_record(resource: str, text: str) -> VerifyRecord:
-    """A damaged record counts as none, so that the next verify is due."""
+    """Parse the verify record of one resource. A damaged record counts as none, so that the next verify is due."""
     try:
         found = json.loads(text)
         last = found["last"] and VerifyResult(
@@ -60,8 +60,8 @@ def last_verifies(facts: ClusterFacts) -> dict[str, VerifyResult]:
 
 @frozen
 class KnownVerifies:
-    """By resource. `records`: None if no node has answered. `in_journal`: results that this machine has recorded.
-    `failures`: why the last start has failed."""
+    """What is known about the verifies, by resource. `records`: None if no node has answered. `in_journal`: results
+    that this machine has recorded. `failures`: why the last start has failed."""
 
     records: Mapping[str, VerifyRecord] | None
     in_journal: Mapping[str, VerifyResult] = Factory(dict)
@@ -69,7 +69,7 @@ class KnownVerifies:
 
     @classmethod
     def from_facts(cls, facts: ClusterFacts) -> KnownVerifies:
-        """What a look shows."""
+        """Take the newest record of each resource from the nodes' facts."""
         texts = (one for node in facts.nodes if node.records for one in node.records.verifies)
         records = sorted(
             ((name, parse_verify_record(name, text)) for name, text in texts), key=lambda one: one[1].serial

@@ -50,7 +50,7 @@ def nodes_without_verify_alg(pair: Pair) -> list[str]:
 
 
 def why_verify_cannot_run(pair: Pair) -> tuple[str, str] | None:
-    """verify-at-rest: what stands in the way, and what to type next; None where nothing does."""
+    """Rule verify-at-rest: return what prevents a verify, and what to type next; None if nothing does."""
     if not pair.is_connected_and_in_sync or any(
         side.replication is not ReplicationState.ESTABLISHED for side in pair.sides
     ):
@@ -72,8 +72,9 @@ def why_verify_cannot_run(pair: Pair) -> tuple[str, str] | None:
 
 
 def why_repair_cannot_run(pair: Pair, facts: ClusterFacts, bad: str, *, complete: bool) -> tuple[str, str] | None:
-    """repair-from-a-primary: why reconnecting `bad` would not copy the found blocks from its peer to it, or they could
-    not be saved before; None where nothing stands in the way. `complete`: it is known which blocks they are.
+    """Rule repair-from-a-primary: return what prevents a repair, and what to type next; None if nothing does.
+    Reconnecting `bad` has to copy the differing blocks from its peer, and those blocks have to be saved first.
+    `complete`: it is known which blocks differ.
 
     DRBD copies marked blocks at a reconnection only if the Primary has taken a new identifier meanwhile. 8.4 does so
     when its peer goes (capture C07). DRBD 9 does so at the next request, and else forgets the marks (capture

@@ -21,7 +21,7 @@ FIRST_CONVERTING_LVM = (2, 3, 22)
 
 @frozen
 class PoolLayout:
-    """LVM takes `metadata_kib` twice, because it keeps a spare for repairs."""
+    """The sizes of a thin pool. LVM takes `metadata_kib` twice, because it keeps a spare for repairs."""
 
     data_kib: int
     metadata_kib: int
@@ -29,13 +29,15 @@ class PoolLayout:
 
 
 def holds_versions(pool_kib: int, volume_kib: int) -> bool:
-    """Even a volume that is written all over leaves the pool more room than the guard keeps free."""
+    """Whether a pool is large enough for versions. Even a fully written volume has to leave more room than the guard
+    keeps free."""
     return (pool_kib - volume_kib) * 1024 > least_free_bytes(Room.LOW, pool_kib * 1024)
 
 
 def pool_layout(room_kib: int) -> PoolLayout:
-    """With the smallest chunk that the metadata allows, because the first write to a chunk copies all of it. A
-    hundredth of the room stays free, so that a pool that has run full can be extended."""
+    """Return the layout of a pool that fits into `room_kib`. It has the smallest chunk that the metadata allows,
+    because the first write to a chunk copies all of it. A hundredth of the room stays free, so that a pool that has run
+    full can be extended."""
     chunk = LEAST_CHUNK_KIB
     while (needed := room_kib // chunk * METADATA_BYTES_PER_CHUNK // 1024) > MOST_METADATA_KIB:
         chunk *= 2
@@ -61,17 +63,18 @@ class BackingVolume:
 
     @property
     def is_ready(self) -> bool:
-        """It can have versions as it is."""
+        """Whether the volume can have versions without a change."""
         return bool(self.pool) and holds_versions(self.pool_kib, self.kib)
 
     @property
     def wanted_pool(self) -> PoolLayout:
-        """What is free in the group, but no more than makes twice the volume: then no version ever stops a write."""
+        """The pool that this volume should get. It takes the group's free room, up to about 2.5 times the volume's
+        size. That holds the volume twice, so no version ever stops a write."""
         return pool_layout(min((self.pool_kib or self.kib) + self.free_kib, self.kib * 5 // 2 + LEAST_DISK_KIB // 4))
 
 
 def why_not_convertible(volume: BackingVolume) -> tuple[str, str] | None:
-    """What was seen, and what to do about it. None if `wanted_pool` can be made."""
+    """Return why `wanted_pool` cannot be made, and what to do about it. None if it can be made."""
     node, group = volume.node, volume.name.partition("/")[0]
     if not volume.name:
         return (
@@ -90,12 +93,13 @@ def why_not_convertible(volume: BackingVolume) -> tuple[str, str] | None:
 
 
 def conversion_order(volumes: Iterable[BackingVolume], primaries: Collection[str]) -> list[BackingVolume]:
-    """Those that are not ready. A standby comes first, so that clients are moved only once."""
+    """Return the volumes that are not ready, in the order of their conversion. A standby comes first, so that clients
+    are moved only once."""
     return sorted((one for one in volumes if not one.is_ready), key=lambda one: one.node in primaries)
 
 
 def describe_conversion(volume: BackingVolume) -> str:
-    """One sentence."""
+    """Describe in one sentence what the conversion does to this volume."""
     size = format_size(volume.wanted_pool.data_kib)
     if volume.pool:
         return f"The pool {volume.pool} on {volume.node} is extended to {size}."

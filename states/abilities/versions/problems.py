@@ -60,19 +60,20 @@ class GuardReport:
 
     @property
     def holds_versions(self) -> bool:
-        """Its volume is thin, and its pool is large enough."""
+        """Whether the node's volume is thin, and its pool is large enough for versions."""
         return self.pool is not None and holds_versions(self.pool.use.size_bytes // 1024, self.volume_bytes // 1024)
 
     @property
     def cannot_run_out(self) -> bool:
-        """The volume has its pool for itself, and fits into it. A conversion leaves it so until the pool is extended."""
+        """Whether the volume has its pool to itself, and fits into it. A conversion leaves the volume so until the pool
+        is extended."""
         if self.pool is None or (use := self.pool.use).mode != "rw" or use.metadata_percent >= NEARLY_FULL_PERCENT:
             return False
         return self.volume_bytes <= use.size_bytes <= self.mapped_bytes + use.free_bytes
 
 
 def pool_problem(pool: NamedPool) -> Problem | None:
-    """Of a pool that no guard looks after."""
+    """Return a problem if a pool that no guard looks after is nearly full or takes no writes."""
     percent = max(pool.use.data_percent, pool.use.metadata_percent)
     if percent < NEARLY_FULL_PERCENT and pool.use.mode == "rw":
         return None
@@ -86,7 +87,8 @@ def pool_problem(pool: NamedPool) -> Problem | None:
 
 
 def full_copy_problem(pool: NamedPool, unmapped_bytes: Mapping[str, int], csums_alg: str) -> Problem | None:
-    """`unmapped_bytes`: what each resource that does not stay thin has not yet taken from the pool."""
+    """Return a problem if the pool has no room for a full copy. `unmapped_bytes`: what each resource that does not stay
+    thin has not yet taken from the pool."""
     needed = sum(unmapped_bytes.values())
     if needed <= pool.use.free_bytes or pool.use.is_broken:
         return None
@@ -108,7 +110,7 @@ def _how_to_enlarge(pool: NamedPool) -> Advice:
 
 
 def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
-    """The node answers, and its guard does not."""
+    """Return the problem that a node answers, but its guard does not."""
     what = "the guard of the versions does not run, so their pool can run full"
     seen = "orchestrate-versions.service has given no sign for a minute"
     start = Advice("to start it", ("systemctl", "enable", "--now", "orchestrate-versions"), node)
@@ -116,7 +118,7 @@ def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
 
 
 def version_problems(resource: str, reports: Sequence[GuardReport], now: float, every_hours: int) -> Iterator[Problem]:
-    """`reports`: of the nodes whose guards run."""
+    """Yield the problems that the guards' reports show. `reports`: of the nodes whose guards run."""
     stopped = next((one for one in reports if one.stopped_by), None)
     if stopped is not None:
         pool = next((one.pool for one in reports if one.node == stopped.stopped_by), None)
@@ -137,7 +139,8 @@ def version_problems(resource: str, reports: Sequence[GuardReport], now: float, 
 def missed_version_problems(
     reports: Sequence[GuardReport], now: float, uptimes: Mapping[str, float]
 ) -> Iterator[Problem]:
-    """For a pair that is in sync. A take succeeds if one node gets the version, so no guard reports the other one.
+    """Yield a problem for each node that has missed versions, in a pair that is in sync. A take succeeds if one node
+    gets the version, so no guard reports the other node.
 
     Only versions since a node's boot count, because a node that was off gets the next one by itself."""
     if any(one.stopped_by or not one.holds_versions for one in reports):

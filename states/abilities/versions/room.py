@@ -16,7 +16,7 @@ HURRIED_PERCENT = 80
 
 
 class Room(IntEnum):
-    """A higher one is worse."""
+    """How short of room a pool is. A higher value is worse."""
 
     ENOUGH = 0
     LOW = 1  # versions that are not protected are deleted
@@ -35,7 +35,7 @@ LIMITS = {
 
 
 def least_free_bytes(room: Room, pool_bytes: int) -> int:
-    """With less free data space, a pool of this size has that room."""
+    """Return the free data space below which a pool of this size reaches the level `room`."""
     percent, least, _ = LIMITS[room]
     return max(pool_bytes * percent // 100, least)
 
@@ -51,12 +51,12 @@ class PoolUse:
 
     @property
     def data_percent(self) -> float:
-        """Used."""
+        """The used part of the data space, in percent."""
         return 100 - 100 * self.free_bytes / self.size_bytes
 
     @property
     def is_broken(self) -> bool:
-        """The kernel deletes no snapshot of such a pool."""
+        """Whether the pool is read-only or has failed. The kernel deletes no snapshot of such a pool."""
         return self.mode in ("ro", "Fail")
 
     def bytes_above(self, room: Room) -> int:
@@ -64,7 +64,8 @@ class PoolUse:
         return self.free_bytes - least_free_bytes(room, self.size_bytes)
 
     def room(self, unwritten_bytes: int = 0) -> Room:
-        """`unwritten_bytes` are still in memory. They may need no new room, so they never make it LAST."""
+        """Return how short of room the pool is. `unwritten_bytes` are still in memory. They may need no new room, so
+        they never make the result LAST."""
         reached = (
             room
             for room, (_, _, metadata) in LIMITS.items()
@@ -74,7 +75,8 @@ class PoolUse:
         return max(reached, default=Room.ENOUGH)
 
     def room_for_guard(self, unwritten_bytes: int, bytes_per_second: float = 0.0) -> Room:
-        """A small pool that fills fast is short of room sooner, because stopping the clients takes time.
+        """Return the level of room that the guard acts on. A small pool that fills fast is short of room sooner,
+        because stopping the clients takes time.
 
         A broken pool must not stop the clients, whom the other node's disk serves."""
         if self.is_broken:
@@ -91,7 +93,7 @@ class PoolUse:
 
 
 def parse_pool_status(sectors: int, status: str) -> PoolUse:
-    """`status`: what device mapper says of a thin-pool target after its type. Raises ValueError."""
+    """Parse `status`, which is what the device mapper says of a thin-pool target after its type. Raises ValueError."""
     words = status.split()
     if words[:1] in (["Fail"], ["Error"]):
         return PoolUse(sectors * 512, 0, 100.0, "Fail")
@@ -104,7 +106,7 @@ def parse_pool_status(sectors: int, status: str) -> PoolUse:
 
 @frozen
 class GuardAction:
-    """`delete`: the time of a version. `is_loss`: that version was protected."""
+    """What the guard does next. `delete`: the time of the version to delete. `is_loss`: that version is protected."""
 
     delete: int | None = None
     is_loss: bool = False
@@ -114,8 +116,8 @@ class GuardAction:
 def choose_guard_action(
     room: Room, versions: Sequence[int], now: float, protect_days: int, *, may_stop: bool, in_use: int | None = None
 ) -> GuardAction:
-    """The newest version is protected at any age, and so is the one that a restore has `in_use`. Without `may_stop`,
-    protected versions go where writes would be stopped.
+    """Choose which version to delete, and whether to stop writes. The newest version is protected at any age, and so is
+    the one that a restore has `in_use`. Without `may_stop`, protected versions are deleted instead of stopping writes.
 
     Writes are stopped even if older versions are left, because deleting them has then not kept up with the clients."""
     if room is Room.ENOUGH or not versions:

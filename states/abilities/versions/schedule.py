@@ -11,13 +11,14 @@ FIRST_MONDAY_SECONDS = 4 * DAY_SECONDS
 
 
 def is_due(last: float | None, now: float, every_hours: int) -> bool:
-    """One in each period. A clock that was set back begins another period, too."""
+    """Whether a version is due, which is once in each period. A clock that was set back begins another period, too."""
     period = every_hours * HOUR_SECONDS
     return bool(period) and (last is None or last // period != now // period)
 
 
 def expired_versions(versions: Sequence[int], now: float, hours: int, days: int, weeks: int) -> list[int]:
-    """All stay for `hours`. Of the last `days` and `weeks` that have versions, the first one stays.
+    """Return the versions that are no longer kept. All versions stay for `hours`. The first version stays of each of
+    the last `days` and `weeks` that have versions.
 
     Only days with versions count, so neither a wrong clock nor a pair that was off deletes them all. A version
     of the future stays and does not count, because either its clock or today's can be the wrong one."""

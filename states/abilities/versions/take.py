@@ -14,14 +14,15 @@ from states.rules.backup import refuse_backup
 
 
 def refusal(what: str, seen: str, advice: str | Advice) -> Refused:
-    """By the one rule of this subject."""
+    """Return a refusal by version-needs-room, the one rule about versions."""
     return Refused("version-needs-room", what, seen, advice)
 
 
 def nodes_for_version(
     facts: ClusterFacts, wanted: WantedResource, reports: Mapping[str, GuardReport]
 ) -> dict[str, str] | Refused:
-    """Each node with the reason why it gets none, or with "". At least one gets it. `reports`: of the guards that run."""
+    """Return for each node why it gets no version, or "" if it gets one. Refuse if no node can get one. `reports`: of
+    the guards that run."""
     what = "take a version"
     for one in reports.values():
         if one.stopped_by:
@@ -50,8 +51,9 @@ def _why_none_for(facts: ClusterFacts, wanted: WantedResource, node: str, report
 def choose_trim(
     reports: Collection[GuardReport], why_not: Mapping[str, str], used_bytes: int, now: float
 ) -> bool | Refused:
-    """A volume keeps the room of deleted files until it is trimmed. That is done before the first version of a day, if
-    it frees much, and only if both nodes get it: a resync would write zeros instead.
+    """Decide whether to trim the file system first. A volume keeps the room of deleted files until it is trimmed. That
+    is done before the first version of a day, if it frees much. Both nodes have to get the version, because a resync
+    would write zeros instead.
 
     The very first version waits for that, because a volume that was thick takes all its room."""
     is_first = all(one.last is None or one.last // DAY_SECONDS != now // DAY_SECONDS for one in reports)
@@ -69,7 +71,8 @@ def choose_trim(
 def refuse_restore_without_room(
     reports: Collection[GuardReport], written_bytes: int, *, destroys: bool
 ) -> Refused | None:
-    """`destroys`: it overwrites or deletes files, so a version is taken first. All that it writes then takes new room."""
+    """Refuse a restore that the pools have no room for. `destroys`: the restore overwrites or deletes files, so a
+    version is taken first. All that it writes then takes new room."""
     advice = "to give up what is overwritten, and all later versions, type the same with --discard-newer"
     for one in reports:
         spare = max(one.pool.use.bytes_above(Room.SHORT), 0) if one.pool is not None else 0

@@ -26,8 +26,9 @@ class _Witness(FencingArbiter):
     def classify_lost_peer(
         self, run: RunState, wanted: WantedResource, node: NodeFacts, peer: str
     ) -> Iterator[Failover]:
-        """The node that served last need not ask: it had won, or its peer knows that its own copy is old. A standby
-        asks even if a person has called its peer off, because only the witness knows whether that has written alone."""
+        """Yield the failover states that apply to a lost peer. The node that served last need not ask the witness: it
+        had won, or its peer knows that its own copy is old. A standby asks even if a person has declared its peer off,
+        because only the witness knows whether the peer has written alone."""
         goal, side = run.goal, node.side(wanted.name)
         if goal.degraded and all(has_served_alone(node.side(one.name)) for one in goal.resources if one.needs_ticket):
             yield Failover.UNSEEN

@@ -61,7 +61,8 @@ def next_installation_row(goal: Goal, facts: ClusterFacts, node: NodeFacts, *, i
 
 
 def enrolment_state(goal: Goal, facts: ClusterFacts, node: NodeFacts, *, in_use: bool) -> Enrolment | None:
-    """None while the node's supervisor does not run."""
+    """Return how far the node is set up for the witness. None if its installation is not known, or while a witness is
+    in use and the node's supervisor does not run."""
     installed, found = node.installation, node.witness
     if installed is None or (in_use and not installed.supervisor_runs):
         return None

@@ -12,7 +12,8 @@ from states.model.state_table import choose_row
 
 
 def next_round_step(goal: Goal, facts: ClusterFacts, resource: str) -> Step | None:
-    """The pair has one round for all its services. Its steps go by the name of the first resource."""
+    """Return the next step that keeps up the pair's round at the witness, if any. The pair has one round for all its
+    services. Its steps go by the name of the first resource."""
     wanted = next((one for one in goal.resources if one.needs_ticket), None)
     if wanted is None or wanted.name != resource:
         return None
@@ -52,7 +53,8 @@ def _can_decide(goal: Goal, primary: NodeFacts, standby: NodeFacts) -> bool:
 
 
 def wait_for_loser_seconds(goal: Goal, loser: NodeFacts) -> int:
-    """By the timeouts that this node's DRBD and watchdog run with."""
+    """Return how long the winner has to wait for `loser`, by the timeouts that the loser's DRBD and watchdog run
+    with."""
     running = (loser.side(one.name).in_force for one in goal.resources if one.needs_ticket)
     notice = max((one.notice_seconds for one in running if one is not None), default=0.0)
     return winners_wait_seconds(notice, loser.witness.guard)

@@ -20,14 +20,15 @@ WHY_NO_ROUND = {
 
 
 def _sides_of_node(asked: RuleContext, name: str) -> list[ResourceOnNode]:
-    """One round decides for all resources."""
+    """Return the node's volumes of every resource that needs a ticket, because one round decides for all resources."""
     node = (asked.whole or asked.facts).node(name)
     return [one for wanted in asked.goal.resources if wanted.needs_ticket for one in node.side(wanted.name).each]
 
 
 def _refuse_round_while_apart(asked: RuleContext) -> Found:
-    """A node that writes alone must keep what it has won, and its peer must not get a chance to win. A round that both
-    can win also needs equal copies, because it makes an old ticket count again."""
+    """Refuse to change the round unless both nodes are connected and set up to ask the witness. A node that writes
+    alone must keep what it has won, and its peer must not get a chance to win. A round that both can win also needs
+    equal copies, because it makes an old ticket count again."""
     for name in asked.wanted.nodes:
         node, sides = asked.facts.node(name), _sides_of_node(asked, name)
         if not node.reachable or not all(side.connected for side in sides):
@@ -70,14 +71,16 @@ def _refuse_take_over_without_round(asked: RuleContext) -> Found:
 
 
 def _refuse_agent_in_place_of_witness(asked: RuleContext) -> Found:
-    """The other node can have won and written alone, and switching it off would not bring those writes here."""
+    """Refuse a fence agent where a witness decides. The other node may have won and written alone, and switching it off
+    would not bring those writes to this node."""
     if not asked.wanted.arbiter.shuts_out:
         return None
     return "only the witness decides which node goes on", Advice(command=orchestrate_command("up", "--degraded"))
 
 
 def _refuse_shutting_out_while_primary(asked: RuleContext) -> Found:
-    """The handler of a frozen Primary would take the record for a person's word."""
+    """Refuse to record the peer as shut out while this node is Primary. The handler of a frozen Primary would take that
+    record for a person's confirmation."""
     primary = any(side.role is Role.PRIMARY for side in _sides_of_node(asked, asked.step.node))
     return (f"{asked.step.node} is Primary", Advice(command=STATUS)) if primary else None
 
