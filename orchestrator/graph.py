@@ -39,7 +39,7 @@ def as_dot(table: tuple[Row, ...], *, feared: bool = False) -> str:
 
 
 def machines_markdown_page() -> str:
-    """docs/machines.md: the moves that a plan relies on."""
+    """Render docs/machines.md, with the moves that a plan relies on."""
     parts = [
         "# State machines\n"
         "\n"

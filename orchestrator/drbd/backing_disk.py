@@ -19,8 +19,8 @@ RECORD_BY_WORD = {one.value: one for one in DiskRecord} | {"trusted": DiskRecord
 
 @lru_cache(256)  # an idle disk reads the same in every look
 def parse_backing_disk_facts(text: str, peer: int = 0, path: str = "the device") -> dict[str, Any]:
-    """The fields of a side that its disk section tells. `peer`: the line of identifiers that counts, if there are
-    several."""
+    """Parse the disk section of a look into the fields of a side. `peer`: the line of identifiers that counts, if there
+    are several."""
     holders = tuple(line.split(" ", 1)[1] for line in text.splitlines() if line.startswith("holder "))
     sectors = re.search(r"^sectors (\d+)", text, re.MULTILINE)
     sector_bytes = re.search(r"^sector-bytes (\d+)", text, re.MULTILINE)

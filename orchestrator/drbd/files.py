@@ -57,7 +57,8 @@ def _is_peer_watched(config: Config, name: str) -> bool:
 
 
 def seconds_to_notice_lost_peer(config: Config, name: str) -> float:
-    """DRBD's ping-int and ping-timeout. In a file that is not ours, ping-int is taken to have its default."""
+    """Return how long DRBD takes to notice a lost peer: ping-int plus ping-timeout. In a file that is not ours,
+    ping-int is taken to have its default."""
     tenths = config.resource[name].ping_timeout
     return 1 + max(tenths, MIN_PING_TIMEOUT_TENTHS) / 10 if _is_peer_watched(config, name) else 10 + tenths / 10
 
@@ -65,7 +66,8 @@ def seconds_to_notice_lost_peer(config: Config, name: str) -> float:
 def _render_net_section(
     section: ResourceSection, generation: DrbdGeneration, given: frozenset[str], *, fenced: bool, watched: bool
 ) -> str:
-    """`watched`: something follows from a peer's silence, so it is noticed soon, and not taken from a busy node's."""
+    """Render the `net` section. `watched`: a silent peer has consequences, so DRBD pings often, and waits long enough
+    for the answer of a busy peer."""
     settings = drbd_net_settings(section)
     switches = ""
     if generation is DrbdGeneration.V83:

@@ -15,7 +15,7 @@ JOURNAL_SECONDS, CTDB_SECONDS = 2.0, 3.0
 
 
 def build_forecaster(config: Config, facts: ClusterFacts) -> Forecaster:
-    """With the policies and timeouts of this cluster.toml."""
+    """Build a forecaster with the policies and timeouts of this cluster.toml."""
     section = config.supervise
     drbd = max(seconds_to_notice_lost_peer(config, name) for name in config.resource)
     return Forecaster(
@@ -29,8 +29,8 @@ def build_forecaster(config: Config, facts: ClusterFacts) -> Forecaster:
 
 
 def _pauses_where_both_serve(config: Config, drbd_seconds: float) -> dict[str, float]:
-    """The locks wait until corosync has lost the node, and it is fenced. The first node gets a head start, unless its
-    power is off already."""
+    """Return, for each node, how many seconds clients pause if that node is lost. The locks wait until corosync has
+    lost the node and the node is fenced. The first node gets a head start, unless its power is off already."""
     recovery = JOURNAL_SECONDS + (CTDB_SECONDS if config.samba.clustering == "ctdb" else 0.0)
     fenced = min(drbd_seconds, config.node_loss_seconds) + config.arbiter.seconds_to_answer
     delays = {name: 0.0 if place else config.corosync.fence_delay for place, name in enumerate(config.storage_nodes)}
@@ -40,8 +40,8 @@ def _pauses_where_both_serve(config: Config, drbd_seconds: float) -> dict[str, f
 
 
 def losses_of_serving_nodes(config: Config, facts: ClusterFacts) -> list[Forecast]:
-    """What `status` forecasts: the loss of the first node that serves a service, or of each node where both serve.
-    Nothing if none serves, or a node does not answer."""
+    """Return the forecasts that `status` shows: the loss of the first node that serves a service, or of each node where
+    both serve. The list is empty if no node serves, or if a node does not answer."""
     if not (config.service or config.filesystem):
         return []
     forecaster = build_forecaster(config, facts)
@@ -58,7 +58,7 @@ def _worst(forecasts: list[Forecast]) -> Forecast | None:
 
 
 def forecasts_to_json(config: Config, facts: ClusterFacts) -> dict[str, object]:
-    """For `status --json`. `what_if` is the worst one."""
+    """Return the forecasts for `status --json`. `what_if` is the worst one."""
     each = losses_of_serving_nodes(config, facts)
     worst = _worst(each)
     of_both = {"what_if_each": list(map(_forecast_to_json, each))} if config.filesystem else {}

@@ -53,9 +53,10 @@ SCRIPT = read_scripts(
 
 @frozen
 class ExpectedResource:
-    """What the look is compared with, per resource: the file we would write for a generation of DRBD (None: do not
-    compare), where the peer listens, our disk. `zeros`: read a whole blank disk. `ways`: where the peer has to be let
-    in. `given`: the keys that cluster.toml has for the resource."""
+    """What a look is compared with for one resource. `file`: renders the file we would write for a generation of DRBD;
+    None: do not compare. `peer`, `port`: where the peer listens. `disk`: our disk. `zeros`: read a whole blank disk.
+    `ways`: the protocols and ports on which the peer has to be let in. `given`: the keys that cluster.toml has for the
+    resource."""
 
     resource: str
     minor: int
@@ -87,8 +88,8 @@ def parse_drbd_version(text: str) -> str:
 
 
 def drbd_generation(version: str) -> DrbdGeneration:
-    """The kind of DRBD. 8.0 to 8.2 are not supported: they name roles differently, so the checks on the node would
-    not see them."""
+    """Return the generation of DRBD that a version belongs to. 8.0 to 8.2 are not supported, because they name roles
+    differently, so the checks on the node would not see them."""
     numbers = version.split(".")
     if numbers[0] == "9":
         return DrbdGeneration.V9
@@ -98,7 +99,8 @@ def drbd_generation(version: str) -> DrbdGeneration:
 def drbd_prerequisite_facts(
     sections: OutputSections, expected: tuple[ExpectedResource, ...], read: dict[str, DefinitionComparison]
 ) -> tuple[LayerFact, ...]:
-    """One fact per layer; a layer shared by several resources is as bad as its worst."""
+    """Return one fact for each layer that DRBD needs. A layer that several resources share gets the first of their
+    facts that is not up."""
     facts = {
         "module": _module_layer_fact(sections.get("proc-drbd") or ""),
         "boot": _start_at_boot_layer_fact(sections.get("boot")),
@@ -180,7 +182,7 @@ def replication_port_state(sections: OutputSections, one: ExpectedResource) -> F
 def read_resource_state(
     node: str, sections: OutputSections, one: ExpectedResource, read: DefinitionComparison
 ) -> ResourceOnNode:
-    """One resource on one node, with all its volumes."""
+    """Read the state of one resource on one node, with all its volumes."""
     volumes = [_read_volume_state(node, sections, one, read, label, place) for label, place in one.labelled_volumes]
     return join_volumes(tuple(volumes))
 
@@ -238,7 +240,8 @@ def _read_volume_state(
 def _line_that_names_disk(
     node: str, sections: OutputSections, one: ExpectedResource, defined_at: str, disk: str
 ) -> str:
-    """FILE:LINE in a definition that others wrote, or "". The node's own section counts before what all nodes share."""
+    """Return FILE:LINE of the disk in a definition that others wrote, or "". The node's own section takes precedence
+    over the lines that all nodes share."""
     if not one.as_found:
         return ""
     text = re.sub(r"#.*", "", sections.get(f"source {one.resource}") or sections.get(f"file {one.resource}") or "")
@@ -306,7 +309,7 @@ def _refresh_volume_counters(
 def refresh_resync_counters(
     node: NodeFacts, text: str, expected: tuple[ExpectedResource, ...], seen_at: float
 ) -> NodeFacts:
-    """The node's facts with the counters of a glance folded in; unchanged if it was cut off."""
+    """Return the node's facts with the resync counters in `text`. The facts stay unchanged if `text` was cut off."""
     sections = OutputSections.parse(text)
     if not sections.whole:
         return node

@@ -11,7 +11,8 @@ from states.model.sizes import Room, ThinPool
 
 
 def sized_devices_variable(config: Config, node: str) -> str:
-    """What tells a look which devices to measure; "" if cluster.toml has neither a `size` nor a `data_on`."""
+    """Return the shell assignment that tells a look which devices to measure; "" if cluster.toml has neither a `size`
+    nor a `data_on`."""
     words = []
     for name, section in config.resource.items() if node in config.storage_nodes else ():
         sizes, service = config.wanted_sizes(name), service_of_resource(config, name)
@@ -25,14 +26,15 @@ def sized_devices_variable(config: Config, node: str) -> str:
 
 
 def mixed_devices_variable(config: Config, node: str) -> str:
-    """What tells a look for which devices it has to read the size of a block; "" if no resource has mixed sectors."""
+    """Return the shell assignment that tells a look for which devices to read the block size; "" if no resource accepts
+    mixed sectors."""
     names = [name for name, one in config.resource.items() if one.accept_mixed_sectors and node in config.storage_nodes]
     minors = [str(place.minor) for name in names for place in config.resource_placement(name, node).volumes]
     return f"mixed=' {' '.join(minors)} '; " if minors else ""
 
 
 def parse_room(text: str, shown: str, minor: int) -> Room:
-    """The room around one device. `shown`: the resource's settings in the kernel."""
+    """Parse the sizes below and above one DRBD device. `shown`: the resource's settings in the kernel."""
 
     def number(pattern: str) -> int | None:
         found = re.search(f"^{pattern} ([0-9]+)$", text, re.MULTILINE)

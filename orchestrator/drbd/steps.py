@@ -27,7 +27,8 @@ SAMPLE_SCRIPTS = ("drbd/samples.sh",)
 
 
 def tie_breaker_shell_variables(config: Config, node: str) -> str:
-    """What tells the scripts which peer has the other disk, and which one only votes; "" without a tie-breaker."""
+    """Return the shell assignments that tell the scripts which peer has the other disk, and which peer only votes; ""
+    without a tie-breaker."""
     tied = [name for name in config.resource if config.tie_breaker_node(name)]
     if not tied or node not in config.storage_nodes:
         return ""
@@ -40,7 +41,7 @@ def tie_breaker_shell_variables(config: Config, node: str) -> str:
 
 
 def external_metadata_variable(config: Config, node: str) -> str:
-    """What tells the scripts where metadata is that is not on its disk; "" where all of it is."""
+    """Return the shell assignment that tells the scripts where external metadata is; "" if all metadata is internal."""
     places = (
         place
         for name in config.resource
@@ -52,7 +53,7 @@ def external_metadata_variable(config: Config, node: str) -> str:
 
 
 def _net_options_to_change(side: ResourceOnNode) -> list[str]:
-    """What a connection that is there runs otherwise than it should, as options of `drbdadm net-options`."""
+    """Return the options for `drbdadm net-options` that correct the settings of an established connection."""
     running = dict(side.running)
     return [
         f"--{name}={value}"
@@ -80,7 +81,7 @@ def _open_port(out: OutgoingStep) -> list[str]:
 
 
 def _attach(out: OutgoingStep) -> list[str]:
-    """To attach the disk is to connect it, wherever the connection is up."""
+    """Return the call that attaches the disk. If the connection is up, attaching also connects the disk to the peer."""
     side = out.link
     trying = all(side.towards((one.peer,)).trying for one in side.several_peers) if side.several_peers else side.trying
     return ["attach_disk", *out.device, yes_or_no(out.step.replaces), yes_or_no(trying)]
@@ -95,7 +96,8 @@ def _force_primary(out: OutgoingStep) -> list[str]:
 
 
 def _promote(out: OutgoingStep) -> list[str]:
-    """With the states of both disks, where both nodes have said that one of them is lost."""
+    """Return the call that promotes the node. If a storage node is Diskless, the call also has the states of the node's
+    disk and of its peer's disk."""
     resource, side = out.step.resource, out.side
     lost = any(
         one.disk is DiskState.DISKLESS for one in out.sender.facts.resource_sides(resource, out.config.storage_nodes)

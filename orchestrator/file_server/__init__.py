@@ -1,1 +1,2 @@
-"""What clients meet: Samba, NFS and ctdb, with their shares, exports, users and domain. A folder for each subject."""
+"""The services that clients use: Samba, NFS and ctdb, with their shares, exports, users and domain. Each subject has a
+folder."""

@@ -119,7 +119,7 @@ class Profile:
 
     @cached_property
     def drivers(self) -> dict[str, LayerDriver]:
-        """Each kind of layer by its name."""
+        """The driver of each kind of layer, by the kind's name."""
         return {kind: driver for subject in self.subjects for kind, driver in subject.layers.items()}
 
     @cached_property

@@ -9,7 +9,7 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind
 
 
 def parse_mount_point_files(sections: OutputSections, mount: str) -> MountPointFiles | None:
-    """None if no file was seen."""
+    """Parse the files that a look has seen in a mount point; None if it has seen no file."""
     lines = [line.partition(" ")[::2] for line in (sections.get(f"mount-point {mount}") or "").split("\n")]
     names, said = tuple(sorted(name for kind, name in lines if kind == "file")), dict(lines)
     return MountPointFiles(mount, said.get("folder", mount), names, said.get("login", "")) if names else None

@@ -1,1 +1,1 @@
-"""What is decided about the users and the domain of a file server."""
+"""Decisions about the users and the domain of a file server."""

@@ -1,5 +1,5 @@
-"""From the answer of a comparison to what one kernel does: disk states, policies, --discard-my-data and roles can
-change it.
+"""Predicts what one kernel does after it has compared the identifiers. Disk states, policies, --discard-my-data and
+roles can change the answer of that comparison.
 
 `STEPS_84` and `STEPS_9` are the order in which the kernels ask. Source of the facts: sync handshake and state
 reception in 8.4.12 and 9.3.3 `drbd_receiver.c`; captures (C01, C02, C08, 9's 30, 31, 35); live on 8.4.11.
@@ -60,7 +60,7 @@ class KernelOutcome:
     refusal: ConnectRefusalReason | None = None  # ... because of this, if it is REFUSED
 
     def with_changes(self, why: str, **changes: Any) -> KernelOutcome:
-        """A copy of this course with changes, and the reason for them."""
+        """Return a copy of this outcome with the changes, and with `why` added to its reasons."""
         return evolve(self, why=(*self.why, why), **changes)
 
 
@@ -68,7 +68,8 @@ Step = Callable[[KernelView, KernelOutcome], KernelOutcome]
 
 
 def disk_state_rank(side: HandshakeSide) -> int:
-    """How good the side's disk is; MissingFact if it is not known, or there is none to compare."""
+    """Return the rank of the side's disk state; higher is better. Raises MissingFact if the state is not known, or if
+    the disk has no data to compare."""
     if side.disk is DiskState.UNKNOWN:
         raise MissingFact(f"the disk state of {side.name}")
     rank = DISK_STATES_WORST_FIRST.index(side.disk)
@@ -78,12 +79,13 @@ def disk_state_rank(side: HandshakeSide) -> int:
 
 
 def is_disk_inconsistent(side: HandshakeSide) -> bool:
-    """The disk holds no usable data."""
+    """Whether the side's disk is Inconsistent, and so holds no usable data."""
     return disk_state_rank(side) == DISK_STATES_WORST_FIRST.index(DiskState.INCONSISTENT)
 
 
 def has_discard_my_data(side: HandshakeSide) -> bool:
-    """--discard-my-data, which DRBD does not take from a Primary and drops at a promotion (captures C02, C08)."""
+    """Whether --discard-my-data is in effect on this side. DRBD does not take the flag from a Primary, and drops it at
+    a promotion (captures C02, C08)."""
     return side.discard and require_known_role(side) is not Role.PRIMARY
 
 
@@ -95,7 +97,7 @@ def winner_by_discard_flag(view: KernelView) -> Winner:
 
 
 def compare_uuids(view: KernelView) -> KernelOutcome:
-    """The first rule that applies, and its answer."""
+    """Compare the generation identifiers, and return the outcome of the first rule that applies."""
     table: tuple[UuidCompareRule, ...] = RULES_9 if view.terms.generation is HandshakeDrbdVersion.V9 else RULES_84
     rule = next(rule for rule in table if rule.when(view))
     a = rule.answer
@@ -130,9 +132,8 @@ def compare_uuids(view: KernelView) -> KernelOutcome:
 
 
 def decide_by_disk_states_84(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """If only one disk is Inconsistent, the other is the source, whatever the identifiers say; even in a split
-    brain.
-    """
+    """If only one disk is Inconsistent, make the other disk the source. This holds whatever the identifiers say, even
+    in a split brain."""
     if is_disk_inconsistent(view.me) == is_disk_inconsistent(view.peer):
         return now
     winner, bad = (Winner.PEER, view.me) if is_disk_inconsistent(view.me) else (Winner.ME, view.peer)
@@ -142,7 +143,8 @@ def decide_by_disk_states_84(view: KernelView, now: KernelOutcome) -> KernelOutc
 
 
 def decide_by_disk_states_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """The better disk is the source where identifiers say "no resync" or only guess by who crashed."""
+    """Make the better disk the source if the identifiers only guess by who crashed, or if they say "no resync" and one
+    disk is Inconsistent."""
     mine, theirs = disk_state_rank(view.me), disk_state_rank(view.peer)
     guessed = now.if_failed and now.rule in ("reconnected", "lost-quorum", "both-off")
     mended = now.answer is UuidCompareResult.NO_SYNC and is_disk_inconsistent(view.me) != is_disk_inconsistent(
@@ -157,9 +159,8 @@ def decide_by_disk_states_9(view: KernelView, now: KernelOutcome) -> KernelOutco
 
 
 def resolve_split_by_policy(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """The after-sb policies; without a common point to count from only with always-asbp, and then every block is
-    copied.
-    """
+    """Resolve a split brain by the after-sb policies. If the bitmaps have no common starting point, the policies apply
+    only with always-asbp, and then every block is copied."""
     if not now.split or now.winner is not Winner.NOBODY or (now.uncounted and not view.terms.always_asbp):
         return now
     winner, policy = (
@@ -172,7 +173,7 @@ def resolve_split_by_policy(view: KernelView, now: KernelOutcome) -> KernelOutco
 
 
 def resolve_split_by_quorum_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """With quorum configured, the side that has it wins a split brain against the one that has not."""
+    """Resolve a split brain in favour of the only side that has quorum, if quorum is configured."""
     if not view.terms.quorum or not now.split or (now.uncounted and not view.terms.always_asbp):
         return now
     mine, theirs = view.me.has_quorum, view.peer.has_quorum
@@ -184,7 +185,8 @@ def resolve_split_by_quorum_9(view: KernelView, now: KernelOutcome) -> KernelOut
 
 
 def resolve_split_by_discard_flag(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """--discard-my-data, asked only where the policy left it open. 9 copies every block if there is no common point."""
+    """Resolve a split brain by --discard-my-data, if the policies have left it open. DRBD 9 copies every block if the
+    bitmaps have no common starting point."""
     winner = winner_by_discard_flag(view)
     if not now.split or now.winner is not Winner.NOBODY or winner is Winner.NOBODY:
         return now
@@ -193,14 +195,15 @@ def resolve_split_by_discard_flag(view: KernelView, now: KernelOutcome) -> Kerne
 
 
 def disconnect_if_split_unresolved(_: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """A split brain that nothing has decided."""
+    """Drop the connection if no earlier step has resolved the split brain."""
     if not now.split or now.winner is not Winner.NOBODY:
         return now
     return now.with_changes("both drop the connection", end=HandshakeVerdict.SPLIT_BRAIN)
 
 
 def refuse_inconsistent_source(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """DRBD 8.4 refuses an Inconsistent source. What DRBD 9 does with one is not known."""
+    """Refuse a resync from an Inconsistent source, as DRBD 8.4 does. Raises MissingFact for DRBD 9, because its
+    behaviour is not known."""
     if now.winner is Winner.NOBODY or not is_disk_inconsistent(view.me):
         return now
     if now.winner is Winner.PEER and not is_disk_inconsistent(view.peer):
@@ -217,9 +220,9 @@ def refuse_inconsistent_source(view: KernelView, now: KernelOutcome) -> KernelOu
 
 
 def refuse_primary_as_sync_target(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """rr-conflict: a Primary with good data does not become a target, unless told to.
+    """Refuse to make a Primary with good data the target, unless rr-conflict allows that.
 
-    9 asks only if a block is marked.
+    DRBD 9 checks this only if a block is marked.
     """
     if now.winner not in (Winner.PEER, Winner.CHANCE) or require_known_role(view.me) is not Role.PRIMARY:
         return now
@@ -244,9 +247,8 @@ def refuse_primary_as_sync_target(view: KernelView, now: KernelOutcome) -> Kerne
 
 
 def apply_discard_flag_reversal_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """DRBD 9 turns *any* resync round by --discard-my-data, split brain or not (capture 31), if the source has good
-    data.
-    """
+    """Reverse the resync by --discard-my-data, if the new source has good data. DRBD 9 does that to *any* resync, split
+    brain or not (capture 31)."""
     winner = winner_by_discard_flag(view)
     if view.terms.wire < 121 or Winner.NOBODY in (winner, now.winner) or winner is now.winner:
         return now
@@ -259,7 +261,7 @@ def apply_discard_flag_reversal_9(view: KernelView, now: KernelOutcome) -> Kerne
 
 
 def apply_rr_conflict_auto_discard_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """rr-conflict auto-discard: a crashed Primary loses its extra writes to the side that is Primary now."""
+    """Apply rr-conflict auto-discard: a crashed Primary loses its extra writes to the side that is Primary now."""
     if view.terms.rr_conflict is not RrConflictPolicy.AUTO_DISCARD or now.rule != "crashed-primary" or now.full:
         return now
     target = view.me if now.winner is Winner.PEER else view.peer
@@ -275,7 +277,7 @@ def apply_rr_conflict_auto_discard_9(view: KernelView, now: KernelOutcome) -> Ke
 
 
 def handle_missed_resync_end_9(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """If one side missed the end of a resync, that is repeated only from an UpToDate source."""
+    """If one side missed the end of a resync, repeat that resync only if its source is UpToDate."""
     if not now.rule.endswith("missed-finish") or now.winner is Winner.NOBODY:
         return now
     source = view.me if now.winner is Winner.ME else view.peer
@@ -297,7 +299,7 @@ def prefer_primary_after_crash_9(view: KernelView, now: KernelOutcome) -> Kernel
 
 
 def refuse_disallowed_dual_primary(view: KernelView, now: KernelOutcome) -> KernelOutcome:
-    """Two Primaries connect only where that is allowed."""
+    """Refuse to connect two Primaries without allow-two-primaries."""
     if view.terms.allow_two_primaries or view.primary_count < 2:
         return now
     return now.with_changes(

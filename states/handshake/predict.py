@@ -1,4 +1,4 @@
-"""Both kernels' decisions, put together: what happens to the pair."""
+"""Predicts the handshake of a pair from the decisions of both kernels."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ DISCONNECT_VERDICTS = (HandshakeVerdict.UNRELATED, HandshakeVerdict.SPLIT_BRAIN,
 def predict(
     a: HandshakeSide, b: HandshakeSide, terms: HandshakeSettings, other: HandshakeSettings | None = None
 ) -> HandshakePrediction:
-    """What DRBD will decide when these two sides connect. Never a guess: what is not known and decides makes it
-    UNKNOWN.
+    """Predict what DRBD decides when these two sides connect. It never guesses: if a deciding fact is not known, the
+    verdict is UNKNOWN.
 
     `terms` are a's settings, `other` b's (by default what a's require of it). Symmetric: swapping the sides, with their
     settings, gives the mirrored prediction.
@@ -77,7 +77,8 @@ def _unknown_prediction(what: str) -> HandshakePrediction:
 
 
 def _side_per_reconnect_flag_value(side: HandshakeSide, terms: HandshakeSettings) -> list[HandshakeSide]:
-    """The side with what cannot be read from outside filled in, both ways."""
+    """Return the side once for each possible value of its RECONNECT flag, which cannot be read from outside the
+    kernel."""
     if terms.generation is not HandshakeDrbdVersion.V9 or side.reconnecting is not None:
         return [side]
     # a connection since the crash would have ended the mark, or left a resync open
@@ -89,7 +90,8 @@ def _side_per_reconnect_flag_value(side: HandshakeSide, terms: HandshakeSettings
 def _merge_possible_predictions(
     tried: list[HandshakePrediction], sides: tuple[HandshakeSide, HandshakeSide]
 ) -> HandshakePrediction:
-    """One prediction for all the possibilities, if it makes no difference which is true, or none of them does harm.
+    """Merge the possible predictions into one, if they agree or if none of them does harm. Otherwise the verdict is
+    UNKNOWN.
 
     To connect without a resync is harm where blocks are marked: DRBD 9 forgets them (capture 40).
     """
@@ -112,7 +114,7 @@ def _merge_possible_predictions(
 def _combine_kernel_outcomes(
     a: HandshakeSide, b: HandshakeSide, terms: HandshakeSettings, other: HandshakeSettings
 ) -> HandshakePrediction:
-    """Both sides' courses as one."""
+    """Combine the outcomes of both kernels into one prediction."""
     ours, theirs = predict_kernel_outcome(KernelView(a, b, terms)), predict_kernel_outcome(KernelView(b, a, other))
     rules = (ours.rule, theirs.rule)
     why = "; ".join(dict.fromkeys((*ours.why, *(theirs.why if theirs.end and not ours.end else ()))))
@@ -172,8 +174,8 @@ def _losing_sides_and_lost_kib(
 
 
 def _is_target_ancestor_of_source(now: KernelOutcome, target: HandshakeSide, source: HandshakeSide) -> bool:
-    """The source's data went on from the target's, which has written nothing of its own: it was put back to a snapshot,
-    for example."""
+    """Whether the source's data descends from the target's, and the target has written nothing of its own. That happens
+    if the target was put back to a snapshot, for example."""
     own = target.identifiers
     still = own.bitmap == 0 and target.role is not Role.PRIMARY and not source.discard  # marks may be its activity log
     return (
@@ -206,7 +208,8 @@ def _kib_lost_by_sync_target(
 def _append_out_of_sync_note(
     why: str, now: KernelOutcome, sides: tuple[HandshakeSide, HandshakeSide], terms: HandshakeSettings
 ) -> str:
-    """Without a resync, marked blocks stay as they are: 8.4 keeps the marks, 9 erases them (seen on both)."""
+    """Add a note to `why` if blocks are marked, but no resync copies them. DRBD 8.4 keeps the marks, and DRBD 9 erases
+    them (seen on both)."""
     marked = any(side.dirty for side in sides)
     new = all(side.identifiers.just_created for side in sides)
     if now.winner is not Winner.NOBODY or not marked or new:

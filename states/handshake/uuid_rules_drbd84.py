@@ -23,9 +23,8 @@ def _same_current_uuid(v: KernelView) -> bool:
 
 
 def _only_i_have_bitmap_uuid(v: KernelView) -> bool:
-    """Same data, but I still hold a bitmap identifier the peer has closed: the end (or start) of a resync was not
-    heard.
-    """
+    """Whether both sides have the same current identifier, and only this side still has a bitmap identifier. One side
+    has then missed the end or the start of a resync."""
     return _same_current_uuid(v) and v.me.identifiers.bitmap != 0 and v.peer.identifiers.bitmap == 0
 
 
@@ -34,7 +33,8 @@ def _only_peer_has_bitmap_uuid(v: KernelView) -> bool:
 
 
 def _i_missed_resync_end(v: KernelView) -> bool:
-    """The peer has already moved my bitmap identifier to its history: it saw the resync finish, I did not."""
+    """Whether only the peer saw the resync finish. The peer has then moved this side's bitmap identifier to its
+    history."""
     return v.own_uuids.bitmap == v.peer_uuids.newer and v.own_uuids.newer == v.peer_uuids.older
 
 
@@ -47,14 +47,16 @@ def _same_uuid_and_primary_crashed(v: KernelView) -> bool:
 
 
 def _has_primary_after_crash(v: KernelView) -> bool:
-    """Not in DRBD 8.3, which looks at crashes only, and not at the current roles."""
+    """Whether a Primary crashed with equal current identifiers, and a side is Primary now. Always False for DRBD 8.3,
+    which looks only at crashes, and not at the current roles."""
     return (
         _same_uuid_and_primary_crashed(v) and v.primary_count > 0 and v.terms.generation is not HandshakeDrbdVersion.V83
     )
 
 
 def _i_missed_resync_start(v: KernelView) -> bool:
-    """The peer began a resync as source and I never heard of it: my current identifier is the newest of its history."""
+    """Whether the peer began a resync as source, and this side missed that. This side's current identifier is then the
+    newest in the peer's history."""
     if v.own_uuids.current != v.peer_uuids.newer:
         return False
     by_history, by_step = (

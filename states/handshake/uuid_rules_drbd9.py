@@ -32,7 +32,7 @@ UNMODELLED_KERNEL_RULES = {
 
 
 def _is_just_created_uuid(current: int) -> bool:
-    """Current identifiers of zero are from before 8.0.2: as good as new."""
+    """Whether a current identifier is that of a new disk. Zero counts as new, because it is from before DRBD 8.0.2."""
     return current in (0, JUST_CREATED)
 
 
@@ -41,9 +41,9 @@ def _same_current_uuid(v: KernelView) -> bool:
 
 
 def _i_missed_resync_end(v: KernelView) -> bool:
-    """I was the source of a resync whose end the peer saw and I did not.
+    """Whether this side was the source of a resync whose end only the peer saw.
 
-    With nothing left to copy it is only tidied up.
+    False if nothing is left to copy, because the kernel then only tidies up the identifiers.
     """
     mine, theirs = v.own_uuids, v.peer_uuids
     open_here = _same_current_uuid(v) and theirs.bitmap == 0 and mine.bitmap not in (0, mine.current)
@@ -51,8 +51,8 @@ def _i_missed_resync_end(v: KernelView) -> bool:
 
 
 def _missed_resync_end_needs_retry(v: KernelView) -> bool:
-    """As `_i_missed_resync_end`, but nothing is left to copy, and the protocol is too old to tidy up: the kernel tries
-    again and again."""
+    """Whether this side missed the end of a resync with nothing left to copy, and the protocol is too old to tidy up.
+    The kernel then tries again and again."""
     mine, theirs = v.own_uuids, v.peer_uuids
     open_here = _same_current_uuid(v) and theirs.bitmap == 0 and mine.bitmap not in (0, mine.current)
     return open_here and not v.has_out_of_sync_blocks and v.terms.wire < 124
@@ -63,7 +63,8 @@ def _which_sides_lost_quorum(v: KernelView) -> tuple[bool, bool]:
 
 
 def _crashed_with_async_protocol(v: KernelView) -> bool:
-    """With protocol A or B a crashed Primary may hold acknowledged writes the survivor lacks: it becomes the source."""
+    """Whether exactly one side crashed as Primary under protocol A or B. That side becomes the source, because it may
+    hold acknowledged writes that the survivor lacks."""
     return (
         _same_current_uuid(v)
         and v.terms.wire >= 121
@@ -73,7 +74,7 @@ def _crashed_with_async_protocol(v: KernelView) -> bool:
 
 
 def _reconnecting_to_crashed_peer(v: KernelView) -> bool:
-    """The peer crashed while Primary and I stayed up, connected until then."""
+    """Whether the peer crashed while Primary, and this side stayed up and was connected until then."""
     return _same_current_uuid(v) and v.peer.crashed and require_reconnect_flag(v.me)
 
 
@@ -86,12 +87,13 @@ def _are_both_sides_reconnecting(v: KernelView) -> bool:
 
 
 def _is_my_uuid_in_peer_history(v: KernelView) -> bool:
-    """My current identifier is in the peer's history, as far as that can be seen."""
+    """Whether this side's current identifier is in the visible part of the peer's history."""
     return v.own_uuids.current in v.peer_uuids.history_uuids
 
 
 def _require_complete_uuid_history(v: KernelView) -> bool:
-    """DRBD 9 keeps 32 history identifiers and get-gi prints two: past them we would guess."""
+    """Return True, or raise MissingFact if a side may have more history than is visible. DRBD 9 keeps 32 history
+    identifiers, and get-gi prints two."""
     for side in (v.me, v.peer):
         if side.identifiers.history[1] != 0:
             raise MissingFact(f"the history identifiers of {side.name} beyond the two that get-gi prints")

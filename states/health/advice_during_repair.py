@@ -12,7 +12,8 @@ WAIT_FOR_REPAIR = Advice(
 
 
 def leave_up_to_supervisor(advice: Advice | None, pair: Forecaster) -> Advice | None:
-    """The advice stays if the supervisor has alarms of its own, or another cluster.toml than the reader."""
+    """Replace the advice to run `up` with the advice to wait, if a supervisor is repairing the pair. The advice stays
+    if the supervisor has alarms of its own, or another cluster.toml than the reader."""
     if advice is None or advice.first is not None or advice.cost or advice.command not in (UP, (*UP, "--degraded")):
         return advice
     has_lease = [
@@ -24,5 +25,6 @@ def leave_up_to_supervisor(advice: Advice | None, pair: Forecaster) -> Advice | 
 
 
 def _is_between_repairs(pair: Forecaster) -> bool:
-    """A repair gives the lease back before each long wait, so the return of a node takes several."""
+    """Whether all nodes answer, and a repair is due. A repair gives the lease back before each long wait, so the return
+    of a node takes several."""
     return all(node.reachable for node in pair.facts.nodes) and pair.is_repair_due()

@@ -1,7 +1,7 @@
-"""What is wrong with a cluster, as alarms: read off the machines' states, the lowest cause only, in words for people.
+"""Derives the alarms of a cluster from the states of its machines. Only the lowest cause of a fault gets an alarm.
 
-An alarm stands as long as its cause is seen. Who is in maintenance is not alarmed about; what has parted from its peer
-always is.
+An alarm stands as long as its cause is seen. A node in maintenance gets no alarm, but copies whose data has parted
+always get one.
 """
 
 from __future__ import annotations
@@ -103,7 +103,8 @@ ALARM_BY_LAYER_STATE = {
 def cluster_alarms(
     run: RunState, serving: ServingSummary, kept: frozenset[str], off: frozenset[str]
 ) -> tuple[Problem, ...]:
-    """What is wrong with nodes, resources and layers. `kept`: nodes in maintenance. `off`: machines without alarms."""
+    """Return the alarms of nodes, resources and layers. `kept`: nodes in maintenance. `off`: machines without
+    alarms."""
     goal, facts = evolve(run.goal, degraded=bool(run.facts.nodes_fenced)), run.facts
     pairs = [(wanted, worst_pair(facts, wanted, run.ledger)) for wanted in goal.resources if wanted.name not in off]
     outages = {one.key: one for one in outage_alarms(goal, facts, serving, kept, off)}
@@ -234,7 +235,8 @@ def slow_node_problem(facts: ClusterFacts, name: str) -> Problem:
 
 
 def _resources_survive_node_loss(goal: Goal, facts: ClusterFacts, lost: str) -> bool:
-    """The lost node has no disk, or every resource has a Primary whose quorum does without it."""
+    """Whether each resource does without the lost node. It does if that node has no copy, or if another node is Primary
+    and has quorum without the lost node, or has seen it leave in order."""
 
     def resource_survives(wanted: WantedResource) -> bool:
         sides = [facts.node(name).side(wanted.name) for name in wanted.nodes if name != lost]
@@ -321,7 +323,8 @@ def _resource_alarms(
 
 
 def _missing_tie_breaker_alarms(facts: ClusterFacts, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Problem]:
-    """It is missed while both copies are there: afterwards it is too late."""
+    """Yield an alarm if the tie-breaker is not connected while both copies are. After the loss of a node, the alarm
+    would come too late."""
     third = wanted.tie_breaker
     sides = [facts.node(name).side(wanted.name) for name in wanted.nodes]
     lost = [
@@ -348,7 +351,8 @@ def _describe_split_brain(goal: Goal, facts: ClusterFacts, resource: str) -> str
 
 
 def _describe_side_changes(side: SideSummary) -> str:
-    """An alert is read later than it was written, so the amount of a Primary is only a lower bound."""
+    """Describe how much one side has changed. An alert is read later than it was written, so the amount of a Primary is
+    only a lower bound."""
     amount = f"{'?' if side.changed is None else side.changed} KiB{side.crash_overcount_note}"
     if side.role != Role.PRIMARY.value:
         return f"{side.node} ({side.role}) changed {amount}"
@@ -358,8 +362,8 @@ def _describe_side_changes(side: SideSummary) -> str:
 def _drbd_prerequisite_alarms(
     goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair, kept: frozenset[str]
 ) -> Iterator[Problem]:
-    """DRBD's own layers: files that differ, units that start it at boot. What is not there yet is the resource's
-    alarm."""
+    """Yield the alarms of DRBD's own layers, such as files that differ, or units that start DRBD at boot. A layer that
+    is down gets none until the resource is up, because the resource's alarm covers that."""
     there = is_at_or_beyond_goal_state(goal, wanted, classify_pair(pair))
     for node in (facts.node(name) for name in wanted.nodes if name not in kept):
         for fact in (
@@ -378,8 +382,8 @@ def _alarm_of_layer(fact: LayerFact, node: str) -> Problem:
 
 
 def _layer_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str], off: frozenset[str]) -> Iterator[Problem]:
-    """On each node the lowest layer that is not Up, and the lowest one that hangs, because only a power cycle ends
-    that."""
+    """Yield an alarm for the lowest layer that is not Up on each node. The lowest layer that hangs gets one, too,
+    because only a power cycle ends a hang."""
     stack = stack_with_services_placed(goal, facts)
     for node in (node for node in facts.nodes if node.reachable and node.name not in kept):
         for placed in (placed for placed in stack.layers if node.name in placed.nodes):
@@ -396,7 +400,8 @@ def _layer_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str], off: fr
 
 
 def _service_on_standby_alarms(goal: Goal, facts: ClusterFacts, out: frozenset[str]) -> Iterator[Problem]:
-    """What runs of a service on a node that does not serve it. `out`: machines and nodes without alarms."""
+    """Yield an alarm for each layer of a service that is not down on a node that does not serve it. `out`: machines and
+    nodes without alarms."""
     homes = {placed.name: placed.nodes for placed in stack_with_services_placed(goal, facts).layers}
     for placed in goal.stack.layers if goal.stack is not None else ():
         for node in placed.nodes if placed.spec.single and placed.spec.stop else ():

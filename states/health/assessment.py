@@ -27,7 +27,8 @@ from states.model.problem import Problem
 
 @frozen(slots=False, eq=False)
 class Assessment:
-    """Each answer is worked out when it is first asked for. `ignored`: resources and layers whose policy is "off"."""
+    """The health of a cluster, judged from one set of facts. Each answer is worked out when it is first asked for.
+    `ignored`: resources and layers whose policy is "off"."""
 
     goal: Goal
     facts: ClusterFacts
@@ -51,7 +52,8 @@ class Assessment:
 
     @cached_property
     def excused(self) -> frozenset[str]:
-        """Nodes in maintenance, and those that shut down. If one of those does not come back, that is a problem."""
+        """The nodes that are in maintenance or are shutting down. If such a node does not come back, that is a
+        problem."""
         return frozenset(node.name for node in self.facts.nodes if node.maintenance or node.leaving)
 
     @cached_property

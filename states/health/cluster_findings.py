@@ -122,7 +122,8 @@ DISKLESS_PRIMARY_FIXED_IN = {(9, 2): 19, (9, 3): 3}
 
 
 def collect_findings(goal: Goal, facts: ClusterFacts, boots: tuple[BootFacts, ...] = ()) -> tuple[Problem, ...]:
-    """Everything there is to say, worst first. `boots`: what the nodes' boot starts, of those that could be asked."""
+    """Return all findings about the cluster, worst first. `boots`: what each node starts at boot, for the nodes that
+    could be asked."""
     found = [
         *(finding for look in CHECKS for finding in look(goal, facts)),
         *_warn_of_boots(goal, facts, boots),
@@ -135,8 +136,9 @@ def collect_findings(goal: Goal, facts: ClusterFacts, boots: tuple[BootFacts, ..
 def with_standing_alarms(
     findings: Sequence[Problem], alarms: Sequence[Problem], goal: Goal, facts: ClusterFacts
 ) -> tuple[Problem, ...]:
-    """All of both, worst first. A finding that tells the same as an alarm stands for it, with the alarm's severity.
-    Before the first `up` there is nothing to lose, so the alarms that no finding tells are only notes."""
+    """Merge the findings with the standing alarms, worst first. A finding that reports the same as an alarm replaces
+    it, and takes the alarm's severity. Before the first `up` there is nothing to lose, so alarms without a matching
+    finding are only notes then."""
     merged = []
     for one in findings:
         alarm = next((alarm for alarm in alarms if _tells_the_same(one, alarm)), None)
@@ -155,21 +157,22 @@ def with_standing_alarms(
 
 
 def has_no_data_yet(goal: Goal, facts: ClusterFacts) -> bool:
-    """Every volume is without metadata on both nodes, or has never been written."""
+    """Whether every volume is without metadata on both nodes, or has never been written."""
     views = ((view, one) for one in goal.resources for view in facts_per_volume(facts, one.name))
     pairs = (worst_pair(view, one, RunLedger()) for view, one in views)
     return all(are_both_sides_new(pair) or all(map(is_missing_metadata, pair.sides)) for pair in pairs)
 
 
 def _tells_the_same(finding: Problem, alarm: Problem) -> bool:
-    """A finding may name one side of the alarm's resource. What a supervisor is refused, `up` is refused, too."""
+    """Whether a finding and an alarm report the same problem. The finding may name one side of the alarm's resource.
+    Any two refusals match, because a rule that refuses a supervisor also refuses `up`."""
     subject = finding.subject.resource if isinstance(finding.subject, SideOf) else finding.about
     return finding.code == alarm.code and (alarm.about in (subject, finding.about) or finding.kind is REFUSED)
 
 
 def _merge_refusal(goal: Goal, facts: ClusterFacts, found: list[Problem], refused: Refused) -> Iterator[Problem]:
-    """The findings if `up` would refuse. Its refusal joins the finding of the same cause, and is a finding of its own
-    only if there is none. No other finding advises a plain `up`."""
+    """Merge the refusal of `up` into the findings. The refusal joins the finding of the same cause, and is a finding of
+    its own only if there is none. No other finding advises a plain `up`."""
     causes = [one for one in found if one.about == refused.machine] or [
         one for one in found if one.kind in CAUSES_BY_RULE.get(refused.rule, ())
     ]
@@ -216,12 +219,13 @@ def _merge_refusal(goal: Goal, facts: ClusterFacts, found: list[Problem], refuse
 
 
 def _with_task(advice: Advice) -> Advice:
-    """The advice of a refusal. If a rule gives only a sentence, a person has to judge it."""
+    """Return advice that can be acted on. If a rule gives only a sentence, it becomes a decision for a person."""
     return advice if advice.is_actionable else advise_decision(str(reword_advice_for_status(advice)))
 
 
 def _refusal_of_up(goal: Goal, facts: ClusterFacts) -> Refused | None:
-    """What `up` would say instead of going on. A plan that ends because more will be seen on the way is no refusal."""
+    """Return the refusal that `up` would end with, or None. A plan that ends because it needs fresh facts is no
+    refusal."""
     plan = build_plan(goal, facts)
     if plan.refused is None or plan.refused.rule == "fresh-facts":
         return None
@@ -334,7 +338,7 @@ def _warn_of_auto_discard_policies(goal: Goal, facts: ClusterFacts) -> Iterator[
 
 
 def _advice_to_free_backing_disk(wanted: WantedResource, side: ResourceOnNode) -> Advice:
-    """What to do about a backing disk that somebody has."""
+    """Return the advice for a backing disk that something other than DRBD holds."""
     if wanted.repairs and is_held_only_by_device_mapper(side):
         return Advice("to take the volumes away, and copy that disk again from the other one", UP)
     if is_disk_use_unrecorded(side):
@@ -405,7 +409,8 @@ def _warn_of_resource_states(goal: Goal, facts: ClusterFacts) -> Iterator[Proble
 
 
 def _warn_of_lost_disks(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    """Also in maintenance and with the policy "off", which have no alarm for it."""
+    """Yield a finding for each side that has lost its disk while the resource has a Primary. This also holds in
+    maintenance and with the policy "off", where there is no alarm for it."""
     for wanted in goal.resources:
         sides = facts.resource_sides(wanted.name, wanted.nodes)
         for side in filter(has_lost_disk, sides) if any(one.role is Role.PRIMARY for one in sides) else ():
@@ -419,7 +424,8 @@ def _warn_of_lost_disks(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
 
 
 def _failed_layers(stack: LayerStack, node: NodeFacts) -> Iterator[tuple[PlacedLayer, LayerFact]]:
-    """Of layers that hang, only the lowest: the others wait for it."""
+    """Yield the layers that have failed or hang on a node. Of layers that hang, only the lowest counts, because the
+    others wait for it."""
     for placed in (one for one in stack.layers if node.name in one.nodes):
         fact, below = node.layer(placed.name), (node.layer(one.name).state for one in stack.layers_below(placed.name))
         if fact.state is Layer.FAILED or (fact.state is Layer.HUNG and Layer.HUNG not in below):
@@ -451,7 +457,8 @@ def _warn_of_failed_layers(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]
 
 
 def _advice_for_failed_layer(goal: Goal, facts: ClusterFacts, node: NodeFacts, fact: LayerFact) -> Advice:
-    """A layer that hangs for another reason than a lost node may never answer, so waiting is not enough."""
+    """Return the advice for a layer that has failed or hangs. A layer that hangs for another reason than a lost node
+    may never answer, so waiting is not enough."""
     unexplained = fact.state is Layer.HUNG and not fact.needs_reboot and not node.fencing
     if unexplained and all(one.reachable for one in facts.nodes):
         words = (
@@ -570,7 +577,7 @@ def _warn_of_unclustered_samba(goal: Goal, facts: ClusterFacts) -> Iterator[Prob
 
 
 def exit_code_for_findings(found: tuple[Problem, ...]) -> int:
-    """6 where a node was not seen, 3 where there is danger or a refusal, else 0."""
+    """Return the exit code of `check`: 6 if a node was not seen, 3 if a finding is more than a note, else 0."""
     if any(one.kind in (NODE_UNREACHABLE, NODE_OFF) for one in found):
         return RefusalKind.UNREACHABLE.value
     return RefusalKind.RULE.value if any(one.severity is not Severity.NOTICE for one in found) else 0

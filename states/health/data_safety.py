@@ -1,5 +1,4 @@
-"""Is the data safe? Which nodes hold its newest version, in one sentence, as `summarize_serving` says whether files are
-served.
+"""Says in one sentence which nodes hold the newest data, as `summarize_serving` says whether files are served.
 
 What could not be seen is never called a good copy.
 """
@@ -21,7 +20,7 @@ from states.rules.doubted_disk import why_doubted
 
 
 class CopiesState(Enum):
-    """What the copies of the data are to each other, the worst first."""
+    """How the copies of the data relate to each other, the worst state first."""
 
     __hash__ = object.__hash__
 
@@ -36,8 +35,8 @@ class CopiesState(Enum):
 
 @frozen
 class DataSafety:
-    """The answer for one resource, or for all. `newest`: nodes that have the newest data; `target`: the one that is
-    being copied to."""
+    """The state of the copies of one resource, or of all resources. `newest`: nodes that have the newest data.
+    `target`: the node that is being copied to."""
 
     copies: CopiesState
     summary: str
@@ -46,7 +45,7 @@ class DataSafety:
 
 
 def cluster_data_safety(goal: Goal, facts: ClusterFacts) -> DataSafety:
-    """The answer for the whole cluster: that of its worst resource."""
+    """Return the data safety of the whole cluster, which is that of its worst resource."""
     found = [(wanted.name, resource_data_safety(facts, wanted)) for wanted in goal.resources]
     name, worst = min(found, key=lambda one: tuple(CopiesState).index(one[1].copies))
     alike = len({one.summary for _, one in found}) == 1
@@ -54,7 +53,7 @@ def cluster_data_safety(goal: Goal, facts: ClusterFacts) -> DataSafety:
 
 
 def resource_data_safety(facts: ClusterFacts, wanted: WantedResource) -> DataSafety:
-    """The answer for one resource. Of more than two copies, that of the worst two."""
+    """Return the data safety of one resource. With more than two copies, the worst pair of nodes decides."""
     links = [(pair, _safety_of_pair(pair, facts)) for pair in pairs_worst_first(facts, wanted)]
     worst = min((found for _, found in links), key=lambda one: tuple(CopiesState).index(one.copies))
     if not wanted.nodes_if_more_than_two or worst.copies is CopiesState.DIFFER:
@@ -97,7 +96,8 @@ def _safety_when_copies_differ(names: tuple[str, ...]) -> DataSafety:
 
 
 def _safety_during_resync(pair: Pair, *, stalled: bool) -> DataSafety:
-    """Connected, and one side catches up. Right after they met nobody has said yet which."""
+    """Judge a connected pair in which one side may be catching up. Right after the nodes connect, the direction is not
+    known yet."""
     good = [side.node for side in pair.sides if side.disk is DiskState.UP_TO_DATE]
     if len(good) == 2:
         if all(side.replication in NO_RESYNC_STATES for side in pair.sides):
@@ -111,7 +111,8 @@ def _safety_during_resync(pair: Pair, *, stalled: bool) -> DataSafety:
 
 
 def _safety_with_unseen_side(pair: Pair, facts: ClusterFacts) -> DataSafety:
-    """Only one side can say anything, and it knows of the other one what it knew when they last talked."""
+    """Judge a pair with a side that cannot be seen. The other side knows only what it learned when they were last
+    connected."""
     seen = next((side for side in pair.sides if side.configured is not None), None)
     if seen is None:
         return DataSafety(CopiesState.UNKNOWN, "Whether the copies are good is not known, because no node can be seen.")
@@ -130,7 +131,7 @@ def _safety_with_one_good_copy(node: str) -> DataSafety:
 
 
 def _safety_when_not_replicating(pair: Pair, names: tuple[str, ...]) -> DataSafety:
-    """Both can be seen, and they do not copy: what DRBD would find if they met."""
+    """Judge two visible sides that do not replicate, by what DRBD would find if they connected."""
     found = pair.predicted_handshake
     touched = [side.node for side in pair.sides if side.volume.touched and not side.volume.let_go]
     if touched:

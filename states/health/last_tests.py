@@ -13,8 +13,8 @@ from states.model.goal import Goal
 
 @frozen
 class LastTests:
-    """`verified_at`: of the resource that has waited longest; None if one was never verified. `successes`: see
-    `last_successes`."""
+    """The last drill, the last verify, and the last successes of routine jobs. `verified_at`: of the resource that has
+    waited longest; None if one was never verified. `successes`: see `last_successes`."""
 
     drill: DrillRecord | None = None
     verified_at: float | None = None
@@ -22,7 +22,7 @@ class LastTests:
 
 
 def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
-    """From the records of the nodes that answer."""
+    """Read the last drill, verify and job successes from the records of the nodes that answer."""
     kept = last_verifies(facts)
     verifies = [kept[one.name] for one in goal.resources if one.name in kept]
     oldest = min((one.at for one in verifies), default=None) if len(verifies) == len(goal.resources) else None
@@ -30,5 +30,6 @@ def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
 
 
 def last_successes(facts: ClusterFacts) -> dict[str, int]:
-    """Seconds since the epoch, by jobs such as "version", "backup" and "trial-restore"."""
+    """Return when each job, such as "version", "backup" or "trial-restore", last succeeded, in seconds since the
+    epoch."""
     return dict(sorted(one for node in facts.nodes if node.records for one in node.records.successes))

@@ -10,7 +10,7 @@ from states.model.state_enums import Layer, Resource
 
 
 def is_at_or_beyond_goal_state(goal: Goal, wanted: WantedResource, state: Resource) -> bool:
-    """A resource is where it should be, or beyond."""
+    """Whether a resource has reached the state that the goal asks for, or a later healthy state."""
     return state in HEALTHY[HEALTHY.index(target_state_for_goal(goal, wanted)) :]
 
 
@@ -35,11 +35,11 @@ def healthy_resources_and_layers(run: RunState) -> frozenset[str]:
 
 
 def machines_with_unknown_health(run: RunState, kept: frozenset[str], off: frozenset[str]) -> frozenset[str]:
-    """Machines of which nobody can tell now whether they are as they should be: a cause that was seen was not seen to
-    be gone.
+    """Return the machines whose health cannot be judged now. For them, it is not known whether the cause of an earlier
+    alarm is gone.
 
-    `kept`: nodes in maintenance. `off`: machines. Nobody wants to hear of them, nor of what stood on a node that is
-    known to be off.
+    `kept`: nodes in maintenance. `off`: machines without alarms. Both are left out, and so are the layers of a
+    fenced node.
     """
     goal, facts = run.goal, run.facts
     resources = {
@@ -70,8 +70,8 @@ def machines_with_unknown_health(run: RunState, kept: frozenset[str], off: froze
 
 
 def _is_resource_state_uncertain(facts: ClusterFacts, ledger: RunLedger, wanted: WantedResource) -> bool:
-    """A side cannot be seen, or something has happened since it was; the one that is connected to it may still be
-    seen."""
+    """Whether a side of the resource cannot be seen, or has changed since it was last seen. This also holds if the side
+    that is connected to it can still be seen."""
     nodes = [facts.node(name) for name in wanted.nodes if name not in facts.nodes_fenced]
     pair = worst_pair(facts, wanted, ledger)
     cut = pair.has_unobserved_side and any(side.connected for side in pair.sides)

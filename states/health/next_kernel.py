@@ -12,9 +12,10 @@ NEXT_KERNEL = ProblemKind("next-kernel", Severity.WARNING)
 
 @frozen
 class NextKernel:
-    """`release`: the kernel that the node boots next. `drbd`: the version of that kernel's module; None if it has
-    none, "" if the module tells no version. `running`, `running_drbd`: the same of the kernel that runs. `is_guessed`:
-    the boot loader did not say which kernel it starts, so this is the newest one. `wants_drbd_9`: cluster.toml says so."""
+    """The kernel that a node boots next and the kernel that it runs, each with its DRBD. `release`: the kernel that the
+    node boots next. `drbd`: the version of that kernel's module; None if it has none, "" if the module tells no
+    version. `running`, `running_drbd`: the same of the kernel that runs. `is_guessed`: the boot loader did not say
+    which kernel it starts, so this is the newest one. `wants_drbd_9`: cluster.toml says so."""
 
     node: str
     release: str
@@ -26,7 +27,8 @@ class NextKernel:
 
 
 def next_kernel_finding(kernel: NextKernel) -> Problem | None:
-    """What is wrong with the next kernel. None also for a node that has no DRBD now, which is a finding of its own."""
+    """Return a finding if the next kernel lacks DRBD, or has another generation that cluster.toml does not ask for. A
+    node that has no DRBD now gets none here, because that is a finding of its own."""
     now, then = kernel.running_drbd, kernel.drbd
     if now is None:
         return None
@@ -50,6 +52,7 @@ def next_kernel_finding(kernel: NextKernel) -> Problem | None:
 
 
 def _generation(version: str) -> str:
-    """8.3, 8.4 or 9: versions of one generation have the same metadata and configuration."""
+    """Return the generation of a DRBD version: 8.3, 8.4 or 9. Versions of one generation have the same metadata and
+    configuration."""
     major, _, rest = version.partition(".")
     return f"8.{rest.partition('.')[0]}" if major == "8" else major

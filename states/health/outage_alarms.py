@@ -47,8 +47,8 @@ def outage_alarms(
 def _describe_service_outage(
     goal: Goal, facts: ClusterFacts, service: ServiceStatus, node: NodeFacts
 ) -> tuple[str, str]:
-    """The sentence that clients are not served, as sure as that is, and why; empty if nothing speaks against their
-    being served."""
+    """Return the sentence that clients are not served, or may not be, and the reason. Both are empty if nothing
+    suggests an outage."""
     not_served = f"clients of {service.name} are not served"
     layers = [
         node.layer(placed.name)

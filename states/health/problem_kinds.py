@@ -52,7 +52,7 @@ KINDS_OF_STATES = frozenset(_BY_CODE.values()) - {NO_SUPERVISOR, NO_GUARD, UNGUA
 
 
 def alarm_to_record(alarm: Problem) -> dict[str, str]:
-    """An alarm as alerts and their file have it."""
+    """Convert an alarm into the record that alerts and their file contain."""
     return {
         "name": alarm.code,
         "about": alarm.about,
@@ -64,8 +64,8 @@ def alarm_to_record(alarm: Problem) -> dict[str, str]:
 
 
 def alarm_from_record(record: Mapping[str, Any]) -> Problem:
-    """An alarm that an earlier supervisor has stored, perhaps one of another release. KeyError or ValueError if the
-    record is damaged."""
+    """Restore an alarm that an earlier supervisor has stored, perhaps one of another release. Raises KeyError or
+    ValueError if the record is damaged."""
     severity, about = Severity(record["severity"]), str(record["about"])
     kind = _BY_CODE.get(record["name"]) or ProblemKind(record["name"], severity)
     layer, _, node = about.rpartition(" on ")  # the name of a share may have that word, too

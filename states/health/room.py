@@ -18,7 +18,8 @@ FILE_SYSTEM_FULL = ProblemKind("file-system-full", Severity.WARNING)
 
 @frozen
 class FileSystemRoom:
-    """`name`: of the service or the shared file system. `node`: where that room was seen."""
+    """The free space of one file system. `name`: the service or the shared file system. `node`: the node that reported
+    it."""
 
     name: str
     node: str
@@ -26,7 +27,7 @@ class FileSystemRoom:
 
     @property
     def summary(self) -> str:
-        """One sentence."""
+        """One sentence that says how full the file system is."""
         room = self.room
         free = f"{format_size(room.free_kib)} of {format_size(room.size_kib)} free"
         if room.lacks_inodes:
@@ -37,7 +38,8 @@ class FileSystemRoom:
 
 
 def file_system_rooms(goal: Goal, facts: ClusterFacts, off: frozenset[str] = frozenset()) -> Iterator[FileSystemRoom]:
-    """Of each mounted file system, from the node that sees least room. `off`: machines that are left out."""
+    """Yield the free space of each mounted file system, from the node that reports the least. `off`: machines that are
+    left out."""
     for placed in goal.stack.layers if goal.stack is not None else ():
         seen = [
             FileSystemRoom(placed.subject, name, room)
@@ -49,7 +51,7 @@ def file_system_rooms(goal: Goal, facts: ClusterFacts, off: frozenset[str] = fro
 
 
 def is_still_nearly_full(goal: Goal, facts: ClusterFacts, alarm: Problem) -> bool:
-    """The alarm warns of a file system that has got only a little room since."""
+    """Whether the alarm warns of a nearly full file system that has gained only a little room since."""
     if alarm.code != FILE_SYSTEM_FULL.code or alarm.severity is not Severity.WARNING:
         return False
     rooms = (one.room for one in file_system_rooms(goal, facts) if one.name == alarm.about)

@@ -16,8 +16,8 @@ from states.model.state_enums import Role
 
 @frozen
 class ServiceStatus:
-    """One service. `node`: where it runs, or is to. `runs`: None if that is not known. `why`: what keeps it from
-    running. `also`: another node on which all of it runs, too."""
+    """Whether and where one service runs. `node`: where it runs, or is to run. `runs`: None if that is not known.
+    `why`: what keeps it from running. `also`: another node on which all of it runs, too."""
 
     name: str
     resource: str
@@ -28,7 +28,7 @@ class ServiceStatus:
 
     @property
     def description(self) -> str:
-        """A sentence about it, without its full stop."""
+        """A sentence that says whether and where the service runs, without a full stop."""
         if self.also:
             return f"{self.name} runs on both {self.node} and {self.also}, so clients may write to two different copies"
         if self.runs:
@@ -38,7 +38,7 @@ class ServiceStatus:
 
 
 def service_statuses(goal: Goal, facts: ClusterFacts) -> tuple[ServiceStatus, ...]:
-    """Every service of the cluster."""
+    """Return the status of every service of the cluster."""
     names = dict.fromkeys(
         (placed.subject, placed.resource) for placed in (goal.stack or NO_STACK).layers if placed.spec.single
     )
@@ -74,7 +74,8 @@ def _status_of_service(goal: Goal, facts: ClusterFacts, name: str, resource: str
 
 
 def why_unseen_node_may_not_serve(facts: ClusterFacts, name: str) -> str:
-    """The words that follow its name. A fenced node serves nothing until it has been taken back, even if it runs."""
+    """Return why an unreachable node may not be serving, as words that follow the node's name. A fenced node serves
+    nothing until it has been taken back, even if it runs."""
     if name in facts.nodes_fenced - facts.nodes_known_off:
         return f"{facts.describe_silence(name)}, and has not been taken back since it was fenced"
     return facts.describe_absence(name)

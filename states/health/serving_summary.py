@@ -1,4 +1,4 @@
-"""Are the files served, and by which node? `status` answers this before anything else.
+"""Says whether files are served, and by which node. `status` answers this before anything else.
 
 What could not be seen is never called served. A node that cannot be reached may be serving, and the answer says so.
 """
@@ -41,9 +41,9 @@ class ServingState(Enum):
 
 @frozen
 class ServingSummary:
-    """The answer. `nodes`: those that serve all files, or run a service. `summary`: the answer in plain words.
-    `obstacles`: each node that is meant to serve, and why clients do not get everything from it; "" if they do.
-    `only_hangs`: the answer would be YES if no files hung."""
+    """Whether files are served, and by which nodes. `nodes`: the nodes that serve all files, or run a service.
+    `summary`: the answer in plain words. `obstacles`: each node that is meant to serve, and why clients do not get
+    everything from it; "" if they do. `only_hangs`: the answer would be YES if no files hung."""
 
     answer: ServingState
     nodes: tuple[str, ...]
@@ -54,13 +54,13 @@ class ServingSummary:
 
     @property
     def is_running(self) -> bool:
-        """Clients reach all files, although they may have to wait."""
+        """Whether clients reach all files, although they may have to wait."""
         return self.answer is ServingState.YES or self.only_hangs
 
 
 @frozen
 class SummaryTemplates:
-    """How the answer is put: with a stack files are served, with DRBD alone data can be used."""
+    """The sentences of a summary. With a stack they speak of files, and with DRBD alone of data."""
 
     yes: str
     partly: str
@@ -98,8 +98,8 @@ DRBD_ONLY_TEMPLATES = SummaryTemplates(
 
 @frozen
 class UsabilityOnNode:
-    """One file system, or one DRBD resource, on one node. `usable`: None if that could not be seen. `why`: what is in
-    the way. `away`: the node does not answer, and `why` follows its name."""
+    """Whether one file system, or one DRBD resource, can be used on one node. `usable`: None if that could not be seen.
+    `why`: what is in the way. `away`: the node does not answer, and `why` follows its name."""
 
     part: str
     node: str
@@ -157,7 +157,8 @@ def _summarize_nodes(goal: Goal, facts: ClusterFacts) -> ServingSummary:
 def _answer_and_sentences(
     goal: Goal, facts: ClusterFacts, uses: list[UsabilityOnNode], parts: dict[str, tuple[str, ...]]
 ) -> tuple[ServingState, list[str]]:
-    """`parts`: the nodes on which each file system or resource can be used."""
+    """Return the serving state and the sentences that describe it. `parts`: the nodes on which each file system or
+    resource can be used."""
     words = (
         DRBD_ONLY_TEMPLATES
         if goal.stack is None
@@ -190,13 +191,13 @@ def _answer_and_sentences(
 
 
 def why_unreachable(node: NodeFacts) -> str:
-    """The reason, to stand behind "NODE cannot be reached": without the word and the name that this has said
-    already."""
+    """Return why a node is unreachable, as words that follow "NODE cannot be reached". Prefixes that would repeat those
+    words are removed."""
     return node.why.removeprefix("unreachable: ").removeprefix("no answer in time: ").removeprefix(f"{node.name}: ")
 
 
 def _summarize_services(goal: Goal, found: tuple[ServiceStatus, ...]) -> ServingSummary:
-    """Each service has a node of its own."""
+    """Summarize a cluster with services, each of which runs on its own node."""
     running = {one.runs for one in found}
     answer = ServingState.PARTLY if True in running else ServingState.UNKNOWN if None in running else ServingState.NO
     if running == {True}:
@@ -228,13 +229,13 @@ def _describe_unusable_reasons(uses: Iterable[UsabilityOnNode]) -> str:
 
 
 def list_names(names: Iterable[str]) -> str:
-    """Such as "a, b and c". Each name comes once."""
+    """Join names as "a, b and c". Each name comes once."""
     *first, last = dict.fromkeys(names) or ("no node",)
     return f"{', '.join(first)} and {last}" if first else last
 
 
 def _diverging_data(facts: ClusterFacts, wanted: WantedResource, nodes: tuple[str, ...]) -> str:
-    """What to know if these nodes use a resource without being connected."""
+    """Return a warning if all nodes of a resource use it without being connected; "" otherwise."""
     if not set(wanted.nodes) <= set(nodes) or (pair := worst_pair(facts, wanted, RunLedger())).is_connected:
         return ""
     if classify_pair(pair) is Resource.SPLIT_BRAIN:
@@ -278,7 +279,7 @@ def _usability_without_stack(goal: Goal, facts: ClusterFacts) -> list[UsabilityO
 def _usability(
     part: str, resource: str, facts: ClusterFacts, node: NodeFacts, obstacle: Obstacle | None
 ) -> UsabilityOnNode:
-    """`obstacle`: what the node's own facts show."""
+    """Judge whether a file system or resource can be used on one node. `obstacle`: what the node's own facts show."""
     if node.name in nodes_cut_off(facts):
         return UsabilityOnNode(part, node.name, False, "has lost the network of its clients", away=True)
     if not node.reachable and isinstance(node.layer("addresses"), PartlyServingLayer):

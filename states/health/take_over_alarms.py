@@ -1,5 +1,5 @@
-"""What the alarms say while a lost node is dealt with automatically, so that nobody is called to a take-over that needs
-nobody."""
+"""Softens the alarms while a lost node is dealt with automatically, so that no person is called to a take-over that
+needs no help."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from states.rules.node_reachability import evidence_node_is_running
 
 
 def cluster_fences_by_itself(goal: Goal) -> bool:
-    """Where both nodes serve, the lock manager switches a lost node off, often before a supervisor misses that node."""
+    """Whether both nodes serve and fencing is automatic. The lock manager then switches a lost node off, often before a
+    supervisor misses that node."""
     return goal.stack is not None and not goal.stack.profile.fails_over and goal.arbiter.is_automatic
 
 

@@ -1,4 +1,4 @@
-"""Would the other node take over by itself, if the one that serves were lost now?"""
+"""Says whether the other node would take over by itself if the serving node were lost now."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class TakeOver(Enum):
 
 @frozen
 class TakeOverReadiness:
-    """`ready`: nodes that serve nothing now, and could."""
+    """Whether a take-over would work now. `ready`: nodes that serve nothing now, and could."""
 
     answer: TakeOver
     summary: str
@@ -39,8 +39,8 @@ class TakeOverReadiness:
 
 
 def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicies | None) -> TakeOverReadiness | None:
-    """The answer; None if the question does not arise: with DRBD alone, or while a service does not run. `policies`:
-    None if no supervisor watches."""
+    """Return whether the other node would take over now. Returns None with DRBD alone, or while a service does not run.
+    `policies`: None if no supervisor watches."""
     if goal.stack is None:
         return None
     if not goal.stack.profile.fails_over:
@@ -78,7 +78,8 @@ def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicie
 
 
 def describe_deciding_device(goal: Goal, facts: ClusterFacts) -> str:
-    """The sentence that the arbiter's third device works; "" without one, or if it does not."""
+    """Return the sentence that both nodes reach the arbiter's third device; "" if there is no such device, or if it
+    does not work."""
     arbiter = goal.arbiter
     works = not arbiter.why_unavailable(facts) and all(map(arbiter.would_grant, facts.nodes))
     return f"Both nodes reach {arbiter.words.device}." if arbiter.words.device and works else ""
@@ -103,7 +104,8 @@ def _why_copy_is_behind(data: DataSafety, wanted: WantedResource, name: str) -> 
 def _what_take_over_waits_for(
     goal: Goal, facts: ClusterFacts, policies: RepairPolicies | None, servers: set[str]
 ) -> str:
-    """The planner answers, as it does for `status`."""
+    """Return what keeps a take-over from being automatic; "" if nothing does. The planner decides that, as it does for
+    `status`."""
     kept = next((node.name for node in facts.nodes if node.maintenance), None)
     if kept is not None:
         return f"{kept} is in maintenance"
@@ -112,7 +114,8 @@ def _what_take_over_waits_for(
 
 
 def _readiness_when_both_serve(goal: Goal, facts: ClusterFacts) -> TakeOverReadiness | None:
-    """DRBD, the lock manager and ctdb do it all, so no supervisor is needed."""
+    """Judge the take-over of a pair in which both nodes serve. DRBD, the lock manager and ctdb do it all, so no
+    supervisor is needed."""
     serving = summarize_serving(goal, facts)
     if not serving.nodes:
         return None

@@ -1,4 +1,4 @@
-"""A disk that DRBD calls UpToDate, and from which its node could not serve."""
+"""Finds disks that DRBD calls UpToDate, but from which their node could not serve."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ UNFIT_DISK = ProblemKind("unfit-disk", Severity.WARNING)
 
 
 def unfit_disk_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    """At most one for each node."""
+    """Return one problem for each node that may not be able to serve from one of its disks."""
     found = {}
     for wanted in goal.resources:
         for pair in pairs_worst_first(facts, wanted):

@@ -35,7 +35,8 @@ SEEN_BEFORE_MOVE = {
 
 
 def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
-    """Of ctdb's addresses. A service with a silent address has the alarm `not-served`. `kept`: nodes in maintenance."""
+    """Yield the alarms about ctdb's addresses. A service with a silent address has the alarm `not-served` instead.
+    `kept`: nodes in maintenance."""
     for node in (one for one in facts.nodes if one.name not in kept):
         fact = node.layer("addresses")
         if isinstance(fact, PartlyServingLayer):
@@ -63,7 +64,7 @@ def address_alarms(facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Proble
 
 
 def address_on_no_node_problem(address: str, node: str) -> Problem:
-    """`node`: where the owner is to type."""
+    """Return the problem that ctdb has put an address on no node. `node`: where the owner is to type the commands."""
     task = (
         f"on {node}, type `ctdb reloadips all`. If `ctdb ip all` then shows no node for it, "
         "look for a link that is down in `ctdb ifaces` on both nodes"
@@ -78,7 +79,8 @@ def address_on_no_node_problem(address: str, node: str) -> Problem:
 
 
 def refusing_share_problem(share: str, node: str, status: str, logged: str, *, serves: bool) -> Problem:
-    """`status`: what a client gets. `logged`: Samba's reason. `serves`: False on a standby."""
+    """Return the problem that a share refuses every client on a node. `status`: what a client gets. `logged`: Samba's
+    reason. `serves`: False on a standby."""
     task = f"on {node}, put back what Samba misses, or correct the `options` of [share.{share}] in cluster.toml"
     return Problem(
         SHARE_REFUSES,
@@ -93,7 +95,7 @@ def refusing_share_problem(share: str, node: str, status: str, logged: str, *, s
 
 
 def closed_folder_problem(share: str, node: str, folder: str) -> Problem:
-    """On a node that serves."""
+    """Return the problem that only root may enter a folder above a share, on a node that serves."""
     return Problem(
         SHARE_REFUSES,
         LayerOnNode(f"share {share}", node),
@@ -104,21 +106,21 @@ def closed_folder_problem(share: str, node: str, folder: str) -> Problem:
 
 
 def share_that_a_move_breaks(found: Iterable[Problem], there: str) -> Problem | None:
-    """One that refuses only on that node."""
+    """Return the problem of a share that refuses clients only on the node `there`; None if there is no such share."""
     refusing = {one.subject: one for one in found if one.kind is SHARE_REFUSES and isinstance(one.subject, LayerOnNode)}
     elsewhere = {subject.layer for subject in refusing if subject.node != there}
     return next((one for subject, one in refusing.items() if subject.layer not in elsewhere), None)
 
 
 def untried_shares_problem(node: str, why: str) -> Problem:
-    """The trial of the shares has no result."""
+    """Return the problem that the trial of the shares has no result."""
     advice = advise_repair(node, f"on {node}, install or repair what is named", CHECK)
     return Problem(SHARES_UNTRIED, node, f"it is not known whether the shares open on {node}", why, advice)
 
 
 def facts_with_probed_outages(facts: ClusterFacts, probed: Iterable[Problem]) -> ClusterFacts:
-    """The facts as people are to see them: the layer of a share that refuses its clients is not Up, an address
-    that no node has is not served, and files that hang are named."""
+    """Add the outages that probes have found to the facts, for display. The layer of a share that refuses its clients
+    is then not Up, an address that no node has is not served, and files that hang are named."""
     for one in probed:
         if (headline := HEADLINES_OF_WAITS.get(one.code)) and headline not in facts.waits:
             facts = evolve(facts, waits=(*facts.waits, headline))

@@ -1,4 +1,4 @@
-"""Can clients use the data on a node?"""
+"""Finds what keeps clients from using the data on a node."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ FROZEN = Obstacle("IO is frozen")
 
 
 def obstacle_in_layers(node: NodeFacts, layers: Sequence[PlacedLayer]) -> Obstacle | None:
-    """For these layers of a node that was seen, and their resources. A certain obstacle goes before the others."""
+    """Return the first obstacle in these layers of a node that was seen, or in their resources; None if there is none.
+    A certain obstacle takes precedence."""
     running = [placed for placed in layers if placed.spec.stop]
     return min(_obstacles(node, running), key=lambda one: not one.certain, default=None)
 
@@ -49,7 +50,8 @@ def _obstacles(node: NodeFacts, layers: Sequence[PlacedLayer]) -> Iterator[Obsta
 
 
 def obstacle_in_drbd(resource: str, side: ResourceOnNode) -> Obstacle | None:
-    """A Primary whose own disk is not UpToDate reads from its peer, as long as they are connected."""
+    """Return what keeps this side's DRBD device from being used, or None. A Primary whose own disk is not UpToDate
+    reads from its peer while they are connected."""
     if side.configured is False:
         return Obstacle(f"{resource} is Down")
     if side.configured is None or side.role is Role.UNKNOWN:
@@ -65,8 +67,8 @@ def obstacle_in_drbd(resource: str, side: ResourceOnNode) -> Obstacle | None:
 
 
 def is_given_up_by_frozen_peer(facts: ClusterFacts, node: NodeFacts, resource: str) -> bool:
-    """The facts of a node that has just died, or lost its link, still say that it is connected. The other Primary knows
-    better."""
+    """Whether another Primary has lost this node, and is frozen or is fencing it. The facts of a node that has just
+    died, or lost its link, still say that it is connected."""
     return node.side(resource).connected and any(
         side.role is Role.PRIMARY
         and (
@@ -80,7 +82,8 @@ def is_given_up_by_frozen_peer(facts: ClusterFacts, node: NodeFacts, resource: s
 
 
 def is_fenced_since_its_look(facts: ClusterFacts, node: NodeFacts, resource: str) -> bool:
-    """Its facts still say that it is connected, but the other node has lost that connection and has switched it off."""
+    """Whether the other node has lost its connection to this node and has switched it off, although this node's facts
+    still say that it is connected."""
     return node.side(resource).connected and any(
         node.name in peer.off and peer.side(resource).role is Role.PRIMARY and not peer.side(resource).connected
         for peer in facts.nodes

@@ -45,10 +45,10 @@ CUT_OFF_SECONDS = 20.0
 
 @frozen
 class Forecast:
-    """`serving`: the nodes that serve afterwards; none if a person has to act first. `seconds`: about how long clients
-    wait, None until then. `note`: why a person is needed, or what else to know. `doubted`: the plan needs no
-    person, but `note` names something that may make it fail. `pending`: that is only a rehearsal which has not ended.
-    `no_return`: why the node that dies may not serve again after its boot."""
+    """What would follow on one fault. `serving`: the nodes that serve afterwards; none if a person has to act first.
+    `seconds`: about how long clients wait, None until then. `note`: why a person is needed, or what else to know.
+    `doubted`: the plan needs no person, but `note` names something that may make it fail. `pending`: that is only a
+    rehearsal which has not ended. `no_return`: why the node that dies may not serve again after its boot."""
 
     fault: str
     serving: tuple[str, ...]
@@ -60,7 +60,7 @@ class Forecast:
 
     @property
     def needs_person(self) -> bool:
-        """Nothing is served until a person acts."""
+        """Whether nothing is served until a person acts."""
         return not self.serving
 
     @property
@@ -79,16 +79,16 @@ class Forecast:
 
 
 def describe_forecasts(forecasts: Sequence[Forecast]) -> str:
-    """A sentence for each. A rehearsal that has not ended is named once."""
+    """Describe each forecast in one sentence. A rehearsal that has not ended is named once."""
     pending = [one for one in forecasts if one.pending][:1]
     return " ".join(one.sentence for one in (*(one for one in forecasts if not one.pending), *pending))
 
 
 @frozen
 class Forecaster:
-    """`digest`: of this cluster.toml; None if a supervisor with that file asks. `notice_seconds`: until DRBD, or the
-    cluster, has lost a silent node. `shared_pauses`: where both nodes serve, the seconds that the settings make
-    clients wait if each node dies."""
+    """Forecasts what each fault would do to a pair. `digest`: of this cluster.toml; None if a supervisor with that file
+    asks. `notice_seconds`: until DRBD, or the cluster, has lost a silent node. `shared_pauses`: where both nodes serve,
+    the seconds that the settings make clients wait if each node dies."""
 
     goal: Goal
     facts: ClusterFacts
@@ -99,8 +99,8 @@ class Forecaster:
 
     @property
     def serving_nodes(self) -> tuple[str, ...]:
-        """Those that serve now; none unless this is a pair with a stack, whose nodes both answer and do not both run a
-        service."""
+        """The nodes that serve now. Empty unless this is a pair with a stack, whose nodes both answer and do not both
+        run the same service."""
         pair = self.goal.resources[0].nodes
         if self.goal.stack is None or len(pair) != 2 or not all(self.facts.node(name).reachable for name in pair):
             return ()
@@ -108,7 +108,7 @@ class Forecaster:
         return () if twice else self._nodes_that_serve(self.facts)
 
     def all_faults(self) -> Iterator[Forecast]:
-        """Nothing if no node serves."""
+        """Yield a forecast for each fault that applies to this pair; nothing if no node serves."""
         serving = self.serving_nodes
         if not serving:
             return
@@ -127,7 +127,7 @@ class Forecaster:
             yield Forecast("the supervisor ends", serving, 0.0, note)
 
     def node_dies(self, name: str) -> Forecast:
-        """Its kernel hangs, or it loses its power while its power switch keeps it."""
+        """Forecast the death of a node: its kernel hangs, or it loses its power while its power switch still works."""
         facts = self._after_handlers(_without_node(_apart(self.facts), name))
         note = "if its fence agent answers" if self._waits_for_agent(name) and not self.goal.arbiter.shuts_out else ""
         survivor = self._peer_of(name)
@@ -151,8 +151,10 @@ class Forecaster:
         return found if measured is None else evolve(found, seconds=measured)
 
     def _measured_pause(self, name: str) -> float | None:
-        """Only a drill knows how long this pair's agents, journal and units take. It may have crashed the other node,
-        which is fenced sooner or later than this one, and the timeouts may have been raised since."""
+        """Estimate the clients' pause from the last drill; None unless that drill passed. Only a drill shows how long
+        this pair's agents, journal and units take. The figure is corrected, because the drill may have crashed the
+        other node, which is fenced sooner or later than this one, and because the timeouts may have been raised
+        since."""
         drill = last_drill(self.facts)
         if drill is None or drill.result is not DrillResult.PASSED or drill.pause_seconds is None:
             return None
@@ -166,11 +168,11 @@ class Forecaster:
 
     @property
     def is_supervised(self) -> bool:
-        """A supervisor with this cluster.toml runs."""
+        """Whether a supervisor with this cluster.toml runs."""
         return self._is_supervised_without("")
 
     def is_repair_due(self) -> bool:
-        """A supervisor runs, and would begin a repair with the facts as they are. It has not given one up."""
+        """Whether a supervisor runs, has not given up a repair, and would begin one with the facts as they are."""
         leaders = filter(None, (node.watcher for node in self.facts.nodes if node.reachable))
         if any(alarm.code == FLAPPING.code for one in leaders for alarm in one.alarms):
             return False
@@ -180,7 +182,7 @@ class Forecaster:
         return build_plan(verdict.repair.goal, self.facts).refused is None
 
     def end_of_outage(self) -> Forecast:
-        """What the supervisor makes of the facts as they are."""
+        """Forecast how the supervisor ends the present outage, if nothing else fails."""
         lost = next((name for name in self.goal.resources[0].nodes if not self.facts.node(name).reachable), "")
         return self._outcome("nothing else fails", self.facts, 0.0, lost)
 
@@ -205,7 +207,7 @@ class Forecaster:
         return self._outcome(fault, facts, self._pause_at_parting(winner), loser, note=f"{loser} is switched off")
 
     def _routes_to_addresses(self, name: str) -> list[CheckRoute]:
-        """One for each service of this node that has an address."""
+        """Return a route for each service of this node that has an address."""
         return [
             CheckRoute(placed.subject, placed.resource, name, self._peer_of(name))
             for placed in (self.goal.stack or NO_STACK).layers
@@ -224,7 +226,8 @@ class Forecaster:
         return self.facts.node(name).layer("addresses").state is Layer.UP
 
     def _cable_fails_under_ctdb(self, name: str) -> Forecast:
-        """ctdb's event script decides that, so it needs neither a supervisor nor an agent."""
+        """Forecast that a node under ctdb loses the network of its clients. ctdb's event script handles that, so it
+        needs neither a supervisor nor an agent."""
         fault, other = f"{name} loses the network of its clients", self._peer_of(name)
         if not self._can_have_addresses(other):
             return Forecast(fault, (), None, f"{other} cannot take its addresses")
@@ -328,7 +331,8 @@ class Forecaster:
         return measured or max(self.notice_seconds + answer, self.shared_pauses.get(lost, 0.0))
 
     def _after_handlers(self, facts: ClusterFacts) -> ClusterFacts:
-        """A Primary that DRBD freezes asks the arbiter, and waits for a person if that grants nothing."""
+        """Return the facts after DRBD's fence handlers have run. A frozen Primary asks the arbiter, and waits for a
+        person if the arbiter grants nothing."""
         arbiter = self.goal.arbiter
         for node in (
             one for one in facts.nodes if one.reachable and one.sides and self._is_frozen_at_parting(one.name)
@@ -345,7 +349,8 @@ def _with_each_side(node: NodeFacts, change: Callable[[ResourceOnNode], Resource
 
 
 def _apart(facts: ClusterFacts) -> ClusterFacts:
-    """The two nodes with storage have just lost their connection. Quorum stays only with a tie-breaker."""
+    """Return the facts as if the two storage nodes had just lost their connection. Quorum stays only with a
+    tie-breaker."""
 
     def parted(side: ResourceOnNode) -> ResourceOnNode:
         voted = side.tie is not None and side.tie.state is ConnectionState.CONNECTED

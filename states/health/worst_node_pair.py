@@ -1,4 +1,5 @@
-"""A resource with more than two copies: each two of its nodes are a pair, with a link of their own."""
+"""Finds the worst pair of nodes in a resource with more than two copies. Each two of its nodes are a pair, with a link
+of their own."""
 
 from __future__ import annotations
 

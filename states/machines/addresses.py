@@ -78,8 +78,8 @@ TABLE = (
 
 
 def recorded_move(facts: ClusterFacts) -> AddressMove:
-    """The choice that is in force. The emptied node's own record counts, and its partner's copy only while that node
-    cannot be seen. So a node that was replaced gets addresses, also under a new name."""
+    """Return the move of addresses that is in force. The emptied node's own record counts, and its partner's copy only
+    while that node cannot be seen. So a node that was replaced gets addresses, also under a new name."""
     records = {node.name: node.layer(ADDRESSES_LAYER).moved for node in facts.nodes if node.reachable}
     names = {node.name for node in facts.nodes}
     found = {one for one in records.values() if one.node in names and records.get(one.node, one) == one}

@@ -10,7 +10,7 @@ from states.model.step_kinds import Action
 
 
 class BackingDisk(Enum):
-    """What keeps DRBD from using it."""
+    """What keeps DRBD from using a backing disk."""
 
     UNRECORDED = "Unrecorded"  # it is in use, and the node has no record of that
     HELD = "Held"

@@ -14,23 +14,24 @@ UP, DOWN = Direction.UP, Direction.DOWN
 
 
 def _is_config_file_layer(spec: LayerSpec) -> bool:
-    """Failed means that a file differs, and that can be written anew. Anything else that failed has a cause to be
-    mended."""
+    """Whether the layer is a set of files. Failed then means that a file differs, and the file can be written anew. Any
+    other failed layer has a cause that has to be mended first."""
     return spec.file
 
 
 def _restarts_to_reload_files(spec: LayerSpec) -> bool:
-    """It runs with older files than there are: started anew, it reads them."""
+    """Whether Failed means that the layer runs with outdated files. A restart makes it read the new ones."""
     return spec.renews
 
 
 def _can_restart_stopped_parts(spec: LayerSpec) -> bool:
-    """A part of it has stopped: starting it starts that part."""
+    """Whether Failed means that a part of the layer has stopped. Starting the layer starts that part."""
     return spec.parts
 
 
 def _is_growable(spec: LayerSpec) -> bool:
-    """Failed means that there is a size, and no way from it to the one that is wanted: the rule says why."""
+    """Whether the layer is a size that can grow. Failed then means that the wanted size cannot be reached from the
+    present one, and the rule says why."""
     return spec.grows
 
 

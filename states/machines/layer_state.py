@@ -55,9 +55,10 @@ def stack_with_services_placed(goal: Goal, facts: ClusterFacts) -> LayerStack:
 
 
 def effective_layer_fact(stack: LayerStack, facts: ClusterFacts, placed: PlacedLayer, node: str) -> LayerFact:
-    """One layer on one node; what one node does for all is Up everywhere when it is seen anywhere.
+    """Return the fact of one layer on one node. A layer that one node starts for all counts as Up everywhere if it is
+    Up on any node.
 
-    Unless this node's own look shows something else under that name, as a volume group on a foreign disk.
+    The exception is a layer that has Failed on this node, such as a volume group of that name on a foreign disk.
     """
     own = facts.node(node).layer(placed.name)
     if not (placed.spec.once or placed.spec.joint) or own.state is Layer.FAILED:
@@ -70,13 +71,13 @@ def effective_layer_fact(stack: LayerStack, facts: ClusterFacts, placed: PlacedL
 
 
 def can_side_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
-    """The node's own side of each of the layer's resources is Primary and UpToDate, and the pair is in a state to be
-    served from."""
+    """Whether the node can serve the layer from each of the layer's resources. As a rule, its side has to be Primary
+    and UpToDate, and the pair has to be in a state that can be served from."""
     return all(can_resource_serve_layer(goal, facts, placed, node, name) for name in placed.resources)
 
 
 def can_resource_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str, resource: str) -> bool:
-    """The same for one of its resources."""
+    """Whether the node can serve the layer from this one resource."""
     wanted = goal.resources.find(resource)
     if wanted is None:
         return resource == ""
@@ -105,12 +106,12 @@ def can_resource_serve_layer(goal: Goal, facts: ClusterFacts, placed: PlacedLaye
 
 
 def _is_diskless_using_peer_disk(side: ResourceOnNode) -> bool:
-    """It has lost its disk, and uses that of the other node."""
+    """Whether the side has lost its disk, and uses the disk of the other node."""
     return side.disk is DiskState.DISKLESS and side.connected and side.peer_disk is DiskState.UP_TO_DATE
 
 
 def describe_layer_using_resource(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> str:
-    """What of the stack stands on this resource on a node that is to go down, in words; "" if nothing does."""
+    """Describe the first layer that still runs on this resource on a node that is to go down; "" if there is none."""
     if goal.stack is None:
         return ""
     for placed in goal.stack.layers_on_resource(wanted.name) or _volumes_extended_onto(goal.stack, facts, wanted):
@@ -136,12 +137,13 @@ def _volumes_extended_onto(stack: LayerStack, facts: ClusterFacts, wanted: Wante
 
 
 def is_layer_down(fact: LayerFact) -> bool:
-    """Nothing of the layer runs there: only a fresh Down says so."""
+    """Whether nothing of the layer runs on the node. Only the state Down shows that."""
     return fact.state is Layer.DOWN
 
 
 def readable_layers(goal: Goal, node: NodeFacts) -> tuple[LayerFact, ...]:
-    """Those of which another look may tell more. Only a Primary can read what was made on the replicated disk."""
+    """Return the node's layers about which another look may tell more. Only a Primary can read what was made on the
+    replicated disk."""
     placed = goal.stack.layers if goal.stack is not None else ()
     primary = {name for name, side in node.sides if side.role is Role.PRIMARY}
     hidden = {one.name for one in placed if one.spec.once and one.spec.data and one.resource not in primary}

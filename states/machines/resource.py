@@ -47,7 +47,7 @@ RESYNC_VERDICTS = (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, Han
 
 
 def classify_single_side(side: ResourceOnNode) -> Resource:
-    """What one side is, looking at nothing but itself: decides the rows a node takes alone (OnNodes.EACH)."""
+    """Classify one side by its own facts alone. The result decides which rows a node takes alone (OnNodes.EACH)."""
     volume, attached = side.volume, side.attached
     if volume.holders and not attached and volume.configured is not None:
         return S.DOWN  # somebody else has the device: the rules of `attach` say so
@@ -68,7 +68,7 @@ def _make_any_side_state_test(state: Resource) -> Callable[[Pair], bool]:
 
 
 def _single_side_states(pair: Pair) -> list[Resource]:
-    """Several lines of STATE_CONDITIONS ask for them."""
+    """Return the state of each side alone. The result is cached, because several lines of STATE_CONDITIONS need it."""
     known = pair.side_state_cache
     if not known:
         known += map(classify_single_side, pair.sides)
@@ -80,7 +80,7 @@ def _has_primary_without_peer(pair: Pair) -> bool:
 
 
 def _drbd_dropped_connection(pair: Pair) -> bool:
-    """DRBD itself dropped the connection: a side no longer tries, and a kernel log says why."""
+    """Whether DRBD itself dropped the connection: a side no longer tries to connect, and a kernel log says why."""
     silent = any(side.attached and not side.trying for side in pair.sides)
     return silent and any(side.peer_device.trouble is not None for side in pair.sides)
 
@@ -90,18 +90,19 @@ def _make_handshake_verdict_test(*verdicts: HandshakeVerdict) -> Callable[[Pair]
 
 
 def _is_io_frozen(pair: Pair) -> bool:
-    """IO waits, or is refused for want of quorum, and no other side serves."""
+    """Whether IO waits or is refused for lack of quorum, and no other side serves."""
     stopped = [side for side in pair.sides if side.suspended or is_primary_without_quorum(side)]
     return bool(stopped) and not any(side.role is Role.PRIMARY and has_quorum_without_peer(side) for side in pair.sides)
 
 
 def _is_apart_with_unread_uuids(pair: Pair) -> bool:
-    """Apart, disks up, and the identifiers are not known: it may be anything, split brain included."""
+    """Whether the sides are attached and disconnected, and their identifiers are not known. The state may then be
+    anything, split brain included."""
     return not pair.is_connected and all(side.attached for side in pair.sides) and not are_both_identifiers_known(pair)
 
 
 def _is_handshake_in_progress(pair: Pair) -> bool:
-    """Connected, and the handshake has not said yet what will be copied."""
+    """Whether the handshake of a connected pair has not yet decided what will be copied."""
     return any(side.replication in (ReplicationState.OFF, ReplicationState.UNKNOWN) for side in pair.sides)
 
 
@@ -112,7 +113,8 @@ def _awaits_initial_sync(pair: Pair) -> bool:
 
 
 def _has_out_of_sync_blocks(side: ResourceOnNode) -> bool:
-    """Blocks may differ from the other side's. The new part of a device that has grown holds no data yet."""
+    """Whether blocks may differ from the other side's. The new part of a device that has grown does not count, because
+    it holds no data yet."""
     kib = (side.out_of_sync or 0) + side.peer_device.forgotten
     return kib > 0 and not (side.volume.growth is not None and side.volume.growth.explains_out_of_sync(kib))
 
@@ -183,7 +185,7 @@ copied first."""
 
 
 def worst_pair(facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -> Pair:
-    """The two sides of a resource. Of several links or volumes, the one that is worst."""
+    """Return the two sides of a resource. With several links or volumes, return the pair in the worst state."""
     if wanted.node_pair_links:
         links = (worst_pair(facts_narrowed_to_node_pair(facts, link), link, ledger) for link in wanted.node_pair_links)
         return min(links, key=node_pair_severity_rank)
@@ -196,12 +198,13 @@ def worst_pair(facts: ClusterFacts, wanted: WantedResource, ledger: RunLedger) -
 
 
 def state_severity_rank(pair: Pair) -> int:
-    """Sorts the volumes of a resource, the worst first."""
+    """Return the key that sorts the volumes of a resource, the worst first."""
     return WORST_FIRST.index(classify_pair(pair))
 
 
 def node_pair_severity_rank(pair: Pair) -> int:
-    """The same for links. Of healthy ones, those with a Primary come first: the resource is served."""
+    """Return the key that sorts the links of a resource, the worst first. Among healthy links, those with a Primary
+    come first, because they show that the resource is served."""
     state = classify_pair(pair)
     if state is S.UNKNOWN and pair.has_unobserved_side:  # the link from the lost node to a Primary says more
         return WORST_FIRST.index(S.DEGRADED) + 1
@@ -212,7 +215,8 @@ def node_pair_severity_rank(pair: Pair) -> int:
 
 
 def _has_no_primary(pair: Pair) -> bool:
-    """Nobody is Primary. Only then may a side go: between two Primaries a disconnect rotates the identifiers (8.4)."""
+    """Whether no side is Primary. Only then may a side go down, because a disconnect between two Primaries rotates the
+    identifiers (8.4)."""
     return not pair.primary_sides
 
 
@@ -233,17 +237,19 @@ def _may_demote_older_primary(pair: Pair) -> bool:
 
 
 def _must_yield_to_quorum_side(pair: Pair) -> bool:
-    """A Primary that may not write, and that nothing uses, beside a side that may."""
+    """Whether an unused Primary may not write, and the other side has quorum."""
     return _may_demote_older_primary(pair) and any(map(has_quorum_without_peer, pair.sides))
 
 
 def _needs_connect_for_quorum(pair: Pair) -> bool:
-    """A Primary may not write for want of quorum, and the other copy, once connected, gives it back."""
+    """Whether a Primary lacks quorum, and a side does not try to connect. Connecting the other copy gives quorum
+    back."""
     return any(map(is_primary_without_quorum, pair.sides)) and _has_standalone_side(pair)
 
 
 def _is_reconnecting_for_quorum(pair: Pair) -> bool:
-    """The same, and they try to connect. Where the other side could take over, people are told."""
+    """Whether a Primary lacks quorum, and both sides try to connect. False if a side has quorum without its peer,
+    because it could take over, and the operator is told instead."""
     attached = all(side.attached for side in pair.sides)
     return (
         any(map(is_primary_without_quorum, pair.sides))
@@ -258,12 +264,12 @@ def _quorum_side_needs_promotion(pair: Pair) -> bool:
 
 
 def _are_both_connecting(pair: Pair) -> bool:
-    """Both sides try to connect: only the world can help."""
+    """Whether both sides try to connect. No step can help then."""
     return all(side.trying for side in pair.sides)
 
 
 def _has_standalone_side(pair: Pair) -> bool:
-    """Both disks are up and a side does not try to connect."""
+    """Whether both disks are attached, and a side does not try to connect."""
     return all(side.attached for side in pair.sides) and not _are_both_connecting(pair)
 
 
@@ -280,7 +286,7 @@ def _needs_no_resync(pair: Pair) -> bool:
 
 
 def must_move_primary_role(pair: Pair) -> bool:
-    """Another node than the Primary has to be the Primary."""
+    """Whether the Primary role has to move to another node."""
     return bool(pair.wanted.to) and any(side.node != pair.wanted.to for side in pair.primary_sides)
 
 
@@ -293,7 +299,8 @@ def _must_promote_with_diskless_side(pair: Pair) -> bool:
 
 
 def _source_needs_promotion(pair: Pair) -> bool:
-    """Clients do not wait for the second copy. Of three copies, the first node of each link is the chosen one."""
+    """Whether the source of a resync is to be promoted now, so that clients do not wait for the second copy. With three
+    copies, the first node of each link is the chosen one."""
     wanted = pair.wanted
     chosen = wanted.nodes[0] if wanted.is_link else wanted.to
     sources = [side.node for side in pair.sides if is_resync_source(side) and side.volume.quorum]
@@ -301,7 +308,8 @@ def _source_needs_promotion(pair: Pair) -> bool:
 
 
 def _serves_during_long_resync(pair: Pair) -> bool:
-    """`down` lets a short resync end, because that leaves two good copies."""
+    """Whether a side is Primary during a resync that will take long. `down` lets a short resync end, because that
+    leaves two good copies."""
     return bool(pair.primary_sides) and estimate_resync(pair.sides).is_long
 
 

@@ -1,4 +1,4 @@
-"""A cluster.toml that leaves out what the nodes know, made whole by what they say. Pure."""
+"""Fills in the keys that cluster.toml leaves out, from DRBD's definitions on the nodes. Pure."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ SETTINGS = {
 
 
 def complete_config_from_surveys(config: Config, surveys: Collection[NodeSurvey]) -> Config:
-    """The same cluster.toml, with what it leaves out as the nodes define it. Raises ConfigError if no node defines a
-    resource."""
+    """Return `config` with its missing keys filled in from the nodes' definitions. Raises ConfigError if no node
+    defines a resource, or if a definition lacks a storage node."""
     defined = definitions_by_resource(surveys)
     names = config.resources_without_disk_keys or tuple(defined)
     sections, found = dict(config.resource), dict(config.found)
@@ -51,7 +51,8 @@ def complete_config_from_surveys(config: Config, surveys: Collection[NodeSurvey]
 
 
 def _with_own_disks(place: ResourcePlacement, name: str, node: str, surveys: Iterable[NodeSurvey]) -> ResourcePlacement:
-    """A node's own file says which disks it uses. The file of its peer may still have their old names."""
+    """Return `place` with the disks that the node's own file names. The file of its peer may still have their old
+    names."""
     disks = {
         int(volume.number): volume.disk
         for survey in surveys
@@ -76,12 +77,12 @@ def definitions_by_resource(surveys: Iterable[NodeSurvey]) -> dict[str, DefinedR
 
 
 def host_matches_surveyed_node(host: DefinedHost, survey: NodeSurvey) -> bool:
-    """A definition means this node, by its name or by an address that it has."""
+    """Whether a host of a definition is the surveyed node, by its name or by one of its addresses."""
     return is_same_host_name(host.name, survey.name) or _split_address_and_port(host.address)[0] in survey.addresses
 
 
 def peer_hosts_of(survey: NodeSurvey) -> list[str]:
-    """The nodes with which this one has a resource, as one may type them for ssh."""
+    """Return the nodes that share a resource with the surveyed node, as host names or addresses for ssh."""
     hosts = [
         host
         for one in survey.defined
@@ -97,8 +98,8 @@ def peer_hosts_of(survey: NodeSurvey) -> list[str]:
 def hosts_by_node_name(
     defined: DefinedResource, surveys: Iterable[NodeSurvey], nodes: Collection[str]
 ) -> dict[str, DefinedHost]:
-    """The hosts of a definition by the names of the nodes. `floating` hosts have only an address: a node that has it is
-    meant."""
+    """Return the hosts of a definition by node name. A `floating` host has only an address, and stands for the node
+    that has this address."""
     found = {node: host for host in defined.hosts for node in nodes if is_same_host_name(host.name, node)}
     rest = [host for host in defined.hosts if host not in found.values()]
     for survey in surveys:
@@ -121,7 +122,7 @@ def volumes_and_address_of(host: DefinedHost) -> ResourcePlacement:
 
 
 def _split_address_and_port(text: str) -> tuple[str, int]:
-    """`10.0.0.1:7789` or `[fd00::1]:7789`."""
+    """Split `10.0.0.1:7789` or `[fd00::1]:7789` into address and port."""
     address, _, port = text.rpartition(":")
     return address.strip("[]"), int(port) if port.isdecimal() else 0
 
@@ -129,8 +130,8 @@ def _split_address_and_port(text: str) -> tuple[str, int]:
 def _fill_resource_section(
     section: ResourceSection, defined: DefinedResource, given: frozenset[str]
 ) -> ResourceSection:
-    """What cluster.toml does not name is as DRBD has it. How many Primaries are wanted no definition says: as many as
-    there are."""
+    """Fill in the keys that cluster.toml does not name from DRBD's definition. A definition does not say how many
+    Primaries are wanted, so `primaries` becomes 0: as many as there are."""
     told: dict[str, Any] = {
         key: defined.options[("net", name)]
         for key, name in SETTINGS.items()

@@ -1,4 +1,5 @@
-"""A cluster described from what its nodes say, and the short cluster.toml that is enough for it. Pure."""
+"""Builds the configuration of a cluster from the surveys of its nodes, and renders a minimal cluster.toml for it.
+Pure."""
 
 from __future__ import annotations
 
@@ -21,7 +22,7 @@ from orchestrator.text.write_toml import toml_key, toml_value
 
 @frozen
 class SshDestination:
-    """A node as somebody types it for ssh: USER@HOST:PORT. `user` "" and `port` 0: not typed."""
+    """A node as it is typed for ssh: USER@HOST:PORT. `user` is "" and `port` is 0 if they were not typed."""
 
     host: str
     user: str = ""
@@ -37,7 +38,8 @@ class SshDestination:
 
 
 def ssh_only_config(nodes: Mapping[str, SshDestination]) -> Config:
-    """How to reach these nodes, by the names that they are to have; nothing of DRBD yet."""
+    """Return a configuration that only says how to reach these nodes by ssh, and has no resource yet. The keys of
+    `nodes` become the node names."""
     user = next((one.user for one in nodes.values() if one.user), "")
     given = {name: frozenset({"port"}) if one.port else frozenset[str]() for name, one in nodes.items()}
     return Config(
@@ -55,8 +57,9 @@ def ssh_only_config(nodes: Mapping[str, SshDestination]) -> Config:
 def node_names_from_surveys(
     typed: Mapping[str, SshDestination], surveys: Mapping[str, NodeSurvey], silent: Collection[str] = ()
 ) -> dict[str, str]:
-    """What each typed node calls itself. One that did not answer is known by the definitions of the others, or not at
-    all. If they have only its address (`floating`), and it is `silent`, it is called as it was typed."""
+    """Return the host name of each typed node. The name of a node that did not answer comes from the other nodes'
+    definitions, or is left out. If these have only its address (`floating`) and the node is in `silent`, it keeps the
+    typed host as its name."""
     found = {text: survey.name for text, survey in surveys.items()}
     hosts = {
         "" if host.name == host.address else host.name
@@ -78,8 +81,8 @@ def node_names_from_surveys(
 def config_from_surveys(
     nodes: Mapping[str, SshDestination], surveys: Collection[NodeSurvey]
 ) -> tuple[Config, tuple[str, ...]]:
-    """The cluster of these nodes, with every resource that all of them have; and why the other resources are left
-    out."""
+    """Return the configuration of these nodes, with every resource that all storage nodes have, and the reasons why the
+    other resources are left out."""
     config = ssh_only_config(nodes)
     hosts = [host for one in definitions_by_resource(surveys).values() for host in one.hosts]
     have_disks = {host.name for host in hosts if any(volume.disk not in ("", "none") for volume in host.volumes)}
@@ -116,8 +119,8 @@ def config_from_surveys(
 def render_minimal_toml(
     config: Config, primaries: Mapping[str, int], command: str, cluster_keys: Iterable[str] = ()
 ) -> str:
-    """The cluster.toml that says what no node can tell. `primaries`: of each resource that no other program manages.
-    `cluster_keys`: further lines of [cluster]."""
+    """Render a cluster.toml with only the keys that cannot be read from the nodes. `primaries`: the number of Primaries
+    of each resource that no other program manages. `cluster_keys`: further lines of [cluster]."""
     lines = [
         f"# Written by `{command}`.",
         "# Everything else is read from DRBD's own configuration on the nodes, which stays as it is.",

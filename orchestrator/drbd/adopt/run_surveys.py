@@ -34,7 +34,7 @@ class SurveyResults:
 async def survey_nodes(
     transport: Transport, names: tuple[str, ...], enough: Callable[[SurveyResults], bool] = lambda _: False
 ) -> SurveyResults:
-    """Ask all at once, until all have answered, or a moment after `enough` is satisfied."""
+    """Survey all nodes in parallel. Stop when all have answered, or a moment after `enough` returns True."""
     answers = SurveyResults()
 
     async def survey_one_node(name: str, scope: anyio.CancelScope) -> None:
@@ -56,8 +56,8 @@ async def survey_nodes(
 
 
 async def survey_and_complete_config(config: Config, transport: Transport) -> Config:
-    """The configuration with what it leaves out, as the first nodes that answer define it. Raises ConfigError if they
-    do not define it, RefusedError if none answers."""
+    """Survey the nodes, and fill in the missing keys of `config` from the first answers. Raises ConfigError if the
+    nodes do not define a resource, and RefusedError if no node answers."""
     if not config.resources_without_disk_keys:
         return config
 
@@ -75,7 +75,7 @@ async def survey_and_complete_config(config: Config, transport: Transport) -> Co
 
 
 def no_node_answers_refusal(answers: SurveyResults) -> Refused:
-    """No node has answered."""
+    """Return the refusal for a survey that no node has answered."""
     seen = "; ".join(f"{name}: {why}" for name, why in answers.silent.items())
     first = next(iter(answers.silent), "NODE")
     return Refused(

@@ -1,4 +1,4 @@
-"""A file server with GFS2 that runs today, as lines for cluster.toml. The script on the nodes is
+"""Describes a running file server with GFS2 as lines for cluster.toml. The script on the nodes is
 `survey_file_server.sh`."""
 
 from __future__ import annotations
@@ -43,8 +43,9 @@ INTRODUCTION = (
 
 @define
 class FileServerDescription:
-    """`found`, `left_out`: sentences for people. `cluster_keys`: lines of [cluster]. `sections`: the other lines.
-    `nodes`: in the order of corosync's numbers, with the addresses that a file server needs."""
+    """A running file server, described for cluster.toml. `found`, `left_out`: sentences for people. `cluster_keys`:
+    lines of [cluster]. `sections`: the other lines. `nodes`: in the order of corosync's numbers, with the addresses
+    that a file server needs."""
 
     found: list[str] = Factory(list)
     left_out: list[str] = Factory(list)
@@ -64,7 +65,8 @@ class _FileSystem:
 
 
 async def survey_file_server(transport: Transport, surveys: Mapping[str, NodeSurvey]) -> dict[str, OutputSections]:
-    """The answers of the nodes; none unless one has a GFS2 mounted. `surveys`: by the nodes' own names."""
+    """Survey the file server on each node, and return the complete answers. No node is asked unless one has a GFS2
+    mounted. `surveys`: by the nodes' own names."""
     answers = {}
 
     async def ask(node: str) -> None:
@@ -83,8 +85,8 @@ async def survey_file_server(transport: Transport, surveys: Mapping[str, NodeSur
 def describe_file_server(
     config: Config, surveys: Mapping[str, NodeSurvey], answers: Mapping[str, OutputSections], manager: str
 ) -> FileServerDescription:
-    """`manager`: the program that runs the cluster today, "" if none does. The lines are comments, because what starts
-    at boot changes with them."""
+    """Describe the running file server as lines for cluster.toml. The lines are commented out, because they change what
+    starts at boot. `manager`: the program that runs the cluster today, "" if none does."""
     told = FileServerDescription(nodes=config.node)
     node = next((name for name in config.storage_nodes if name in answers and answers[name].get("gfs2")), None)
     if node is None:
@@ -126,7 +128,8 @@ def describe_file_server(
 def _add_fencing(
     told: FileServerDescription, fences: Mapping[str, tuple[str, dict[str, str]]], *, is_own: bool, has_handler: bool
 ) -> None:
-    """`is_own`: the owner's dlm.conf has the agents, so their lines stay comments. `has_handler`: DRBD fences, too."""
+    """Add the fence agents to `told`, and note if the fencing is incomplete. `is_own`: the owner's dlm.conf has the
+    agents, so their lines stay comments. `has_handler`: DRBD fences, too."""
     lines = []
     for name, (agent, options) in fences.items():
         told.found.append(f"{name} is switched off by {agent}")
@@ -226,7 +229,8 @@ def _fence_agents(text: str, numbers: Mapping[str, int | None]) -> dict[str, tup
 
 
 def _options(node: str, options: Mapping[str, str]) -> str:
-    """An option that came without its value may be a secret, and is read from a file that the owner writes."""
+    """Render the options of a fence agent as an inline TOML table. An option that came without its value may be a
+    secret, and is read from a file that the owner writes."""
     values = {
         key: toml_value(value) if value else f"{{file = {toml_value(f'secrets/{node}-{key}')}}}"
         for key, value in options.items()

@@ -84,8 +84,9 @@ class DefinitionTexts:
 
 @frozen
 class DefinitionComparison:
-    """A definition, the settings it gives a connection, and those that the connection should have. `wished`: the other
-    options that the kernel should run with. `ends`: the addresses that it should use."""
+    """The result of comparing a node's definition with cluster.toml. `filed`: the settings that the definition gives a
+    connection. `due`: the settings that the connection should have. `wished`: the other options that the kernel should
+    run with. `ends`: the addresses that the kernel should use."""
 
     defined: DefinitionFact
     filed: Settings = ()
@@ -110,8 +111,9 @@ def compare_definition(
     numbers: frozenset[str] = frozenset({"0"}),
     as_found: bool = False,
 ) -> DefinitionComparison:
-    """One resource on one node. `wanted`: the file we would write; None: do not compare. `given`: the keys that
-    cluster.toml has; `numbers`: the volumes; `as_found`: others defined it, so that no file is written for it."""
+    """Compare one node's definition of one resource with cluster.toml. `wanted`: the file we would write; None: do not
+    compare. `given`: the keys that cluster.toml has. `numbers`: the volumes. `as_found`: others defined the resource,
+    so no file is written for it."""
     found = parse_definitions(told.dump)
     mine = next((one for one in found if one.name == name), None)
     filed = defined_net_settings(mine) if mine is not None else ()
@@ -188,7 +190,7 @@ def _compare_with_wanted(
 
 
 def _is_written_by_orchestrate(mine: DefinedResource, told: DefinitionTexts) -> bool:
-    """`orchestrate` wrote it."""
+    """Whether the definition comes from a file that `orchestrate` wrote."""
     return GENERATED_FILE_NOTICE in told.file.partition("\n")[0] and mine.file_path in (
         "",
         definition_problems.resource_file_path(mine.name),
@@ -217,7 +219,8 @@ def _compare_existing_definition(
     wanted: str,
     as_found: bool,
 ) -> DefinitionFact:
-    """`wanted`: the file that we would write, if we wrote the one that is there."""
+    """Compare an existing definition with ours, and work out the edit that would make them agree. `wanted`: the file
+    that we would write, or "" if we did not write the existing one."""
     written = wanted != ""
     where = mine.place or definition_problems.resource_file_path(mine.name)
     hindrance = definition_problems.unsupported_layout_obstacle(node, mine, ours, where, written=written)
@@ -273,7 +276,8 @@ def _compare_existing_definition(
 
 
 def _could_cost_data(change: OptionChange) -> bool:
-    """It names other disks, or does away with a safeguard. A slip in cluster.toml is enough for that."""
+    """Whether the change names other disks or removes a safeguard. A slip in cluster.toml is enough to cause such a
+    change."""
     kind, name = change.option
     if kind in ("on", "volume"):
         return name != "address"

@@ -14,7 +14,8 @@ from orchestrator.text.config_syntax_helpers import FENCE_PATH
 
 @frozen
 class DefinitionObstacle:
-    """`rule`: cannot-describe and same-device refuse every step, keep-definition refuses to write a file."""
+    """A problem in a definition that prevents a step. `rule`: cannot-describe and same-device refuse every step,
+    keep-definition refuses to write a file."""
 
     rule: str
     seen: str
@@ -27,7 +28,8 @@ def resource_file_path(name: str) -> str:
 
 
 def unreadable_config_obstacle(node: str, words: str) -> DefinitionObstacle:
-    """drbdadm cannot read its files, so none of its commands works, for any resource."""
+    """Return the obstacle for a node whose drbdadm cannot read its files. No drbdadm command works then, for any
+    resource."""
     said = " ".join(line.strip() for line in words.splitlines())
     if "not found on this host" in said:
         return DefinitionObstacle(
@@ -44,8 +46,8 @@ def unreadable_config_obstacle(node: str, words: str) -> DefinitionObstacle:
 
 
 def missing_definition_obstacle(node: str, name: str) -> DefinitionObstacle:
-    """A resource that others defined has no definition here. A new one would lack what cluster.toml does not know, such
-    as its secret."""
+    """Return the obstacle for a node that lacks the definition of a resource that others defined. A new definition
+    would lack what cluster.toml does not know, such as the secret."""
     return DefinitionObstacle(
         "keep-definition",
         f"no definition of {name} was found on {node}",
@@ -57,8 +59,8 @@ def missing_definition_obstacle(node: str, name: str) -> DefinitionObstacle:
 def unsupported_layout_obstacle(
     node: str, mine: DefinedResource, ours: DefinedResource | None, where: str, *, written: bool
 ) -> DefinitionObstacle | None:
-    """The definition has something that cluster.toml cannot describe. `ours`: None if only the definition itself is
-    judged. `written`: by `orchestrate`, as cluster.toml said."""
+    """Return an obstacle if the definition has a layout that cluster.toml cannot describe. `ours`: None if only the
+    definition itself is judged. `written`: `orchestrate` wrote the definition from cluster.toml."""
     names = [host.name for host in mine.without_tie_breakers.hosts]
     if len(names) > 2 and not mine.stacked and not written and (many := _several_copies_obstacle(mine, ours)):
         return many
@@ -75,7 +77,7 @@ def unsupported_layout_obstacle(
 
 
 def _several_copies_obstacle(mine: DefinedResource, ours: DefinedResource | None) -> DefinitionObstacle | None:
-    """Others have defined more than two copies, and not as `orchestrate` could have."""
+    """Return an obstacle if others have defined more than two copies in a way that `orchestrate` could not have."""
     names = [host.name for host in mine.without_tie_breakers.hosts]
     seen = f"{mine.name} has {len(names)} nodes: {', '.join(names)}"
     protocol = mine.options.get(("net", "protocol"), "C")
@@ -100,7 +102,8 @@ def _several_copies_obstacle(mine: DefinedResource, ours: DefinedResource | None
 def _tie_breaker_obstacle(
     node: str, mine: DefinedResource, ours: DefinedResource | None, where: str
 ) -> DefinitionObstacle | None:
-    """The definition has another tie-breaker than cluster.toml. A file of `orchestrate` follows cluster.toml."""
+    """Return an obstacle if the definition has several tie-breakers, or one that cluster.toml lacks. `ours` is None for
+    a file of `orchestrate`, because that file follows cluster.toml."""
     unknown = [name for name in mine.tie_breaker_names if ours is not None and name not in ours.tie_breaker_names]
     if len(mine.tie_breaker_names) > 1:
         return DefinitionObstacle(
@@ -147,7 +150,8 @@ def _describe_unsupported_layout(mine: DefinedResource, ours: DefinedResource | 
 def volume_mismatch_obstacle(
     node: str, mine: DefinedResource, numbers: frozenset[str], where: str
 ) -> DefinitionObstacle | None:
-    """The resource has other volumes than cluster.toml. `numbers`: those that it has there."""
+    """Return an obstacle if the definition has other volumes than cluster.toml. `numbers`: the volumes in
+    cluster.toml."""
     there = {volume.number: volume for volume in mine.hosts[0].volumes}
     if there.keys() == numbers:
         return None
@@ -165,7 +169,7 @@ def volume_mismatch_obstacle(
 
 
 def _toml_lines_for_volume(mine: DefinedResource, number: str) -> dict[str, str]:
-    """How cluster.toml says where a volume is."""
+    """Return the lines of cluster.toml that say where a volume is, by key."""
     volumes = {host.name: volume for host in mine.hosts for volume in host.volumes if volume.number == number}
     one = next(iter(volumes.values()))
     found = {"minor": f"minor = {one.minor}"}
@@ -179,8 +183,8 @@ def _toml_lines_for_volume(mine: DefinedResource, number: str) -> dict[str, str]
 def device_mismatch_obstacle(
     node: str, mine: DefinedResource, ours: DefinedResource, where: str, links: Mapping[str, str], *, as_found: bool
 ) -> DefinitionObstacle | None:
-    """The definition names another device, disk or address than cluster.toml. The file counts as right, because
-    DRBD runs with it."""
+    """Return an obstacle if the definition names another device, disk or address than cluster.toml. The definition
+    counts as right, because DRBD runs with it."""
     others = volume_mismatch_obstacle(node, mine, frozenset(volume.number for volume in ours.hosts[0].volumes), where)
     if others is not None:
         return others

@@ -24,7 +24,8 @@ PAUSES_SECONDS = (0.0, 2.0, 3.0)
 
 
 def _unseen_addresses(config: Config, facts: ClusterFacts) -> set[str]:
-    """Empty unless both nodes can take addresses. Otherwise another alarm names the cause."""
+    """Return the addresses that the look has seen on no node. The set is empty unless both nodes can take addresses,
+    because another alarm names the cause then."""
     nodes = [facts.node(name) for name in config.storage_nodes]
     if not all(one.reachable and not one.maintenance and one.layer(ADDRESSES_LAYER).state is Layer.UP for one in nodes):
         return set()
@@ -32,7 +33,8 @@ def _unseen_addresses(config: Config, facts: ClusterFacts) -> set[str]:
 
 
 async def _ask(question: Question) -> Answer:
-    """Starts nothing on a node if the look has seen every address. One that ctdb does not list yet waits for `up`."""
+    """Report the addresses that ctdb lists, but that no node holds in repeated readings. Runs nothing on a node if the
+    look has seen every address. An address that ctdb does not list yet waits for `up`."""
     missing, nodes = _unseen_addresses(question.config, question.facts), question.config.storage_nodes
     for pause in PAUSES_SECONDS:
         if not missing:

@@ -31,7 +31,8 @@ SCRIPT += read_scripts("file_server/discovery/calls.sh")
 
 
 async def install_announcers(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Changes nothing on a node that has it as cluster.toml says. Without `announce`, it is removed."""
+    """Install the announcer on each reachable storage node, or remove it if `announce` is off. Returns the problems.
+    Changes nothing on a node that is as cluster.toml says already."""
     mounts = [mount for mount in config.mounts.values() if mount]
     if not mounts:
         return []
@@ -43,7 +44,7 @@ async def install_announcers(config: Config, transport: Transport, facts: Cluste
 
 
 async def announcer_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """For `check`."""
+    """Return a finding for each node whose announcer does not work, for `check`."""
     if not config.samba.announce:
         return []
     return await _call_each(

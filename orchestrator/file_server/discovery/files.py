@@ -43,7 +43,8 @@ WantedBy=multi-user.target
 
 
 def announcer_command(config: Config) -> tuple[str, ...]:
-    """Where both nodes serve, the one with the first address announces all of them."""
+    """Return the command line of the announcer. Where both nodes serve, the node with the first address announces all
+    addresses."""
     own = (config.samba_addresses[0], config.server_name, FOLDER, RUN_FOLDER)
     mounts = (one.mount for one in config.service.values() if one.mount)
     return (
@@ -57,7 +58,8 @@ def announcer_command(config: Config) -> tuple[str, ...]:
 
 
 def announcer_files(config: Config) -> dict[str, str]:
-    """By their paths below FOLDER. WS-Discovery knows a server by its machine-id, so both nodes show the same one."""
+    """Return the announcer's files by their paths below FOLDER. WS-Discovery knows a server by its machine-id, so both
+    nodes show the same one."""
     name, addresses = config.server_name.lower(), config.samba_addresses
     files = {
         "on_node.py": (PACKAGE / "file_server/discovery/on_node.py").read_text("utf-8"),
@@ -73,14 +75,15 @@ def announcer_files(config: Config) -> dict[str, str]:
 
 
 def _avahi_service(name: str, kind: str, port: int, *records: str) -> str:
-    """As in avahi.service(5)."""
+    """Render a service file as in avahi.service(5)."""
     texts = "".join(f"<txt-record>{escape(one)}</txt-record>" for one in records)
     service = f"<service><type>{kind}</type><port>{port}</port>{texts}</service>"
     return f'<?xml version="1.0"?>\n<service-group><name>{name}</name>{service}</service-group>\n'
 
 
 def announcer_unit(config: Config) -> str:
-    """It changes with each of the files, so that it stands for all of them."""
+    """Render the announcer's systemd unit. The unit contains a digest of the announcer's files, so it changes whenever
+    a file changes."""
     version = hashlib.sha256(repr(announcer_files(config)).encode()).hexdigest()[:16]
     return UNIT_TEXT.format(
         notice=GENERATED_FILE_NOTICE, version=version, command=" ".join(announcer_command(config)), unit=UNIT

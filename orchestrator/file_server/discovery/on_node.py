@@ -1,4 +1,4 @@
-"""Runs on both nodes at all times: `python3 on_node.py ADDRESS NAME FOLDER RUN_FOLDER MOUNT...`.
+"""Announces the pair. Runs on both nodes at all times: `python3 on_node.py ADDRESS NAME FOLDER RUN_FOLDER MOUNT...`.
 
 While this node has the address, it runs avahi-daemon for mDNS and wsdd2 for WS-Discovery under the pair's name. Each sees
 the files of FOLDER in place of the node's own. RUN_FOLDER/trouble has a line for each one that has ended by itself.
@@ -33,7 +33,7 @@ exec setpriv --reuid=65534 --regid=65534 --clear-groups --inh-caps=+net_raw --am
 
 
 class Daemon:
-    """One that ends by itself is started again, after a pause that doubles."""
+    """A supervised daemon. If it ends by itself, it is started again after a pause that doubles each time."""
 
     def __init__(self, program: str, script: str, *arguments: str) -> None:
         self.program, self.argv = program, [*OWN_NAMESPACE, "sh", "-c", script, *arguments]
@@ -41,7 +41,8 @@ class Daemon:
         self.due, self.pause, self.trouble = 0.0, FIRST_PAUSE_SECONDS, ""
 
     def tend(self) -> float | None:
-        """Returns the seconds until it needs attention; None if only its end would need any."""
+        """Start the daemon if that is due, and notice if it has ended. Returns the seconds until the next call is
+        needed, or None if no call is needed before the daemon ends."""
         now = time.monotonic()
         if self.process is not None and self.process.poll() is None:
             if now >= self.due:
@@ -62,7 +63,8 @@ class Daemon:
         self.pause = min(2 * self.pause, LONGEST_PAUSE_SECONDS)
 
     def kill(self) -> None:
-        """A daemon that is asked to stop tells all clients to forget the name, just when they need it to reconnect."""
+        """Kill the daemon's process group with SIGKILL. After an orderly stop, the daemon would tell all clients to
+        forget the name, just when they need it to reconnect."""
         if self.process is not None:
             with suppress(ProcessLookupError):  # it has ended, and has left no helper
                 os.killpg(self.process.pid, signal.SIGKILL)
@@ -71,13 +73,14 @@ class Daemon:
 
 
 def interface_with(address: str) -> str:
-    """Empty if this node lacks the address."""
+    """Return the interface that has this address; "" if this node lacks the address."""
     words = subprocess.check_output(["ip", "-o", "address", "show", "to", address], text=True).split()
     return words[1] if words else ""
 
 
 def daemons_for(interface: str, address: str, name: str, folder: str, mounts: tuple[str, ...]) -> list[Daemon]:
-    """wsdd2 runs without its LLMNR, which would answer with the node's own address."""
+    """Return avahi-daemon and wsdd2 for this interface, not yet started. wsdd2 runs without its LLMNR, which would
+    answer with the node's own address."""
     family, let_go = "-6" if ":" in address else "-4", LET_GO.format(" ".join(map(shlex.quote, mounts)))
     return [
         Daemon("avahi-daemon", let_go + AVAHI, f"{folder}/avahi", interface),
@@ -86,7 +89,8 @@ def daemons_for(interface: str, address: str, name: str, folder: str, mounts: tu
 
 
 def follow(address: str, name: str, folder: str, run_folder: str, *mounts: str) -> None:
-    """Never returns. systemd kills the daemons with this program."""
+    """Run the daemons whenever this node has the address. Never returns. systemd kills the daemons with this
+    program."""
     changes = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
     changes.bind((0, RTMGRP_IPV6_IFADDR if ":" in address else RTMGRP_IPV4_IFADDR))
     child_ended, wake_up = socket.socketpair()

@@ -26,7 +26,8 @@ ExecStartPost=-/bin/sh -c 'unset NOTIFY_SOCKET; \\
 
 
 def rpc_daemon_files(config: Config) -> Iterator[NodeFile]:
-    """Only with ctdb's addresses, because smbd then starts before clients wait for it. The daemon reads the usual smb.conf."""
+    """Yield the drop-in for smbd's unit that starts samba-dcerpcd. It is used only with ctdb's addresses, because smbd
+    then starts before clients wait for it. It also needs the usual smb.conf, because the daemon reads that file."""
     if (
         config.samba.clustering == "ctdb"
         and config.samba.addresses

@@ -21,9 +21,10 @@ class VfsPart:
 
 
 def _streams(config: Config, share: ShareSection) -> VfsPart:
-    """A Mac asks for Apple's extensions only at its first share, so all shares have them. Samba would otherwise refuse
-    names that begin with `._`, which ZIP archives from a Mac have. And it would confirm a change of nothing but the
-    owner without making it, so that an administrator could not take a file over (seen with Samba 4.22)."""
+    """Return the modules and options for named streams and Apple's extensions. A Mac asks for Apple's extensions only
+    at its first share, so all shares have them. Samba would otherwise refuse names that begin with `._`, which ZIP
+    archives from a Mac have. And it would confirm a change of nothing but the owner without making it, so that an
+    administrator could not take a file over (seen with Samba 4.22)."""
     if not config.samba.streams:
         return VfsPart()
     lines = ["fruit:veto_appledouble = no"]
@@ -44,8 +45,9 @@ def _windows_rights(_config: Config, _share: ShareSection) -> VfsPart:
 
 
 def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
-    """syncops flushes a file at its close, with its size, its times, and what the server has copied into it. Changes of
-    names are left to the mount, because the syncops of Samba 4.22 flushes only a share's top folder."""
+    """Return the module and options for a share with `sync`. syncops flushes a file at its close, with its size, its
+    times, and what the server has copied into it. Changes of names are left to the mount, because the syncops of Samba
+    4.22 flushes only a share's top folder."""
     lines = ("strict sync = yes", "sync always = yes", "syncops:onmeta = no")
     return VfsPart(("syncops",), lines) if share.sync else VfsPart()
 
@@ -60,7 +62,8 @@ PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
 
 
 def vfs_lines(config: Config, share: ShareSection, own: Sequence[str]) -> Iterator[str]:
-    """`own`: the modules of the share's `options`, which come before ours. A share without lists gets only streams."""
+    """Yield the `vfs objects` line of a share, and the options of these modules. `own`: the modules of the share's
+    `options`, which come before ours. A share without lists gets only streams."""
     parts = [make(config, share) for make in (PARTS if share.is_managed else (_streams,))]
     own = [name for name in own if name not in _streams(config, share).modules]  # these two work only in our order
     clustered = ["fileid"] if config.samba.clustering == "ctdb" else []

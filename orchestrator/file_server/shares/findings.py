@@ -15,7 +15,8 @@ from states.model.state_enums import Layer
 
 
 async def share_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """For `check`. If no node serves the shares, there are graver findings."""
+    """Return the findings about the shares, for `check`. Their folders and names are not checked if no node serves the
+    shares, because there are graver findings then."""
     found = [*newer_default_findings(config), *await announcer_findings(config, transport, facts)]
     if node := _node_with_folders(facts):
         found += await unknown_name_findings(config, transport, node)
@@ -25,14 +26,15 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
 
 
 async def finish_shares(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """For `up`. Returns what its user should know."""
+    """Mend the top folders of the shares and install the announcers, at the end of `up`. Returns the problems to show
+    to the user."""
     node = _node_with_folders(facts)
     tops = await tend_top_folders(config, transport, node, mends=True) if node else []
     return [*tops, *await install_announcers(config, transport, facts)]
 
 
 def _node_with_folders(facts: ClusterFacts) -> str:
-    """One on which no access to them would wait."""
+    """Return a node that has the shares' folders, and on which no access to them would block; "" if there is none."""
     for node in facts.nodes:
         is_frozen = node.fencing or any(side.suspended for _, side in node.sides)
         if not is_frozen and any((one.kind, one.state) == ("shares", Layer.UP) for one in node.layers):

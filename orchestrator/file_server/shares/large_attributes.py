@@ -1,4 +1,4 @@
-"""For `check`: an ext4 that has no room for large ACLs and streams."""
+"""Finds an ext4 that has no room for large ACLs and streams, for `check`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ SCRIPT = read_scripts("layers/service/large_attributes.sh")
 
 
 async def small_attribute_findings(config: Config, transport: Transport, node: str) -> list[Problem]:
-    """`node` serves the shares."""
+    """Return a finding if streams are on and the ext4 of the shares lacks the feature ea_inode. `node`: the node that
+    serves the shares."""
     name = config.samba_service
     if not (name and config.samba.streams):
         return []

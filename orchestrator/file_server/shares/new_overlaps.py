@@ -22,7 +22,8 @@ LIMIT_SECONDS = 10.0
 
 
 async def refuse_new_overlap(config: Config, transport: Transport) -> Refused | None:
-    """Asks the nodes only if cluster.toml has an overlap. If none answers, the run names that."""
+    """Return a refusal if cluster.toml has an overlap that no node serves yet. Asks the nodes only if cluster.toml has
+    an overlap. Returns None if no node answers, because the run reports that itself."""
     if not any(find_overlaps(config)):
         return None
 
@@ -39,13 +40,15 @@ async def refuse_new_overlap(config: Config, transport: Transport) -> Refused | 
 
 
 def new_overlaps(config: Config, texts: list[str]) -> list[Overlap]:
-    """`texts`: our files for Samba and NFS, as each node has them."""
+    """Return the overlaps of cluster.toml that no node serves yet. `texts`: our files for Samba and NFS, as each node
+    has them."""
     served = {(one.outer, one.inner) for text in texts for one in find_overlaps(_as_served(config, text))}
     return [one for one in find_overlaps(config) if (one.outer, one.inner) not in served]
 
 
 def _as_served(config: Config, text: str) -> Config:
-    """Those shares and exports that the node has in the same folder, with the lists that they have there."""
+    """Return `config` with only the shares and exports that the node serves from the same folder, and with the access
+    lists that they have on the node."""
     sections = {
         name: dict(re.findall(r"^\t([^=\n]+) = ?(.*)$", body, re.MULTILINE))
         for name, body in re.findall(r"^\[(.+)\]\n((?:\t.*\n?)*)", text, re.MULTILINE)

@@ -1,4 +1,4 @@
-"""For `check`: what `init` writes for a new pair, and an older cluster.toml does not mention. Pure."""
+"""Finds settings that `init` writes for a new pair and that an older cluster.toml lacks, for `check`. Pure."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ WITHOUT = {
 
 
 def newer_default_findings(config: Config) -> Iterator[Problem]:
-    """A key that is written ends the note, whatever its value."""
+    """Yield notes about newer Samba keys that cluster.toml lacks, and about guest shares that make the login of Windows
+    fail. A key that is written is not missing, whatever its value."""
     guests = [name for name, one in config.share.items() if one.guests]
     moves = bool(config.server_name and config.samba_addresses)
     applies = {"guest_fallback": not guests, "multichannel": moves, "announce": moves}

@@ -1,4 +1,5 @@
-"""Who can change the rights of a share's top folder. `check` says so, and `up` leaves that to its administrators."""
+"""Checks who can change the rights of a share's top folder. `check` reports it, and `up` restricts that to the share's
+administrators."""
 
 from __future__ import annotations
 
@@ -31,7 +32,8 @@ NAME_ADMINS = f'write admins = ["{USUAL_ADMINS}"] into [samba]'
 
 
 async def tend_top_folders(config: Config, transport: Transport, node: str, *, mends: bool) -> list[Problem]:
-    """`node` has the shares' folders. `mends`: also change those of shares with administrators."""
+    """Check the rights of the shares' top folders, and return the problems. `node`: a node that has these folders.
+    `mends`: also mend the folders of shares with administrators."""
     if not _shares_with_top(config):
         return []
     effect = CommandEffect.IDEMPOTENT if mends else CommandEffect.READ
@@ -41,7 +43,8 @@ async def tend_top_folders(config: Config, transport: Transport, node: str, *, m
 
 
 def _shares_with_top(config: Config) -> dict[str, ShareSection]:
-    """An option of acl_xattr changes where Samba keeps ACLs, or what they mean. The folder is then left to its owner."""
+    """Return the shares whose top folder is checked. A share with an option of acl_xattr is left to its owner, because
+    the option changes where Samba keeps ACLs, or what they mean."""
     return {
         name: one
         for name, one in config.share.items()
@@ -52,7 +55,7 @@ def _shares_with_top(config: Config) -> dict[str, ShareSection]:
 
 
 def top_folders_call(config: Config, *, mends: bool) -> Call:
-    """The call of SCRIPT."""
+    """Return the call of SCRIPT that checks the top folders, and mends them if `mends`."""
     rows = [
         (
             name,
@@ -65,13 +68,15 @@ def top_folders_call(config: Config, *, mends: bool) -> Call:
 
 
 def _mode_of_new_files(share: ShareSection) -> int:
-    """Samba lets files and folders inherit what either of its two masks allows."""
+    """Return the share's create mask and directory mask as one mode. Samba lets files and folders inherit what either
+    of its two masks allows."""
     given = {option_id(key): int(text, 8) for key, text in share.options.items() if re.fullmatch("[0-7]{1,5}", text)}
     return given.get("createmask", 0o660) | given.get("directorymask", 0o770)
 
 
 def parse_top_folders(config: Config, node: str, said: str, *, mends: bool) -> Iterator[Problem]:
-    """A share without administrators has never been protected, so it is no fault if its folder cannot be read."""
+    """Yield the problems in the output of SCRIPT. A share without administrators has never been protected, so it is no
+    fault if its folder cannot be read."""
     rows = {row[0]: row[1:] for row in (json.loads(line) for line in said.splitlines() if line.startswith('["'))}
     for name, share in _shares_with_top(config).items():
         faults, error = rows.get(name, ((), " ".join(said.split()) or "no answer"))
@@ -88,7 +93,8 @@ def parse_top_folders(config: Config, node: str, said: str, *, mends: bool) -> I
 
 
 def _without_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
-    """Only notes, because the owner may have chosen these rights."""
+    """Yield the findings for a share without administrators. They are only notes, because the owner may have chosen
+    these rights."""
     seen = f"any writer can change the ACL of {folder}"
     if "open" in faults and not mends:
         yield Problem(TOP_OPEN, "samba", _open(name), seen, advise_edit(NAME_ADMINS, APPLY_CONFIG), Severity.NOTICE)
@@ -98,7 +104,8 @@ def _without_admins(name: str, folder: str, faults: list[str], *, mends: bool) -
 
 
 def _with_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
-    """A folder that `up` has just made is "changeable", too. It has no ACL yet, and its repair is not worth a word."""
+    """Yield the findings for a share with administrators. A folder that `up` has just made is "changeable", too. It has
+    no ACL yet, so its repair is not reported."""
     mend = Advice("to mend that", UP)
     if mends and ("open" in faults or {"changeable", "had-acl"} <= set(faults)):
         could = "each login on a node could reach its files" if "open" in faults else "users could change its ACL"

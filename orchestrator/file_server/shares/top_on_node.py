@@ -1,4 +1,4 @@
-"""Runs on a node as root: `python3 -c PROGRAM JSON`. It reads the rights of the top folders of shares, and can mend them.
+"""Reads the rights of the top folders of shares, and can mend them. Runs on a node as root: `python3 -c PROGRAM JSON`.
 
 Samba gives whoever may write to a folder the right to change its ACL, unless a stored Windows ACL says otherwise. Its
 own tools store one only for a user with a password. So this program writes Samba's attribute itself, in the format of
@@ -30,7 +30,7 @@ DESCRIPTOR_AT = {1: 8, 2: 28, 3: 80}
 
 
 def sid(authority: int, *numbers: int) -> bytes:
-    """S-1-AUTHORITY-NUMBER..."""
+    """Return the binary form of the SID S-1-AUTHORITY-NUMBER..."""
     return struct.pack(">BB5xB", 1, len(numbers), authority) + struct.pack(f"<{len(numbers)}I", *numbers)
 
 
@@ -39,7 +39,7 @@ CREATOR_OWNER, CREATOR_GROUP, OWNER_RIGHTS = sid(3, 0), sid(3, 1), sid(3, 4)
 
 
 class PosixEntry(NamedTuple):
-    """As the kernel's attribute has it."""
+    """One entry of a POSIX ACL, as the kernel's attribute stores it."""
 
     tag: int
     rights: int
@@ -60,7 +60,7 @@ GUARDS = (Ace(DENY, 0, CHANGE_FOLDER, EVERYONE), Ace(DENY, 0, CHANGE_FOLDER, OWN
 
 
 class Descriptor(NamedTuple):
-    """`auditing`: the SACL, which stays as it is."""
+    """A Windows security descriptor. `auditing`: the SACL, which stays as it is."""
 
     control: int
     owner: bytes
@@ -69,7 +69,7 @@ class Descriptor(NamedTuple):
     aces: tuple[Ace, ...]
 
     def own_aces(self) -> list[Ace]:
-        """Those that hold for the folder itself."""
+        """Return the entries that apply to the folder itself."""
         return [one for one in self.aces if not one.flags & INHERIT_ONLY]
 
     def others_can_change(self) -> bool:
@@ -91,7 +91,7 @@ class Descriptor(NamedTuple):
 
 
 def read_attribute(folder: int, name: str) -> bytes:
-    """Empty if the folder lacks it."""
+    """Read an extended attribute of the folder; empty if the folder lacks it."""
     try:
         return os.getxattr(folder, name)
     except OSError as error:
@@ -101,12 +101,12 @@ def read_attribute(folder: int, name: str) -> bytes:
 
 
 def entries_of_mode(mode: int) -> list[PosixEntry]:
-    """The ACL that means the same."""
+    """Return the POSIX ACL that is equivalent to a mode."""
     return [PosixEntry(OWNER, mode >> 6 & 7), PosixEntry(OWNING_GROUP, mode >> 3 & 7), PosixEntry(OTHER, mode & 7)]
 
 
 def posix_acls(folder: int) -> tuple[list[PosixEntry], list[PosixEntry]]:
-    """That of the folder itself, and that for new files."""
+    """Return the folder's access ACL, and its default ACL for new files."""
     access, default = (
         [PosixEntry(*one) for one in struct.iter_unpack("<HHI", read_attribute(folder, name)[4:])]
         for name in (ACCESS_ACL, DEFAULT_ACL)
@@ -115,7 +115,8 @@ def posix_acls(folder: int) -> tuple[list[PosixEntry], list[PosixEntry]]:
 
 
 def posix_digest(folder: int) -> bytes:
-    """Samba ignores a stored ACL whose digest is another one, as after a chmod. The layout is that of its smb_acl.idl."""
+    """Return Samba's digest of the folder's POSIX rights. Samba ignores a stored ACL with another digest, as after a
+    chmod. The layout is that of Samba's smb_acl.idl."""
     status = os.fstat(folder)
     packed = struct.pack("<IIQQI", 0x20000, 0x20004, status.st_uid, status.st_gid, status.st_mode)
     for entries in posix_acls(folder):
@@ -129,7 +130,7 @@ def posix_digest(folder: int) -> bytes:
 
 
 def stored_descriptor(folder: int) -> Descriptor | None:
-    """None unless the folder has one that Samba uses."""
+    """Return the folder's stored security descriptor; None if it has none, or if Samba would ignore it."""
     blob = read_attribute(folder, WINDOWS_ACL)
     if not blob:
         return None
@@ -143,7 +144,7 @@ def stored_descriptor(folder: int) -> Descriptor | None:
 
 
 def parse_descriptor(blob: bytes, start: int) -> Descriptor:
-    """Its offsets count from the start of the attribute."""
+    """Parse the security descriptor at `start`. The descriptor's offsets count from the start of the attribute."""
     control, owner_at, group_at, auditing_at, acl_at = struct.unpack_from("<2xHIIII", blob, start)
     owner, group = (blob[at : at + 8 + 4 * blob[at + 1]] if at else b"" for at in (owner_at, group_at))
     auditing = blob[auditing_at:][: struct.unpack_from("<2xH", blob, auditing_at)[0]] if auditing_at else b""
@@ -158,7 +159,8 @@ def parse_descriptor(blob: bytes, start: int) -> Descriptor:
 
 
 def derived_descriptor(folder: int, new_mode: int) -> Descriptor:
-    """What Samba makes of the POSIX rights. `new_mode`: the mode of new files and folders."""
+    """Return the security descriptor that Samba derives from the POSIX rights. `new_mode`: the mode of new files and
+    folders."""
     status, (access, default) = os.fstat(folder), posix_acls(folder)
     owner, group = sid(22, 1, status.st_uid), sid(22, 2, status.st_gid)
     for_new = allowing_aces(
@@ -168,7 +170,7 @@ def derived_descriptor(folder: int, new_mode: int) -> Descriptor:
 
 
 def allowing_aces(entries: list[PosixEntry], flags: int, owner: bytes, group: bytes) -> list[Ace]:
-    """One for each entry but the mask."""
+    """Convert each entry of a POSIX ACL, except the mask, into an ALLOW entry of a Windows ACL."""
     limit = next((one.rights for one in entries if one.tag == MASK), 7)
     aces = []
     for tag, listed, number in entries:
@@ -183,7 +185,8 @@ def allowing_aces(entries: list[PosixEntry], flags: int, owner: bytes, group: by
 
 
 def store_descriptor(folder: int, found: Descriptor) -> None:
-    """As version 4, so that a later chmod by root still wins."""
+    """Write the security descriptor into Samba's attribute. It uses version 4, so that a later chmod by root still
+    wins."""
     head = struct.pack("<HHIIH64x10s8x64s", 4, 4, 0x20000, 0x20004, 1, b"posix_acl", posix_digest(folder))
     aces = b"".join(struct.pack("<BBHI", *one[:2], 8 + len(one.trustee), one.mask) + one.trustee for one in found.aces)
     acl = struct.pack("<HHI", 2, 8 + len(aces), len(found.aces)) + aces
@@ -197,7 +200,7 @@ def store_descriptor(folder: int, found: Descriptor) -> None:
 
 
 def open_folder(mount: str, names: list[str]) -> int:
-    """Follows no link below the mount."""
+    """Open a folder below a mount, and return its file descriptor. Follows no link below the mount."""
     if not os.path.ismount(os.path.realpath(mount)):
         raise ValueError(f"nothing is mounted on {mount}")
     folder = os.open(mount, os.O_DIRECTORY)
@@ -211,7 +214,8 @@ def open_folder(mount: str, names: list[str]) -> int:
 
 
 def tend(folder: int, gid: int, new_mode: int, *, is_mount: bool, has_writers: bool, mends: bool) -> list[str]:
-    """Returns what was true of the folder. Only a folder of the shares' group can be "open" or "narrow"."""
+    """Check the rights of a top folder, and mend them if `mends`. Returns what was true of the folder before. Only a
+    folder of the shares' group can be "open" or "narrow"."""
     status = os.fstat(folder)
     found = stored_descriptor(folder) or derived_descriptor(folder, new_mode)
     is_ours, for_logins = status.st_gid == gid, 6 if is_mount else 7  # others have to pass through the top of a mount
@@ -229,7 +233,8 @@ def tend(folder: int, gid: int, new_mode: int, *, is_mount: bool, has_writers: b
 
 
 def main(given: str) -> None:
-    """Prints a line of JSON for each share. One that fails holds back no other."""
+    """Tend the top folder of each share, and print a line of JSON for it. An error in one share does not stop the
+    others."""
     for share, mount, names, gid, new_mode, has_writers, mends in json.loads(given):
         try:
             folder = open_folder(mount, names)

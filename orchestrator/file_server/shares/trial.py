@@ -52,7 +52,8 @@ NO_COMMANDS = ("preexec =", "postexec =", "root preexec =", "root postexec =")
 async def find_refusing_shares(
     config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool = False
 ) -> list[Problem]:
-    """Unless `thorough`, a node that has passed tries again only after its settings, modules or folders have changed."""
+    """Try the shares on the nodes, and return the problems. Unless `thorough`, a node that has passed tries again only
+    after its settings, modules or folders have changed."""
     trials = await try_shares_on_nodes(config, transport, facts, thorough=thorough)
     return [one for found in trials.values() for one in found or ()]
 
@@ -60,7 +61,7 @@ async def find_refusing_shares(
 async def try_shares_on_nodes(
     config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool
 ) -> dict[str, list[Problem] | None]:
-    """The same by node. None for a node on which the trial would hang."""
+    """Try the shares, and return the problems by node. The value is None for a node on which the trial would hang."""
 
     async def ask(node: str) -> list[Problem]:
         serves = serves_shares(config, facts.node(node))
@@ -79,23 +80,25 @@ def _layer(config: Config, node: NodeFacts, kind: str) -> Layer:
 
 
 def serves_shares(config: Config, node: NodeFacts) -> bool:
-    """Samba runs on this node."""
+    """Whether Samba runs on this node."""
     return _layer(config, node, "units" if config.samba_service else "samba") is Layer.UP
 
 
 def _would_hang(config: Config, node: NodeFacts) -> bool:
-    """The trial would wait for a layer or for DRBD, or blame the share."""
+    """Whether the trial would wait for a hung layer or for frozen DRBD, or blame the share for that."""
     frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
     return any(fact.state is Layer.HUNG for fact in node.layers) or (frozen and serves_shares(config, node))
 
 
 def _reaches_no_disk(node: NodeFacts) -> bool:
-    """A share that refuses there is not to blame."""
+    """Whether a resource has neither a local disk nor an UpToDate peer. A share that refuses clients then is not to
+    blame."""
     return any(one.disk is DiskState.DISKLESS and one.peer_disk is not DiskState.UP_TO_DATE for _, one in node.sides)
 
 
 def _can_try(config: Config, node: NodeFacts) -> bool:
-    """Samba has the settings of cluster.toml, and the node either stands by, or has its folders and can read them."""
+    """Whether the shares can be tried on this node. Samba has to have the settings of cluster.toml. The node has to be
+    a standby, or to have the shares' folders and be able to read them."""
     if node.layer("settings" if config.samba_service else "files").state is not Layer.UP:
         return False
     if _would_hang(config, node):
@@ -107,7 +110,8 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
 
 
 def trial_call(config: Config, *, serves: bool, thorough: bool) -> Call:
-    """The call of SCRIPT. `serves`: the node has the shares' folders, and their users."""
+    """Return the call of SCRIPT that tries the shares of cluster.toml. `serves`: the node has the shares' folders, and
+    their users."""
     shares = {
         name: (_path_to_try(config, share, serves=serves), tuple(_lines_of_share(config, share, serves=serves)))
         for name, share in config.share.items()
@@ -116,7 +120,8 @@ def trial_call(config: Config, *, serves: bool, thorough: bool) -> Call:
 
 
 def _call(config: Config, shares: Mapping[str, tuple[str, tuple[str, ...]]], *, thorough: bool) -> Call:
-    """`shares`: the folder of each, and the lines that the trial adds to it."""
+    """Return the call of SCRIPT for these shares. `shares`: the folder of each share, and the lines that the trial adds
+    to it."""
     settings = join_nonempty_lines(
         ini_section("global", f"include = {config.samba.smb_conf}"),
         ini_section("global", *APART_FROM_THE_REAL_SERVER, *OPEN_DOOR),
@@ -130,8 +135,9 @@ def _call(config: Config, shares: Mapping[str, tuple[str, tuple[str, ...]]], *, 
 async def try_own_shares(
     config: Config, transport: Transport, node: str, shares: Mapping[str, Mapping[str, str]], folders: Container[str]
 ) -> tuple[dict[str, str], str]:
-    """Returns why each share of smb.conf refuses, and why they could not be tried, if so. `shares`: as testparm prints
-    them. `folders`: those that the node has; an empty one stands in for the others."""
+    """Try the shares of smb.conf. Returns the reason of each share that refuses, and the reason if the trial could not
+    run. `shares`: as testparm prints them. `folders`: the folders that the node has; an empty folder stands in for the
+    others."""
     tried = {}
     for name, settings in (one for one in shares.items() if one[0] != "homes"):
         is_there = settings.get("path", "") in folders
@@ -152,7 +158,8 @@ async def try_own_shares(
 
 
 def _path_to_try(config: Config, share: ShareSection, *, serves: bool) -> str:
-    """An empty folder stands in for one that depends on the client, or that a command of the share may make."""
+    """Return the folder with which a share is tried. An empty folder stands in on a standby, and for a path that
+    depends on the client, or that a command of the share may make."""
     options = {option_id(key): value for key, value in share.options.items()}
     path = options.get("path", config.folder_of(share))
     is_fixed = "%" not in path and not {"rootpreexec", "preexec", "exec"} & set(options)
@@ -160,8 +167,9 @@ def _path_to_try(config: Config, share: ShareSection, *, serves: bool) -> str:
 
 
 def _lines_of_share(config: Config, share: ShareSection, *, serves: bool) -> Iterator[str]:
-    """This smbd is in no domain, and a standby gets its accounts only when it takes over. Samba forgets a share's
-    options with a colon when its section begins again."""
+    """Yield the lines that the trial adds to a share. A forced user is dropped where it may be unknown: the trial's
+    smbd is in no domain, and a standby gets its accounts only when it takes over. Options with a colon are repeated,
+    because Samba forgets them when the share's section begins again."""
     yield from (line for line in share_lines(config, share) if ":" in line.partition("=")[0])
     yield from ("guest ok = yes", *OPEN_DOOR, *NO_COMMANDS)
     forced = (value for key, value in share.options.items() if option_id(key) in ("forceuser", "forcegroup", "group"))
@@ -170,7 +178,7 @@ def _lines_of_share(config: Config, share: ShareSection, *, serves: bool) -> Ite
 
 
 def parse_trial(config: Config, node: str, said: str, *, serves: bool) -> Iterator[Problem]:
-    """What the call has printed."""
+    """Yield the problems in the output of a trial."""
     sections = OutputSections.parse(said)
     if why := _why_untried(sections):
         yield untried_shares_problem(node, why)
@@ -182,7 +190,7 @@ def parse_trial(config: Config, node: str, said: str, *, serves: bool) -> Iterat
 
 
 def forces_root(share: ShareSection) -> bool:
-    """No folder's rights keep its clients out."""
+    """Whether the share has `force user = root`. No folder's rights keep its clients out then."""
     return any((option_id(key), value) == ("forceuser", "root") for key, value in share.options.items())
 
 

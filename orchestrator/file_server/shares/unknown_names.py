@@ -1,4 +1,4 @@
-"""For `check`: names in the lists of shares that are no user and no group. Samba skips them without a word."""
+"""Finds names in the lists of shares that are no user and no group, for `check`. Samba skips them silently."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ show_accounts() { [ ! -r "$1" ] || cut -d : -f 1-3 "$1"; }"""
 
 
 async def unknown_name_findings(config: Config, transport: Transport, node: str) -> list[Problem]:
-    """`node` serves the shares."""
+    """Return a finding for each name in the shares' lists that `node` does not know. `node`: the node that serves the
+    shares."""
     if not _listed_names(config):
         return []
     outcome = await call_node(transport, node, ASK, *calls_for_names(config))
@@ -40,7 +41,7 @@ def calls_for_names(config: Config) -> Iterator[tuple[str, ...]]:
 
 
 def parse_unknown_names(config: Config, node: str, said: str) -> Iterator[Problem]:
-    """One for each name."""
+    """Yield a problem for each name that the output of ASK shows to be unknown."""
     unknown, own, server = set(said.split()), _found_in_any_case(said), f"{config.server_name.lower()}\\"
     for name in (name for number, name in enumerate(_listed_names(config)) if str(number) in unknown):
         if name.lower().replace(server, "", 1) in own:
@@ -62,6 +63,7 @@ def _found_in_any_case(said: str) -> set[str]:
 
 
 def _listed_names(config: Config) -> list[str]:
-    """A pair gets the usual group of administrators only when it needs one."""
+    """Return the users and groups that the shares list. The usual group of administrators is left out, because a pair
+    gets that group only when it needs one."""
     names = {name for one in config.share.values() for name in listed_names(config, one)}
     return sorted(names - {EVERY_USER, USUAL_ADMINS})

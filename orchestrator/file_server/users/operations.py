@@ -43,7 +43,8 @@ class FormerNamesError(ConfigError):
 
 
 async def add_user(nodes: AccountNodes, user: NewUser, *, inherits: bool) -> StoredChange:
-    """Also makes the groups that are missing. Raises FormerNamesError unless `inherits`."""
+    """Add a user with its password, and make the groups that are missing. Unless `inherits`, raises FormerNamesError if
+    a share still lists a removed account with one of the new names."""
     name = user.name
 
     def change(seen: Directory) -> Accounts:
@@ -63,7 +64,8 @@ async def add_user(nodes: AccountNodes, user: NewUser, *, inherits: bool) -> Sto
 
 
 async def add_users(nodes: AccountNodes, seen: Directory, users: Sequence[NewUser], now: float) -> StoredChange:
-    """With one change of the list. A user who has a password already keeps it. `now`: seconds since the epoch."""
+    """Add several users with one change of the list. A user who has a password already keeps it. `now`: seconds since
+    the epoch."""
     stored = await store_change(nodes, seen, lambda current: with_users(current, users))
     groups = list(dict.fromkeys(group for user in users for group in user.groups))
     require_on_server(stored, (*(user.name for user in users), *groups))
@@ -104,7 +106,7 @@ def _unless_former_names(nodes: AccountNodes, seen: Directory, after: Accounts, 
 
 
 async def set_password(nodes: AccountNodes, name: str, password: str) -> None:
-    """Sessions that are open stay open."""
+    """Set a user's password. Sessions that are open stay open."""
     seen = await require_newest_list(nodes, await read_directory(nodes))
     (name,) = listed_names(seen.pair, "user", [name])
     await _store_password(nodes, seen, name, seen.pair.users[name].number, password)
@@ -119,7 +121,8 @@ def _without_password(pair: Accounts, before: Directory, name: str) -> Accounts:
 
 
 async def repair_list(nodes: AccountNodes, seen: Directory, *, keeps_older: bool) -> StoredChange:
-    """After the list went back in time. The passwords that were withdrawn meanwhile stay so with either list."""
+    """Repair a list of users that went back in time: bring the newer list back, or keep the older one if `keeps_older`.
+    Passwords that were withdrawn meanwhile stay withdrawn with either list."""
     newer = seen.newer or seen.pair
     call = AccountCall(("withdraw_passwords_of_list",), as_whole_file(newer.render()), limit=MANY_ACCOUNTS_SECONDS)
     await _call_server(nodes, seen, "withdraw the old passwords", call)
@@ -131,7 +134,7 @@ async def repair_list(nodes: AccountNodes, seen: Directory, *, keeps_older: bool
 
 
 async def remove_user(nodes: AccountNodes, name: str) -> StoredChange:
-    """The password and the sessions go first, because that needs no room on a disk."""
+    """Remove a user. The password and the sessions go first, because that needs no room on a disk."""
     seen = await read_directory(nodes)
     (name,) = listed_names(seen.pair, "user", [name])
     if seen.has_password(name):
@@ -151,7 +154,8 @@ async def remove_user(nodes: AccountNodes, name: str) -> StoredChange:
 async def add_to_group(
     nodes: AccountNodes, group: str, users: Sequence[str], gid: int | None, *, inherits: bool
 ) -> StoredChange:
-    """Makes the group if it is missing. Raises FormerNamesError unless `inherits`."""
+    """Add users to a group, and make the group if it is missing. Unless `inherits`, raises FormerNamesError if a share
+    still lists a removed group of that name."""
 
     def change(seen: Directory) -> Accounts:
         members = listed_names(seen.pair, "user", users)
@@ -167,7 +171,7 @@ async def add_to_group(
 
 
 async def remove_from_group(nodes: AccountNodes, group: str, users: Sequence[str]) -> StoredChange:
-    """Without `users`, removes the group itself."""
+    """Remove users from a group, and end their sessions. Without `users`, removes the group itself."""
 
     first = await read_directory(nodes)
     if gone := removed_group(first.pair, group):
@@ -189,7 +193,7 @@ async def remove_from_group(nodes: AccountNodes, group: str, users: Sequence[str
 
 
 def removed_group(pair: Accounts, name: str) -> RemovedAccount | None:
-    """The last group of that name, if the list has none now."""
+    """Return the last removed group of that name; None if there is none, or if the list has such a group now."""
     if name.lower() in map(str.lower, pair.groups):
         return None
     same = [one for one in pair.removed if one.kind == "group" and one.name.lower() == name.lower()]
@@ -199,7 +203,8 @@ def removed_group(pair: Accounts, name: str) -> RemovedAccount | None:
 async def _complete_removal(
     nodes: AccountNodes, seen: Directory, group: RemovedAccount, users: Sequence[str]
 ) -> StoredChange:
-    """The list is written first, so the nodes and Samba may still have the group. The list no longer has its members."""
+    """Complete an interrupted removal of a group. The list is written first, so the nodes and Samba may still have the
+    group. The list no longer has the group's members."""
     stored = await store_change(nodes, seen, lambda now: now.pair)
     await _end_sessions(nodes, seen, users)
     await _unmap_group(nodes, seen, group.number)
@@ -214,7 +219,8 @@ async def _unmap_group(nodes: AccountNodes, seen: Directory, gid: int) -> None:
 
 @frozen
 class ImportableUser:
-    """`accounts`: those of its node. `password_line`: as in smbpasswd(5); "" if the pair has its password already."""
+    """A Samba user of one node that the pair can import. `accounts`: the accounts of that node. `password_line`: as in
+    smbpasswd(5); "" if the pair has the user's password already."""
 
     node: str
     accounts: Accounts
@@ -238,7 +244,7 @@ async def find_importable_users(nodes: AccountNodes) -> dict[str, ImportableUser
 
 
 async def import_users(nodes: AccountNodes, users: dict[str, ImportableUser]) -> StoredChange:
-    """With their numbers, groups and passwords."""
+    """Import users of the nodes into the pair's list, with their numbers, groups and passwords."""
 
     def change(seen: Directory) -> Accounts:
         pair = seen.pair
@@ -253,7 +259,7 @@ async def import_users(nodes: AccountNodes, users: dict[str, ImportableUser]) ->
 
 
 async def _import_passwords(nodes: AccountNodes, seen: Directory, lines: Sequence[str]) -> tuple[str, ...]:
-    """Returns the users whom Samba has skipped."""
+    """Store the password hashes of smbpasswd lines in Samba. Returns the users whom Samba has skipped."""
     if not lines:
         return ()
     call = AccountCall(("import_passwords",), as_whole_file("\n".join(lines)), limit=MANY_ACCOUNTS_SECONDS)
@@ -281,13 +287,14 @@ def listed_names(pair: Accounts, kind: Kind, names: Sequence[str]) -> list[str]:
 
 
 async def _store_password(nodes: AccountNodes, seen: Directory, name: str, uid: int, password: str) -> None:
-    """A new user's SID ends with its number, so that neither is ever given twice."""
+    """Set a user's password in Samba. A new user's SID ends with its uid, so that neither is ever given twice."""
     rid = (str(uid),) if uid in NUMBERS and not seen.has_password(name) else ()
     await _call_server(nodes, seen, "set the password", AccountCall(("set_password", name, *rid), f"{password}\n"))
 
 
 def has_own_sid(pair: Accounts, group: str) -> bool:
-    """Samba finds such a group in any spelling, and any other group only as Unix spells it."""
+    """Whether the group gets a SID of the server. Samba finds such a group in any spelling, and any other group only as
+    Unix spells it."""
     return group not in pair.users and pair.groups[group].number in NUMBERS
 
 

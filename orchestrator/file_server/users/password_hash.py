@@ -14,13 +14,14 @@ _ROUNDS = (
 
 
 def smbpasswd_line(user: str, uid: int, password: str, now: float) -> str:
-    """`now`: seconds since the epoch. The line is as secret as the password."""
+    """Return a user's line for smbpasswd(5), with the NT hash of the password. `now`: seconds since the epoch. The line
+    is as secret as the password."""
     nt_hash = md4(password.encode("utf-16-le")).hex().upper()
     return f"{user}:{uid}:{'X' * 32}:{nt_hash}:[U          ]:LCT-{int(now):08X}:"
 
 
 def md4(message: bytes) -> bytes:
-    """RFC 1320. SMB prescribes it, and OpenSSL 3 no longer offers it to hashlib."""
+    """Return the MD4 digest of RFC 1320. SMB prescribes MD4, and OpenSSL 3 no longer offers it to hashlib."""
     padded = message + b"\x80" + bytes((55 - len(message)) % 64) + struct.pack("<Q", 8 * len(message))
     state = [0x67452301, 0xEFCDAB89, 0x98BADCFE, 0x10325476]
     for block in struct.iter_unpack("<16I", padded):

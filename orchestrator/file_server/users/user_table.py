@@ -33,7 +33,7 @@ FORMULA_ERROR = re.compile(r"#(NAME\?|NOM\?|N/A|NV|(REF|VALUE|NUM|BEZUG|WERT|ZAH
 
 @frozen
 class NewUser:
-    """`password`: empty if the table has none for this user."""
+    """A user to be added. `password`: empty if the table has none for this user."""
 
     name: str
     password: str = field(default="", repr=False)
@@ -43,7 +43,8 @@ class NewUser:
 
 @frozen
 class UserTable:
-    """`ignored`: the headings of the other columns. `skipped`: the lines that are comments, but have several cells."""
+    """The users of a parsed table, and what was not read. `ignored`: the headings of the other columns. `skipped`: the
+    lines that are comments, but have several cells."""
 
     users: tuple[NewUser, ...]
     ignored: tuple[str, ...]
@@ -57,7 +58,8 @@ class _Row:
 
 
 def parse_user_table(data: bytes, source: str) -> UserTable:
-    """`source`: the file's name, for messages. Raises ConfigError, which names the lines that are wrong."""
+    """Parse a CSV file of new users. `source`: the file's name, for messages. Raises ConfigError, which names the lines
+    that are wrong."""
     text, is_unicode = _decode(data, source)
     heading, below = _find_heading(text, source)
     columns = _columns(heading, source)
@@ -84,7 +86,7 @@ def parse_user_table(data: bytes, source: str) -> UserTable:
 
 
 def _decode(data: bytes, source: str) -> tuple[str, bool]:
-    """The text, and whether its letters beyond ASCII are certain."""
+    """Decode the file. Returns the text, and whether its letters beyond ASCII are certain."""
     if len(data) > MOST_BYTES:
         raise ConfigError(f"{source} is larger than {MOST_BYTES >> 20} MiB, which no table of users is")
     if data.startswith(WORKBOOKS):
@@ -123,7 +125,8 @@ def _find_heading(text: str, source: str) -> tuple[_Row, list[_Row]]:
 
 
 def _known_headings(row: _Row) -> int:
-    """0 if the row cannot be the headings. A lone "#" heads a column of row numbers."""
+    """Count the known headings in a row; 0 if the row cannot be the headings. A lone "#" heads a column of row
+    numbers."""
     known = {_meaning(cell) for cell in row.cells} - {""}
     is_comment = row.cells[0].startswith("#") and _trim(row.cells[0]) != "#"
     return len(known) if known & {"user", "name"} and not is_comment else 0
@@ -147,7 +150,8 @@ def _rows(text: str, delimiter: str) -> tuple[list[_Row], str]:
 
 
 def _is_comment(row: _Row, heading: _Row, columns: dict[str, int]) -> bool:
-    """A password or a row number may begin with "#", too. Its row has a user's name."""
+    """Whether a row is a comment. A password or a row number may begin with "#", too, but its row has a valid user
+    name."""
     if not row.cells[0].startswith("#"):
         return False
     may_be_cell = columns.get("password") == 0 or _trim(heading.cells[0]) == "#"

@@ -12,7 +12,7 @@ HOW_TO_NAME = "Begin with a letter from a to z or A to Z, and go on with such le
 
 
 def why_no_account_name(name: str) -> str:
-    """Empty if a user or a group can have this name."""
+    """Return why a user or a group cannot have this name; "" if it can."""
     if wrong := re.search(r"^[^A-Za-z_]|[^A-Za-z0-9._-]", name):
         return f"the name {name!r} cannot {'have' if wrong.start() else 'begin with'} the character {wrong[0]!r}"
     if not 0 < len(name) <= LONGEST_NAME:
@@ -21,7 +21,8 @@ def why_no_account_name(name: str) -> str:
 
 
 def why_no_password(password: str) -> str:
-    """Empty if Samba can store it, and a client can type it. The answer does not show the password."""
+    """Return why Samba cannot store this password, or a client cannot type it; "" if it is fine. The answer does not
+    show the password."""
     if not 0 < len(password.encode(errors="replace")) <= LONGEST_PASSWORD_BYTES:
         return f"the password is {f'longer than {LONGEST_PASSWORD_BYTES} bytes' if password else 'empty'}"
     if re.search("[\ud800-\udfff]", password):

@@ -68,7 +68,7 @@ def corosync_authkey_state(sections: OutputSections, expected: ExpectedStack) ->
 
 
 def authkey_digest(sections: OutputSections) -> str:
-    """Empty if no key was seen."""
+    """Return a short digest of corosync's key; "" if no key was seen."""
     key = (sections.get("authkey") or "").strip()
     return key and hashlib.sha256(key.encode()).hexdigest()[:16]
 
@@ -92,7 +92,7 @@ def corosync_state(sections: OutputSections) -> StateAndDetail:
 
 
 def locks_await_fencing(sections: OutputSections) -> bool:
-    """dlm keeps a lockspace stopped until a node is off."""
+    """Whether dlm keeps a lockspace stopped until a node is fenced."""
     return re.search(r"new status\s+.*wait fencing", sections.get("lockspaces") or "") is not None
 
 
@@ -115,7 +115,7 @@ def dlm_state(sections: OutputSections) -> StateAndDetail:
 
 
 def has_dlm_left_lockspaces(sections: OutputSections) -> bool:
-    """No new dlm_controld takes them over."""
+    """Whether dlm_controld has ended and left lockspaces in the kernel. No new dlm_controld takes them over."""
     return is_daemon_running(sections, debian_unit_of("dlm")) is False and bool(lockspace_names(sections))
 
 

@@ -16,7 +16,8 @@ CONNECTIONS_UNRECORDED = ProblemKind("connections-unrecorded", Severity.NOTICE)
 
 
 async def record_connections(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Sends nothing if the connections of all services are being recorded."""
+    """Start recording the client connections of each service address that is not being recorded, and return the
+    problems. Sends nothing if all are being recorded."""
     problems = []
     for name, section in config.service.items():
         for node in facts.nodes:

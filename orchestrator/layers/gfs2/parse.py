@@ -36,7 +36,7 @@ class _ObservedVolume:
 
     @property
     def mount_options(self) -> str:
-        """As the kernel shows them; "" if it is not mounted."""
+        """The mount options as the kernel shows them; "" if the volume is not mounted."""
         found = re.search(r"^mounted \S+ \S+ (\S+)", self.text, re.MULTILINE)
         return found[1] if found else ""
 
@@ -54,7 +54,8 @@ class _ObservedVolume:
 
     @property
     def room(self) -> Fullness | None:
-        """None if it was not read. GFS2 keeps no blocks for root, and makes inodes from free blocks."""
+        """How full the file system is; None if that was not read. GFS2 keeps no blocks for root, and makes inodes from
+        free blocks."""
         found = re.search(r"^blocks ([1-9]\d*) (\d+) (\d+)", self.text, re.MULTILINE)
         if found is None:
             return None
@@ -129,7 +130,8 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
 def _mount_with_harmful_option(
     name: str, seen: _ObservedVolume, one: ExpectedVolume, expected: ExpectedStack
 ) -> LayerFact | None:
-    """Such a mount was made by hand or by fstab. GFS2 cannot change its locking options while it is mounted."""
+    """Return a failed fact if GFS2 is mounted with a harmful option, else None. Such a mount was made by hand or by
+    fstab. GFS2 cannot change its locking options while it is mounted."""
     harmful = harmful_gfs2_option(expected.config, one.name, seen.mount_options)
     if harmful is None or seen.mounted != "gfs2" or one.table in seen.withdrawn:
         return None
@@ -138,7 +140,8 @@ def _mount_with_harmful_option(
 
 
 def _with_size_and_disks(fact: LayerFact, seen: _ObservedVolume, one: ExpectedVolume) -> LayerFact:
-    """An active volume, with a note if somebody has extended it onto a disk that cluster.toml does not name for it."""
+    """Add the size and the resources of an active volume to its fact. Also adds a note if the volume was extended onto
+    a disk that cluster.toml does not name for it."""
     below = [disk for disk in one.possible if f"drbd{disk.minor}" in seen.below]
     resources = tuple(dict.fromkeys(disk.name.partition("/")[0] for disk in below))
     fact = evolve(fact, volume=ActiveVolume(f"{one.vg}/{one.lv}", (seen.size_bytes or 0) // 1024, resources))

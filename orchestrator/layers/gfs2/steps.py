@@ -28,7 +28,7 @@ def expected_volume(config: Config, name: str, node: str, possible: tuple[DrbdDi
 
 
 def drbd_disks_on(config: Config, node: str) -> tuple[DrbdDisk, ...]:
-    """Every volume of every resource."""
+    """Return every volume of every resource, as this node has it."""
     return tuple(
         DrbdDisk(f"{resource}/{place.number}" if place.number else resource, place.minor, place.disk)
         for resource in config.resource

@@ -48,8 +48,8 @@ def rhcs_config_files(config: Config) -> tuple[NodeFile, ...]:
 
 
 def render_cluster_conf(config: Config, version: int = 1) -> str:
-    """What `ccs_tool create -2`, `addfence` and `addnode` would make, with an agent's options as attributes of its
-    device.
+    """Render cluster.conf as `ccs_tool create -2`, `addfence` and `addnode` would make it, with an agent's options as
+    attributes of its device.
 
     A node whose fence is a human has an empty <fence/>: fenced then waits for `fence_ack_manual`.
     """

@@ -46,8 +46,8 @@ BOOT_LINKS = ("cman", "clvmd", "gfs2", "rgmanager", "smb", "nmb")
 
 
 def host_name_resolution_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
-    """Each node's name has to lead to its replication address, because cman looks up its own name. Often it leads
-    to 127.0.0.1."""
+    """Check that each node's name resolves to its replication address, because cman looks up its own name. Often the
+    name resolves to 127.0.0.1."""
     text = sections.get("hosts")
     if text is None:
         return UNKNOWN, "not seen"
@@ -147,7 +147,8 @@ NETWORK_MANAGER_ADVICE = (
 def rhcs_daemon_state_reader(
     layer: str, ready: Callable[[OutputSections, ExpectedStack], StateAndDetail]
 ) -> Callable[[OutputSections, ExpectedStack], StateAndDetail]:
-    """The state of a daemon: whether its process runs, and then what the daemon and the kernel say."""
+    """Return a reader for the state of a daemon. The reader checks that the process runs, and then what the daemon and
+    the kernel say."""
     section, tool, silent = STATUS_TOOLS.get(layer, ("", "", UNKNOWN))
 
     def read_daemon_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
@@ -174,13 +175,13 @@ def _cman_status_from_sections(sections: OutputSections) -> CmanStatus | None:
 
 
 def written_config_version(sections: OutputSections) -> str:
-    """That of the node's cluster.conf; empty if it has none."""
+    """Return the config_version of the node's cluster.conf; "" if the node has no such file."""
     text = sections.file_text(CLUSTER_CONF)
     return str(config_version_of(text) or 0) if text else ""
 
 
 def running_config_version(sections: OutputSections) -> str:
-    """That with which cman runs; empty unless it is a quorate member."""
+    """Return the config_version with which cman runs; "" unless cman is a quorate member."""
     status = _cman_status_from_sections(sections)
     return str(status.version) if status is not None and status.member and not status.blocked else ""
 
@@ -233,7 +234,7 @@ def fence_daemon_state(sections: OutputSections, expected: ExpectedStack) -> Sta
 
 
 def clvmd_state(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
-    """clvmd works if its lockspace works."""
+    """Return the state of a running clvmd, which is that of its lockspace."""
     if "clvmd" not in lockspace_names(sections):
         return STARTING, "it runs, and has no lockspace"
     return (

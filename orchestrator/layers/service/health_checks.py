@@ -33,8 +33,8 @@ REQUEST_OF_PORT = {SMB_PORT: SMB_REQUEST, NFS_PORT: NFS_REQUEST}
 
 @frozen
 class HealthCheck:
-    """`name`: for people. `call`: the function on the node, and its arguments after the number. `port`: of a
-    check that any answer of that port passes."""
+    """One check of a service. `name`: for people. `call`: the function on the node, and its arguments after the number.
+    `port`: set for a check that any answer of that port passes."""
 
     name: str
     call: tuple[str, ...]
@@ -44,12 +44,13 @@ class HealthCheck:
 
 
 def has_health_checks(section: ServiceSection) -> bool:
-    """There is something to ask."""
+    """Whether the service has an address, and automatic or explicit checks."""
     return bool(section.address) and (section.check.automatic or section.check.has_explicit_checks)
 
 
 def checked_addresses(config: Config) -> dict[str, ServiceSection]:
-    """All that the other node asks: each service by its name, and each address of ctdb by itself, as a service of smbd."""
+    """Return everything that the other node checks: each service by its name, and each address of ctdb by the address,
+    as a service of smbd."""
     resource = next((config.filesystem[one.filesystem].resource for one in config.share.values() if one.filesystem), "")
     of_ctdb = {
         str(ipaddress.ip_interface(one).ip): ServiceSection(resource, address=one, units=["smbd"])
@@ -59,7 +60,7 @@ def checked_addresses(config: Config) -> dict[str, ServiceSection]:
 
 
 def health_checks_of(section: ServiceSection) -> tuple[HealthCheck, ...]:
-    """Those of cluster.toml, and those that the units bring."""
+    """Return the checks of a service: those in cluster.toml, and the automatic ones for its units."""
     wished, address = section.check, section.address.partition("/")[0]
     brought = [
         PORT_OF_UNIT[unit]
@@ -82,8 +83,8 @@ def health_checks_of(section: ServiceSection) -> tuple[HealthCheck, ...]:
 
 
 def _health_check_for_url(url: str) -> HealthCheck:
-    """The connection goes to the service's address, whichever host the URL names. A query may hold a secret, so no
-    message has it."""
+    """Return the HTTP or HTTPS check for a URL. The connection goes to the service's address, whichever host the URL
+    names. A query may hold a secret, so no message has it."""
     found = URL.fullmatch(url)
     if found is None:
         raise ValueError(f"no URL: {url!r}")
@@ -98,7 +99,7 @@ def _health_check_for_url(url: str) -> HealthCheck:
 
 
 def health_check_script(section: ServiceSection) -> str:
-    """What the other node runs."""
+    """Return the script with which the other node checks the service."""
     calls = [("begin", section.address.partition("/")[0], str(section.check.timeout))]
     lines = [
         *map(shlex.join, calls),
@@ -108,12 +109,12 @@ def health_check_script(section: ServiceSection) -> str:
 
 
 def health_check_limit_seconds(section: ServiceSection) -> float:
-    """The longest time that script takes, with a reserve for a busy node."""
+    """Return the longest time that `health_check_script` takes, with a reserve for a busy node."""
     return 20.0 + 3 * len(health_checks_of(section)) * section.check.timeout
 
 
 def parse_health_check_round(text: str, section: ServiceSection, route: CheckRoute) -> CheckRound | None:
-    """None if the script asked nothing, or did not come to its end."""
+    """Parse the output of `health_check_script`. Returns None if the script checked nothing, or did not finish."""
     head = text.partition("==check ")[0].splitlines()
     ends = {
         int(number): (said, int(code))
@@ -166,7 +167,7 @@ def _classify_check_output(check: HealthCheck, said: str, code: int, limit: int)
 
 
 def unit_age_script(section: ServiceSection) -> str:
-    """What the node that serves runs."""
+    """Return the script that prints when the service's units were started. It runs on the node that serves."""
     return f"{SCRIPT}\n{shlex.join(('ages', *map(full_systemd_unit_name, section.units)))}"
 
 

@@ -41,7 +41,7 @@ def service_layer_state(kind: str, sections: OutputSections, one: ExpectedServic
 
 
 def service_layer_fact(name: str, sections: OutputSections, one: ExpectedService) -> LayerFact:
-    """The same, with how full a mount is, and what `check` has to say of the layer."""
+    """Return the fact for one layer of a service: its state, how full a mount is, and the notes for `check`."""
     kind, text = layer_id(name).kind, sections.get(f"service {one.name}") or ""
     state, detail = service_layer_state(kind, sections, one)
     if kind == "packages" and state is UP and missing_programs(sections.get("packages") or ""):
@@ -130,7 +130,8 @@ def _mounted_type_and_device(text: str, one: ExpectedService) -> tuple[str, str]
 
 
 def _prerequisites_state(text: str, one: ExpectedService) -> StateAndDetail:
-    """What the service is made of, and what is in its way, whether it runs here or not."""
+    """Check that the service's units and network are there, and that no other device is on its mount point. This holds
+    whether the service runs here or not."""
     missing = [
         f"there is no unit {unit}{_other_unit_name_hint(text, unit)}"
         for unit, shown in _unit_properties(text, one)
@@ -154,7 +155,7 @@ def _prerequisites_state(text: str, one: ExpectedService) -> StateAndDetail:
 
 
 def _other_unit_name_hint(text: str, unit: str) -> str:
-    """Where a unit has another name on this node: what to write."""
+    """Return a hint on what to write into `units` if the unit has another name on this node; "" otherwise."""
     found = re.search(rf"^called (\S+)\.service {re.escape(unit)}$", text, re.MULTILINE)
     return "" if found is None else f". It is called {found[1]} here: write that into `units`"
 

@@ -37,10 +37,11 @@ class Conflict:
 
 @frozen
 class AccountDifferences:
-    """Between one node and the pair's list. `pending`: accounts that only have to be made, changed or deleted there.
-    `error`: what the node's tools said when they tried. `exported`: an NFS export through which clients reach the list.
-    `untrusted`: a path of the server's own that others than root can change. `open_top`: a mount in whose top others than
-    root can rename the server's folder. `went_back`: the list on the replicated disk is older than the node's copy."""
+    """The differences between one node's accounts and the pair's list. `pending`: accounts that only have to be made,
+    changed or deleted there. `error`: what the node's tools said when they tried. `exported`: an NFS export through
+    which clients reach the list. `untrusted`: a path of the server's own that others than root can change. `open_top`:
+    a mount in whose top others than root can rename the server's folder. `went_back`: the list on the replicated disk
+    is older than the node's copy."""
 
     node: str
     conflicts: tuple[Conflict, ...] = ()
@@ -53,7 +54,7 @@ class AccountDifferences:
 
 
 def account_problems(found: AccountDifferences) -> list[Problem]:
-    """At most one of each kind."""
+    """Return the problems for a node's differences, at most one of each kind."""
     problems = []
     if found.conflicts:
         what = f"{found.node} has accounts with wrong numbers, so some users are kept out while it serves"
@@ -97,8 +98,8 @@ def describe_changes(older: Accounts, newer: Accounts) -> list[str]:
 
 
 def refuse_parted_lists(older: Accounts, newer: Accounts) -> Refused | None:
-    """A list forgets no account and no removal. If the newer one lacks some, then each list was changed on its own, and
-    both may have given away the same numbers."""
+    """Return a refusal if the newer list lacks accounts or removals of the older one. A list never forgets either. So
+    each list was changed on its own then, and both may have given away the same numbers."""
     lacking = {f"the removal of {one.name}" for one in older.removed if one not in newer.removed}
     for kind in ("user", "group"):
         known = newer.numbers(kind)
@@ -118,7 +119,8 @@ def refuse_parted_lists(older: Accounts, newer: Accounts) -> Refused | None:
 
 
 def untrusted_folder_problem(node: str, path: str) -> Problem:
-    """The nodes go on with their own copies of the list."""
+    """Return the problem that others than root can change the folder with the pair's users. The nodes go on with their
+    own copies of the list."""
     what = "the pair's users and passwords may have been changed by somebody else"
     advice = advise_decision("check that folder, and give it back to root", "security")
     return Problem(ACCOUNTS_UNTRUSTED, node, what, f"other users than root can change {path} on {node}", advice)
