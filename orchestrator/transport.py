@@ -89,11 +89,11 @@ class OutputLineStream(Protocol):
 
     @property
     def why_ended(self) -> CommandNotSent | OutcomeUnknown | None:
-        """None, too, while lines may still come."""
+        """The failure that ended the stream. None if the command ended by itself, and while lines may still come."""
         ...
 
     def __aiter__(self) -> AsyncIterator[str]:
-        """Itself."""
+        """Return the stream itself."""
         ...
 
     async def __anext__(self) -> str:
@@ -108,11 +108,12 @@ class OutputByteStream(Protocol):
 
     @property
     def outcome(self) -> Outcome | None:
-        """None while bytes may still come. A CommandExited has no stdout (it was given out) and the end of stderr."""
+        """How the command ended; None while bytes may still come. A CommandExited has the end of stderr, and no stdout,
+        because the iteration has yielded that."""
         ...
 
     def __aiter__(self) -> AsyncIterator[bytes]:
-        """Itself."""
+        """Return the stream itself."""
         ...
 
     async def __anext__(self) -> bytes:

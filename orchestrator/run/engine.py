@@ -137,7 +137,7 @@ class Engine:
 
     @property
     def facts(self) -> ClusterFacts:
-        """What is known now."""
+        """The newest facts of the cluster."""
         return self._store.facts
 
     @property
@@ -146,8 +146,8 @@ class Engine:
         return self._move_tracker.progress
 
     async def run(self, *why: Record) -> GoalReached:
-        """Take the goal's resources there. The lease is given back on every way out. `why`: records that come before
-        the run's own."""
+        """Bring the resources to the goal. The lease is released however the run ends. `why`: records that are written
+        before the run's own."""
         begun = {"run": self.run_id, "kind": "run", "goal": self.goal.direction.value, "holder": self.holder}
         # a repair's first intent takes this to the disk with it
         self.journal.write(*why, begun, sync=not self.goal.unasked)
@@ -194,7 +194,8 @@ class Engine:
         return ended
 
     async def _with_kernel_lines(self, error: OrchestrateError) -> OrchestrateError:
-        """Of a step that has failed. A node that lacks programs needs no further explanation."""
+        """Return the error of a failed step with the node's kernel messages added. Other errors are returned unchanged,
+        and so is that of a node that lacks programs, which needs no further explanation."""
         if not isinstance(error, RefusedError) or not isinstance(failed := error.refused, StepFailed):
             return error
         node, began = self.facts.node(failed.step.node), self._began.get(failed.step.key)
@@ -248,7 +249,8 @@ class Engine:
         return long or self.patience is ResyncPatience.NONE
 
     def _insert_pending_record_steps(self, decision: Decision) -> Decision:
-        """Before a run ends or waits for long, the nodes write down what it has learnt about their copies."""
+        """Return the pending record steps in place of a decision that ends the run or has waited for long. With these
+        steps, the nodes write down what the run has learnt about their copies."""
         long = (
             isinstance(decision, Waiting)
             and self._wait is not None
@@ -259,8 +261,8 @@ class Engine:
         return pending_record_steps(RunState(self.goal, self.facts, self.ledger)) or decision
 
     async def _write_wanted_up_down_marks(self, decision: ReadySteps | GoalReached) -> Decision:
-        """Tell the nodes what is wanted of them. Until each one knows it, a run has not ended: a supervisor would undo
-        what it did."""
+        """Mark each node as wanted up or down. A run does not end until each node has its mark, because a supervisor
+        would undo the run's work."""
         told = await self._lease.mark_nodes_up_or_down(self.goal, self.facts)
         return (
             decision
@@ -350,7 +352,8 @@ class Engine:
                 self._look_if_idle_and_unknown(node, group, send)
 
     def _start_promotions(self, group: TaskGroup, send: Inbox) -> None:
-        """Clients wait, so this comes before the look at the node that has let go."""
+        """Send the prepared promotions. Clients are waiting, so this comes before the look at the node that has stopped
+        serving."""
         while self._promotions:
             promotion = self._promotions.pop()
             first = promotion.steps[0]
@@ -391,7 +394,8 @@ class Engine:
         then: PreparedPromotion | None,
         expected: ClusterFacts | None = None,
     ) -> None:
-        """`then`: what is sent if all of the batch succeeds. `expected`: the facts of a batch that was prepared."""
+        """Send a batch of steps to its node, and put the results into the queue. `then`: what is sent if all of the
+        batch succeeds. `expected`: the facts of a batch that was prepared."""
         node, asked = batch[0].node, anyio.current_time()
         try:
             if batch[0].kind is SAVE:
@@ -451,7 +455,7 @@ class Engine:
         self._lease.start_due_renewals(group)
 
     def _handle_queued_messages(self, receive: MemoryObjectReceiveStream[Message]) -> bool:
-        """Take in what has come; False if it was nothing."""
+        """Handle the messages that are in the queue. Returns False if there were none."""
         count = receive.statistics().current_buffer_used
         for _ in range(count):
             self._handle_message(receive.receive_nowait())
@@ -540,7 +544,7 @@ class Engine:
         return worst_pair(self.facts, wanted, self.ledger)
 
     def _update_resync_progress(self) -> None:
-        """Progress of every resync, and which have stalled."""
+        """Measure and report the progress of every resync, and note the stalled ones in the ledger."""
         stalled = self._move_tracker.measure_resyncs(self.facts, self.ledger)
         for resource, progress in self._move_tracker.progress.items():
             self.watch.on_progress(resource, progress)

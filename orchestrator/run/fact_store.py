@@ -43,15 +43,15 @@ class FactStore:
 
     @property
     def facts(self) -> ClusterFacts:
-        """What is known now. Only the methods of this class change it."""
+        """The newest facts of the cluster. Only the methods of this class change them."""
         return self._facts
 
     def record_node(self, node: NodeFacts) -> None:
-        """What was learnt of a node in another way than by a look or an event."""
+        """Replace a node's facts. Callers use this for facts that come from neither a look nor an event."""
         self._facts = self._facts.with_node(node)
 
     def forget_identifiers(self, name: str) -> None:
-        """The identifiers of this node have to be read again before they are compared."""
+        """Drop this node's generation identifiers, so that they are read again before they are compared."""
         seen = self._facts.node(name)
         sides = tuple(
             (resource, map_volumes(side, lambda one: one.changed(identifiers=None))) for resource, side in seen.sides
@@ -59,7 +59,7 @@ class FactStore:
         self.record_node(evolve(seen, sides=sides, fresh=False))
 
     def record_first_looks(self, answers: dict[str, NodeReply]) -> None:
-        """The first look at every node."""
+        """Store the first look at every node."""
         self._facts = ClusterFacts(tuple(answer.facts for answer in answers.values()))
         for answer in answers.values():
             self.firewalls[answer.facts.name] = answer.firewall
@@ -76,7 +76,8 @@ class FactStore:
         )
 
     def record_event(self, line: DrbdEventReceived, after: ResourceOnNode | None = None) -> None:
-        """One pushed line. `after`: the side it makes, where that is known already."""
+        """Apply one pushed DRBD event to the facts. `after`: the side that results from the event, if that is known
+        already."""
         # the stream broke: what it said before is no help in reading a look, nor a ground to act on
         if line.event is None:
             self._recent[line.node] = []
@@ -121,12 +122,12 @@ class FactStore:
             self.record_node(seen)
 
     def forget_order_of_looks(self, name: str) -> None:
-        """The next look at this node counts, whatever its uptime."""
+        """Accept the next look at this node, whatever uptime it reports."""
         self._began.pop(name, None)
 
     def _is_look_superseded(self, answer: NodeReply) -> bool:
-        """Another lane's look at this node began later and was here first: it saw what this one's steps did, and
-        more."""
+        """Whether another lane's look at this node began later and has arrived first. That look saw what the steps
+        before this one did, and more."""
         boot_id, began = self._began.get(answer.facts.name, ("", 0.0))
         return answer.facts.reachable and answer.facts.boot_id == boot_id and answer.began < began
 
@@ -136,8 +137,8 @@ class FactStore:
         self.record_node(evolve(seen, fresh=False))
 
     def needs_blank_disk_check(self, name: str) -> bool:
-        """An unused or just created device of this node was not seen blank: a killed run's create-md may have been at
-        it just then."""
+        """Whether an unused or just created device of this node was not seen blank. The create-md of a killed run may
+        have been writing to it just then."""
         unproven = (DiskContents.UNKNOWN, DiskContents.DATA)
         volumes = (one for _, side in self.facts.node(name).sides for one in side.each)
         return any(
@@ -152,8 +153,8 @@ class FactStore:
 
 
 def _carry_over_disk_contents(before: NodeFacts, now: NodeFacts) -> NodeFacts:
-    """What an unused or just created device holds was read by the run's first look; later looks do not read it
-    again."""
+    """Return the new facts with the earlier known contents of each unused or just created device. Only the run's first
+    look reads these contents."""
     for resource, side in now.sides:
         known = {one.volume.number: one for one in before.side(resource).each}
         after = join_volumes(
@@ -186,7 +187,8 @@ def _is_disk_untouched_and_unheld(side: ResourceOnNode) -> bool:
 
 
 def event_reported_state(side: ResourceOnNode) -> tuple[object, ...]:
-    """What events have said of a side, each of its volumes, and its connections to further nodes."""
+    """Return the fields that DRBD events report for a side, each of its volumes, and its connections to further
+    nodes."""
     further = [one for one in side.connections if one.peer]
     volumes = map(read_event_fields, side.each)
     devices = [one for one in side.volume.peer_devices if one.peer]

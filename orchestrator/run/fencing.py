@@ -25,8 +25,8 @@ ALL_OFF_EXIT_CODE = 3
 
 @frozen
 class PowerStatus:
-    """What a node's agents say. `code`: of the script. `off`, `on`: the agents that say so. `trouble`: the words of
-    those that failed."""
+    """A node's power status as its fence agents report it. `code`: the script's exit code. `off`, `on`: the agents that
+    report this state. `trouble`: the messages of the agents that failed."""
 
     code: int
     off: tuple[str, ...] = ()
@@ -54,13 +54,13 @@ async def query_power_status(remote: NodeScriptRunner, shooter: str, victim: str
 
 
 def wrong_agent_advice(victim: str) -> Advice:
-    """For an agent that switches something else than the node."""
+    """Return the advice for a fence agent that switches something other than the node."""
     task = ManualTask(ManualTaskKind.EDIT_CONFIG, f"correct the address or the plug in [node.{victim}.fence]", victim)
     return Advice(command=orchestrate_command("up", "--apply-config"), first=task)
 
 
 def manual_power_off_advice(victim: str) -> Advice:
-    """For a node that no agent switches off."""
+    """Advise cutting the power by hand, for a node that no agent switches off."""
     task = ManualTask(ManualTaskKind.SWITCH_OFF, f"cut the power of {victim} by hand", victim)
     return Advice(
         "then",
@@ -123,8 +123,8 @@ async def _refuse_if_running_but_plug_off(
 
 
 async def _fail_if_victim_still_runs(remote: NodeScriptRunner, before: ClusterFacts, shooter: str, victim: str) -> None:
-    """Take back the record of a node that still answers SSH in the same boot. The script sees only what answers its
-    pings."""
+    """Raise StepFailedError if the victim still answers SSH in the same boot, and remove the record that it is off. The
+    fencing script sees only what answers its pings."""
     if not _does_victim_answer(before, victim):
         return
     now = (await remote.look_at_node(victim)).facts
@@ -194,8 +194,8 @@ async def acknowledge_node_off(remote: NodeScriptRunner, facts: ClusterFacts, vi
 
 
 def evidence_victim_runs(facts: ClusterFacts, victim: str) -> str:
-    """What shows that the victim is running: it answers, or its DRBD is connected to another node. "" if nothing shows
-    it."""
+    """Return the evidence that the victim is running: it answers, or its DRBD is connected to another node. "" if there
+    is none."""
     return "it answers" if _does_victim_answer(facts, victim) else describe_drbd_connection_to(facts, victim)
 
 

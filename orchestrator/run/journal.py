@@ -1,4 +1,5 @@
-"""What was intended and what came of it: one JSON record per line, each with a checksum, each on disk before it counts.
+"""The journal of intended steps and their outcomes: one JSON record per line, each with a checksum, each on disk before
+it counts.
 
 Notes (what was seen and waited for) decide nothing: they are written at once and reach the disk with the next record.
 
@@ -98,7 +99,8 @@ def parse_line_if_intact(line: bytes) -> Record | None:
 
 
 def _parse_and_redact_line(line: bytes) -> Record | None:
-    """As `whole`, without the secrets that an older version kept in what drbdadm said."""
+    """Parse a line like `parse_line_if_intact`, and redact the secrets that an older version kept in drbdadm's
+    output."""
     record = parse_line_if_intact(line)
     return redact_secrets_in_json(record) if record is not None and (b"secret" in line or b"passw" in line) else record
 
@@ -136,7 +138,8 @@ def journal_files(path: Path) -> tuple[Path, ...]:
 
 
 def _is_same_file(path: Path, part: Path) -> bool:
-    """Both names lead to one file: a journal has two if its run was killed when it was about to put it aside."""
+    """Whether both names lead to one file. A journal has two names if its run was killed in the middle of a
+    rotation."""
     return path.exists() and path.samefile(part)
 
 
@@ -147,7 +150,7 @@ def all_records(path: Path) -> Iterator[Record]:
 
 
 def _skip_copied_records(records: Iterable[Record], *, first: bool) -> Iterator[Record]:
-    """Those that are in no older part. `first`: there is no older part, whether somebody has moved it away or not."""
+    """Yield the records that are in no older part. `first`: no older part exists, perhaps because it was moved away."""
     for record in records:
         if not record.pop(COPIED_KEY, False) or first:
             yield record
@@ -228,9 +231,9 @@ def close_unfinished_steps(journal: Journal) -> tuple[UnfinishedStep, ...]:
 
 
 def records_kept_after_rotation(records: Iterable[Record], since: float) -> Iterator[Record]:
-    """Those that later runs read, in their order: what KEEP_LATEST_BY_KIND says, steps without an outcome, those that
-    discarded something, and `since` then all steps. Of a consent that was written again, the first counts: with it the
-    recovery began."""
+    """Yield the records that later runs need, in their order. These are the records that KEEP_LATEST_BY_KIND names,
+    steps without an outcome, steps that discarded something, and all steps from the time `since` on. Of a consent that
+    was written again, the first record is kept, because the recovery began with it."""
     kept: dict[tuple[Any, ...], Record] = {}
     for record in records:
         kind = record["kind"]
@@ -333,8 +336,8 @@ class Journal:
     # -- parts ---------------------------------------------------------------------------------------------------------
 
     def _lock_current_file(self, how: int) -> bool:
-        """Keep other runs from putting the newest part aside, and open it if one has. False if this file system has no
-        locks: then no run does it."""
+        """Lock the newest part so that other runs cannot rotate it, and reopen it if another run has rotated it.
+        Returns False if this file system has no locks, in which case no run rotates."""
         while True:
             try:
                 fcntl.flock(self._file, how)

@@ -189,8 +189,8 @@ class LeaseHolder:
             )
 
     async def clear_fenced_marks(self, facts: ClusterFacts) -> None:
-        """Have the nodes forget that one of them was off, as soon as it is seen to run: the next time it is lost, it
-        may be running."""
+        """Clear the marks that a node is off, as soon as that node is seen to run. The next time it is lost, it may
+        still be running."""
         if not self.remote.config.service:
             return
         seen = {node.name for node in facts.nodes if node.reachable}

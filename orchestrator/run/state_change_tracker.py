@@ -1,5 +1,5 @@
-"""Keeps the live machines of a cluster as they are seen, and measures each resync. Whoever wants to know of a move is
-told by them."""
+"""Keeps the state machines of a cluster in step with the facts, and measures each resync. The machines report each
+state change to a listener."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ class MoveTracker:
         self.machines.record_state(machine, state, by_us=self._acting())
 
     def _record_state_change(self, moved: StateChanged) -> None:
-        """The callback of the machines."""
+        """Write a state change to the journal and report it. This is the callback of the state machines."""
         self._write(
             kind="moved",
             resource=moved.machine,
@@ -109,8 +109,8 @@ class MoveTracker:
         self._hear(evolve(moved, served=served))
 
     def _should_wait_for_look(self, machine: str, *, known: bool, fresh: bool, wrong: bool = False) -> bool:
-        """Something has happened since the last look, and that was not too long ago. `wrong`: what was told last is
-        certainly no longer so."""
+        """Whether to hold back an uncertain state until the next look, which is done only for a limited time. `wrong`:
+        the state that was reported last is certainly no longer true."""
         if known or fresh:
             self._half_seen.pop(machine, None)
             return False
@@ -120,8 +120,8 @@ class MoveTracker:
         )
 
     def _record_newest_identifiers(self, facts: ClusterFacts) -> None:
-        """The newest identifiers of every side are kept: a node that was away must not serve older data alone one
-        day."""
+        """Write the newest identifiers of every side to the journal, so that a node that was away never serves older
+        data alone."""
         for wanted in self._goal.resources:
             for name in wanted.nodes:
                 node, side = facts.node(name), facts.node(name).side(wanted.name)
@@ -173,7 +173,7 @@ class MoveTracker:
 
 
 def _are_peers_up_to_date(side: ResourceOnNode) -> bool:
-    """Its DRBD says that every other copy has all of its data."""
+    """Whether this side's DRBD reports that every other copy has all of its data."""
     links = [side.towards((link.peer,)) for link in side.several_peers if not link.client] or [side]
     return all(
         one.connected and one.replication is ReplicationState.ESTABLISHED and one.peer_disk is DiskState.UP_TO_DATE
@@ -193,7 +193,7 @@ def node_reachability_state(node: NodeFacts, facts: ClusterFacts) -> Node:
 
 
 def _node_loss_stages_between(before: Enum | None, after: Node) -> tuple[Node, ...]:
-    """The stages between, and `after`."""
+    """Return the stages of a node's loss that follow `before`, up to and including `after`."""
     if not isinstance(before, Node) or NODE_LOSS_STAGES.index(after) <= NODE_LOSS_STAGES.index(before):
         return (after,)
     return NODE_LOSS_STAGES[NODE_LOSS_STAGES.index(before) + 1 : NODE_LOSS_STAGES.index(after) + 1]

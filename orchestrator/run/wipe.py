@@ -33,7 +33,7 @@ from states.rules.node_reachability import (
 
 @frozen
 class DiskToWipe:
-    """A disk as its owner is shown it."""
+    """A disk that is to be wiped, with the size and contents that are shown to its owner."""
 
     step: Step
     kib: int | None
@@ -58,8 +58,8 @@ def _as_seen(node: NodeFacts, step: Step) -> DiskToWipe:
 def disks_to_wipe(
     config: Config, facts: ClusterFacts, resource: str, volume: int | None, nodes: Iterable[str]
 ) -> tuple[DiskToWipe, ...]:
-    """The disks of these nodes. `volume`: None if the resource has only one. Raises RefusedError if any of them may
-    not be wiped."""
+    """Return the resource's disks on these nodes. `volume`: None if the resource has only one. Raises RefusedError if
+    any of the disks may not be wiped."""
     goal, wanted = config.build_goal(Direction.UP), config.wanted_resource_state(resource)
     unfit = (
         refuse_unreachable_node(goal, facts, wanted)

@@ -57,11 +57,12 @@ class SshConfigShim:
         self._originals: dict[str, Path] = {}
 
     def restore_original_paths(self, text: str) -> str:
-        """A message about a copy, with the name of its original."""
+        """Replace the path of each copy in a message with the path of its original."""
         return re.sub(r"/proc/self/fd/\d+", lambda found: str(self._originals.get(found[0], found[0])), text)
 
     def make_compatible_copy(self, path: Path, folder: Path, depth: int = 0) -> str:
-        """The name of a copy. Relative names in Include start at `folder`. Raises OSError and ValueError."""
+        """Make a copy of a configuration file that asyncssh can read, and return the copy's path. Relative names in
+        Include start at `folder`. Raises OSError and ValueError."""
         if depth > DEPTH:
             raise ValueError(f"{path}: too many files include one another (Include)")
         lines = enumerate(path.read_text(errors="replace").split("\n"), 1)
@@ -96,8 +97,8 @@ class SshConfigShim:
         return f"{option} {value.translate(MASK_EXPANSIONS) if option in FILES else value}"
 
     def _rewrite_host_line(self, patterns: list[str]) -> str:
-        """For ssh a comma is a part of a pattern, so that no host matches it. The second pass compares with the name
-        after HostName."""
+        """Rewrite a Host line without the patterns that contain a comma. For ssh a comma is a part of a pattern, so
+        that no host matches it. The second pass compares with the name after HostName."""
         kept = [one for one in patterns if "," not in one] or ["!*"]
         return f"Match host {shlex.quote(','.join(kept))}" if self.final else f"Host {shlex.join(kept)}"
 
@@ -117,7 +118,7 @@ class SshConfigShim:
         )
 
     def _rewrite_match_line(self, words: list[str], place: str) -> str:
-        """Match without `final`. A block with a condition that cannot be evaluated is left out."""
+        """Rewrite a Match line without `final`. A block with a condition that cannot be evaluated is left out."""
         kept = []
         while words:
             word = words.pop(0)
@@ -140,7 +141,8 @@ class SshConfigShim:
 
 
 def _escape_match_command(command: str) -> str:
-    """The same for a shell, without = and %: asyncssh splits the words of Match at =, and from 2.26 on expands %."""
+    """Return an equivalent shell command without = and %. asyncssh splits the words of Match at =, and from 2.26 on
+    expands %."""
     if "=" not in command and "%" not in command:
         return command
     in_octal = re.sub(r"[=%\\]", lambda found: f"\\{ord(found[0]):03o}", command)
@@ -148,7 +150,7 @@ def _escape_match_command(command: str) -> str:
 
 
 def expand_percent_tokens(text: str, tokens: Mapping[str, str]) -> str:
-    """The text with the values of its % tokens. Those that are not known stay."""
+    """Replace the % tokens in the text with their values. Unknown tokens stay."""
     return re.sub("%(.)", lambda found: tokens.get(found[1], found[0]), text)
 
 

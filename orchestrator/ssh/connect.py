@@ -51,7 +51,7 @@ class _ClientCallbacks(asyncssh.SSHClient):
         self._proxy = proxy
 
     def validate_host_public_key(self, host: str, addr: str, port: int, key: asyncssh.SSHKey) -> bool:
-        """Asked only about a key that known_hosts does not have: the answer is always no."""
+        """Remember the host key and refuse it. asyncssh asks only about a key that known_hosts does not have."""
         self.offered = OfferedHostKey(key, addr)
         return False
 
@@ -64,7 +64,7 @@ Connection = asyncssh.SSHClientConnection
 
 
 class Connector:
-    """Makes links. Private keys, known_hosts and ssh's configuration are read for every connection."""
+    """Opens SSH connections. Private keys, known_hosts and ssh's configuration are read for every connection."""
 
     def __init__(self, identity: Identity, timing: Timing, password: SudoPassword) -> None:
         self._identity = identity
@@ -74,7 +74,8 @@ class Connector:
         self._shell_refused: set[str] = set()
 
     async def open_connection(self, target: Target) -> SshConnection | CommandNotSent | Exception:
-        """A link, or why there is none; an Exception is one that a second attempt may not meet."""
+        """Connect to the target, or return why that failed. A returned Exception is a failure that a second attempt may
+        not meet."""
         try:
             way = await anyio.to_thread.run_sync(resolve_hops, target, self._identity)  # `Match exec` may take its time
         except (OSError, ValueError) as error:
@@ -109,7 +110,7 @@ class Connector:
     async def _connect_first_hop(
         self, route: SshRoute
     ) -> tuple[Connection | CommandNotSent | Exception, ProxyProcess | None]:
-        """The first connection of a way: over TCP, or through a proxy command."""
+        """Connect to the first host of a route, over TCP or through a proxy command."""
         target = route.target
         try:
             with anyio.fail_after(self._timing.connect):
@@ -140,7 +141,7 @@ class Connector:
     async def _connect_through_jump_host(
         self, route: SshRoute, tunnel: Connection
     ) -> Connection | CommandNotSent | Exception:
-        """The next connection, inside the one to a jump host."""
+        """Connect to the next host through the connection to a jump host."""
         return await self._verify_host_and_log_in(route, _ClientCallbacks(None), tunnel=tunnel)
 
     async def _verify_host_and_log_in(
@@ -207,7 +208,7 @@ class Connector:
 def _add_route_to_failure(
     failure: CommandNotSent | Exception, target: Target, route: SshRoute
 ) -> CommandNotSent | Exception:
-    """A failure, with the jump host that it came from, and with what of ssh's configuration is not used."""
+    """Add to a failure the jump host that it came from, and notes on the unused parts of ssh's configuration."""
     if isinstance(failure, Exception):
         return failure
     through = "" if route.target.name == target.name else f"{target.name}, through its jump host "

@@ -98,7 +98,7 @@ def can_run_in_shell(command: Command) -> bool:
 
 
 def encode_shell_command(command: Command, end: bytes) -> bytes:
-    """What makes the shell run the command, and then say END and its code on both streams."""
+    """Return the bytes that make the shell run the command, and then print END and the exit code on both streams."""
     if command.only_builtins:  # its words are: sh -c SCRIPT sh ARGUMENT...
         return b"{ _w_here %s '' %s\n}\n" % (end, shlex.join(command.argv).encode())
     tied = b"1" if command.effect is CommandEffect.READ else b"''"
@@ -106,7 +106,7 @@ def encode_shell_command(command: Command, end: bytes) -> bytes:
 
 
 class Stream:
-    """One of the two streams, from before BEGIN to END. Pure."""
+    """Parses the shell's stdout or stderr for one command, from before BEGIN to END. Does no I/O."""
 
     def __init__(self, begin: bytes, end: bytes) -> None:
         self.begun = False
@@ -152,7 +152,8 @@ class Stream:
 
 
 class ReusableShell(CommandSession):
-    """The callbacks asyncssh makes for the shell's channel, and one command at a time on it."""
+    """A shell session that runs one command at a time. It has the callbacks that asyncssh calls for the shell's
+    channel."""
 
     def __init__(self, timing: Timing, on_open: Callable[[], None]) -> None:
         super().__init__(on_open, tied=True)
@@ -185,7 +186,8 @@ class ReusableShell(CommandSession):
         self.settled.set()
 
     async def confirm_responsive(self, words: bytes = GREETING, then: Command | None = None) -> bool:
-        """Make sure it listens: True when it answered, False when it is over. At once if it just did."""
+        """Check that the shell listens. Returns True when it has answered, and False when it has ended. Returns at once
+        if it has just answered."""
         if self._streams is None:
             begin, end = self._words = (secrets.token_hex(16).encode(), secrets.token_hex(16).encode())
             self._streams = (Stream(begin, end), Stream(begin, end))
@@ -214,8 +216,8 @@ class ReusableShell(CommandSession):
                 await self.closed.wait()
 
     def outcome(self) -> Outcome:
-        """What became of the command, after `wait_until_finished` or when time is up. If it is complete, the shell is
-        fresh."""
+        """Return the command's outcome, after `wait_until_finished` or when time is up. If the command has completed,
+        the shell is reset for the next one."""
         out, err = self._streams or (Stream(b"", b""), Stream(b"", b""))
         if self.too_long:
             most = self._timing.most_output
@@ -258,9 +260,9 @@ class ReusableShell(CommandSession):
 
 
 def _outcome_from_exit_code(out: Stream, err: Stream, *, changing: bool) -> Outcome:
-    """A shell says 128+n for signal n. Of READs that is passed on, as by `connection.END_WITH_STDIN_SCRIPT`; of the
-    others a session of their own would have said which signal, and so do we (a command that itself exits with such a
-    code is told as signalled)."""
+    """Turn the exit code that the shell reported into an Outcome. A shell reports 128+n for signal n. For a READ that
+    code is passed on, as by `connection.END_WITH_STDIN_SCRIPT`. For other commands the signal is named, as a session of
+    their own would do, even if the command itself exited with such a code."""
     code = out.code or 0
     if changing and code > 128 and code - 128 in signal.valid_signals():
         return KilledBySignal(_signal_name(code - 128), out.output_so_far, err.output_so_far)

@@ -1,4 +1,4 @@
-"""Every exception of asyncssh and the operating system, as the reason of an Outcome. One place.
+"""Translates the exceptions of asyncssh and the operating system into the reason of an Outcome, all in one place.
 
 asyncssh's own errors derive from asyncssh.Error, but connecting and writing also raise OSError, and a malformed key or
 option ValueError; nothing else comes out of the calls we make.
@@ -23,7 +23,8 @@ def format_user_host_port(target: Target) -> str:
 
 
 def explain_connect_error(target: Target, error: Exception, more: str = "") -> CommandNotSent:
-    """Why there is no connection; `more` is about our keys. Host keys are explained in `hostkeys`."""
+    """Translate a connection error into a CommandNotSent. `more`: a note about our keys. Host keys are explained in
+    `hostkeys`."""
     where = f"{target.name} ({format_user_host_port(target)})"
     if isinstance(error, asyncssh.PermissionDenied):
         return CommandNotSent(
@@ -54,7 +55,8 @@ def is_login_timeout(error: Exception) -> bool:
 
 
 def explain_slow_login(target: Target, seconds: float) -> CommandNotSent:
-    """For a node that has taken the TCP connection itself. A proxy command takes one for a dead node, too."""
+    """Return the failure for a login that has timed out. Use it only if the node itself has accepted the TCP
+    connection, because a proxy command accepts one for a dead node, too."""
     where = f"{target.name} ({format_user_host_port(target)})"
     return CommandNotSent(TransportFailure.SLOW_LOGIN, f"{where}: sshd did not let us in within {seconds:g} s")
 

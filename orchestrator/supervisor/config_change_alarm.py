@@ -33,11 +33,12 @@ class ConfigChangeAlarm(WithoutCounts):
     _may_be_replaced: bool = False
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See Listener. On a node, `up` replaces the file and then restarts this supervisor."""
+        """Pause the comparison on a node while a run holds a lease, because `up` replaces the file there and then
+        restarts this supervisor."""
         self._may_be_replaced = self.config.path == NODE_CONFIG and any(holder for _, holder in snapshot.leases)
 
     async def run(self) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         compared: tuple[int, ...] | None = None
         while True:
             await anyio.sleep(COMPARE_SECONDS)
@@ -61,7 +62,7 @@ class ConfigChangeAlarm(WithoutCounts):
 
 
 def file_change_stamp(path: Path) -> tuple[int, ...]:
-    """Changes whenever the file does; empty if there is no such file."""
+    """Return a stamp that changes whenever the file does; empty if there is no such file."""
     try:
         found = path.stat()
     except OSError:

@@ -87,9 +87,9 @@ FORCE_CLOSE_SECONDS = 0.75
 
 @define(eq=False)
 class SupervisorDaemon:
-    """`paths`: cluster.toml files. `transport`, `journal`: how a cluster's nodes are reached, and where its journal is.
-    `holder`: this process, as leases name it. `clock`: seconds since the epoch. `log`: a structlog logger. `standby`:
-    do not end when other supervisors watch every cluster."""
+    """The process that runs one supervisor for each cluster. `paths`: cluster.toml files. `transport`, `journal`: how a
+    cluster's nodes are reached, and where its journal is. `holder`: this process, as leases name it. `clock`: seconds
+    since the epoch. `log`: a structlog logger. `standby`: do not end when other supervisors watch every cluster."""
 
     paths: tuple[Path, ...]
     transport: Callable[[Config], Transport]
@@ -137,7 +137,7 @@ class SupervisorDaemon:
             raise list(self._ended.values())[-1]
 
     async def _send_last_alerts_and_stop(self, group: TaskGroup) -> None:
-        """No cluster is left. Say so while this process still can."""
+        """Send the alerts that no cluster is watched any more, wait for their delivery, and stop the daemon."""
         self._find_names_of_invalid_configs()
         self._unwatched.publish_alarms(self._configs.values(), group)
         await self._unwatched.wait_until_delivered()
@@ -161,8 +161,8 @@ class SupervisorDaemon:
                 taken.add(name)
 
     async def _report_unwatched_forever(self, group: TaskGroup) -> None:
-        """Tell of files that nobody watches, also new ones in a folder, and take that back when they are watched or
-        gone."""
+        """Raise an alarm for each configuration file that is not supervised, also for a new one in a folder. Clear the
+        alarm when the file is supervised or gone."""
         by_file = self._unwatched.by_file
         while True:
             there = {one for path in self.paths for one in (path.glob("*.toml") if path.is_dir() else (path,))}
@@ -190,8 +190,8 @@ class SupervisorDaemon:
             await anyio.sleep(COMPARE_SECONDS)
 
     def _is_stably_supervised(self, path: Path) -> bool:
-        """True if the cluster has a snapshot, and its supervision has lasted longer than a fault that comes at every
-        start lets it."""
+        """Whether the cluster has a snapshot or this supervisor stands by for it, and its supervision has not failed
+        for two retry intervals. A fault that comes at every start would have shown by then."""
         name = self._configs[path].cluster.name if path in self._configs else ""
         seen = self._board.shown.get(name) is not None or name in self._board.standing_by
         return seen and anyio.current_time() - self._broke_at.get(path, -math.inf) > 2 * RETRY_SECONDS
@@ -349,7 +349,8 @@ class SupervisorDaemon:
             await Rehearser(TrialRunner(config, transport), self.host, latest, log).run()
 
     async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> Turn:
-        """With supervisors on the nodes there is always another one, so none of them ends for that."""
+        """Watch as a standby until this supervisor's turn to lead comes. With supervisors on the nodes there is always
+        another one, so none of them ends for that reason."""
         self.log.info("standing_by", cluster=config.cluster.name, seen=str(error).partition("\n")[0])
         remote = NodeScriptRunner(config, transport, anyio.current_time)
         history = StandbyHistory(config, transport, self.clock, self.log.bind(cluster=config.cluster.name), self.host)
@@ -465,7 +466,7 @@ class SupervisorDaemon:
         return recorder
 
     async def _complete_config_from_nodes(self, config: Config, transport: Transport, group: TaskGroup) -> Config:
-        """The configuration with what it leaves to the nodes, as soon as one of them answers."""
+        """Complete the configuration with the values that it leaves to the nodes. Retries until one of them answers."""
         while True:
             try:
                 return await survey_and_complete_config(config, transport)
@@ -573,7 +574,8 @@ def create_routine_listeners(
     log: Any,
     standing: Iterable[Problem] = (),
 ) -> tuple[SnapshotListener, ...]:
-    """The verifies and the probes of the leading supervisor. `standing`: the alarms of an earlier one."""
+    """Create the leading supervisor's listeners for verifies and probes. `standing`: the alarms of an earlier
+    leader."""
     scheduler = VerifyScheduler(remote, journal, holder, clock, log.bind(cluster=remote.config.cluster.name))
 
     def make_question(facts: ClusterFacts) -> Question:

@@ -48,7 +48,8 @@ class Turn:
 
 @define(eq=False)
 class LeadWaiter:
-    """`host`: this machine's name. `show`: gets each snapshot, with the alarms that the leader would raise."""
+    """Watches the cluster as a standby until this supervisor may lead. `host`: this machine's name. `show`: gets each
+    snapshot, with the alarms that the leader would raise."""
 
     remote: NodeScriptRunner
     host: str

@@ -30,13 +30,13 @@ RETRY_SECONDS = 300.0
 
 
 def can_check_quickly(section: ServiceSection) -> bool:
-    """False with a URL or a command, which only a full round can judge."""
+    """Whether all checks of the service are port checks. Only a full round can judge a URL or a command."""
     return all(one.port for one in health_checks_of(section))
 
 
 @define(eq=False)
 class QuickChecks:
-    """For one service. One shell on the asking node pings and asks the ports again and again.
+    """The quick checks of one service. One shell on the asking node pings and asks the ports again and again.
 
     A question costs smbd a new process. So smbd is asked only if something has happened on its node, which
     `activity_of` tells: smbd does not sleep, or a program has started that may have changed the firewall."""
@@ -54,7 +54,8 @@ class QuickChecks:
     _activity_then: int | None = None
 
     def note_full_round(self, found: CheckRound | None) -> None:
-        """`found`: None if none could be made."""
+        """Remember the result of a full round, and start or stop the shell to match it. `found`: None if no round could
+        be made."""
         passed = found is not None and found.pinged and all(one.heard is CheckOutcome.PASSED for one in found.replies)
         self._well = found if passed and can_check_quickly(self.section) else None
         if found is None or found.route != self._asked_route:
@@ -75,7 +76,8 @@ class QuickChecks:
         return False
 
     async def confirm(self, route: CheckRoute) -> CheckRound | None:
-        """After an answer: the last full round, if it still holds."""
+        """Return the last full round if its result still holds, else None. Call this after the shell has answered. It
+        asks smbd if that is due."""
         if self._well is None or self._well.route != route:
             return None
         smbd = [one for one in health_checks_of(self.section) if one.port == SMB_PORT]

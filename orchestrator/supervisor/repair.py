@@ -50,12 +50,13 @@ class RepairResult:
 
 
 def step_had_no_effect(key: str, code: int) -> bool:
-    """The step was not begun, or a fence agent has switched nobody off: it is asked again until it can."""
+    """Whether the step was not begun, or was a failed attempt to fence the peer. A fence agent is asked again until it
+    succeeds."""
     return code == STATE_CHANGED_EXIT_CODE or (code != 0 and read_step_key(key).kind.excludes_peer)
 
 
 def was_sole_primary_just_lost(before: ClusterSnapshot, now: ClusterSnapshot) -> bool:
-    """The only Primary of a resource has just become unreachable."""
+    """Whether the only Primary of a resource has just become unreachable."""
     lost = [node for node in before.facts.nodes if node.reachable and not now.facts.node(node.name).reachable]
     return any(
         one.primaries == 1 and node.side(one.name).role is Role.PRIMARY for node in lost for one in now.goal.resources
@@ -138,7 +139,7 @@ async def run_repair(
 
 
 def _has_come_before_fence(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
-    """The repair has met a lost node that the cluster is about to switch off."""
+    """Whether the repair was refused because of a lost node that the cluster is about to switch off."""
     return (
         isinstance(error, RefusedError)
         and error.refused.rule == "unknown-is-not-down"
@@ -148,8 +149,8 @@ def _has_come_before_fence(repair: PlannedRepair, facts: ClusterFacts, error: Or
 
 
 def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
-    """The repair could not reach a node that reboots, or a rule forbids going on without that node. DRBD's
-    events can start such a repair before the news that the node is shutting down."""
+    """Whether the repair failed only because it could not reach a node that reboots, or because a rule forbids going on
+    without that node. DRBD's events can start such a repair before the news that the node is shutting down."""
     silent = {node.name for node in facts.nodes if not node.reachable}
     if not silent:
         is_refused = isinstance(error, RefusedError) and error.refused.rule != "step-failed"

@@ -38,9 +38,9 @@ SAME_FAULT_SECONDS = 60.0
 
 @define(eq=False)
 class ServiceChecker:
-    """`snapshot`: the newest one, or None. `busy`: a command or a repair is at work. `clock`: seconds, as the
-    supervisor's history counts them. `changed` is called after each round that has found a fault, or has ended one.
-    `activity_of`: see QuickChecks."""
+    """Runs the health checks of every address in a loop, and keeps their faults. `snapshot`: the newest one, or None.
+    `busy`: a command or a repair is at work. `clock`: seconds, as the supervisor's history counts them. `changed` is
+    called after each round that has found a fault, or has ended one. `activity_of`: see QuickChecks."""
 
     remote: NodeScriptRunner
     snapshot: Callable[[], ClusterSnapshot | None]
@@ -58,7 +58,8 @@ class ServiceChecker:
     _sections: dict[str, ServiceSection] = Factory(lambda self: checked_addresses(self.remote.config), takes_self=True)
 
     def note_repair(self) -> None:
-        """A repair has ended. What a round under way has heard may be from before it."""
+        """Note that a repair has ended, because the answers of a round that is under way may be from before the
+        repair."""
         self._repairs += 1
 
     @property
@@ -91,8 +92,8 @@ class ServiceChecker:
         return min((self._first_failed[one.route.service] for one in self.lasting_failures), default=None)
 
     def _when_fault_began(self, record: CheckHistory, failed_at: float) -> float:
-        """In the middle of the pause before the first round that failed. That pause is longer after a slow round or a
-        skipped one, and if this supervisor has just begun."""
+        """Estimate when a fault began: in the middle of the pause before the first round that failed. That pause is
+        longer after a slow round or a skipped one, and if this supervisor has just begun."""
         pause = failed_at - max(record.well_at, self._began_at - EVERY_SECONDS)
         return failed_at - (pause if pause <= LONGEST_PAUSE_SECONDS else EVERY_SECONDS) / 2
 
@@ -112,7 +113,8 @@ class ServiceChecker:
                 group.start_soon(self._check_service_forever, name, quick)
 
     def _no_activity_of(self, node: str) -> int | None:
-        """ctdb starts processes all the time, and watches smbd itself."""
+        """Return 0 in place of the node's activity counter, or None if there is none. The counter is ignored because
+        ctdb starts processes all the time, and watches smbd itself."""
         return None if self.activity_of(node) is None else 0
 
     def _current_route(self, service: str) -> CheckRoute | None:

@@ -84,7 +84,7 @@ class ObserverProtocol(Protocol):
 
     @property
     def ledger(self) -> RunLedger:
-        """What is known from earlier, kept up to date."""
+        """The ledger of earlier runs, which the observer keeps up to date."""
         ...
 
     def request_look(self, *nodes: str) -> None:
@@ -100,7 +100,7 @@ class ObserverProtocol(Protocol):
         ...
 
     def activity_of(self, node: str) -> int | None:
-        """That of the node's last heartbeat."""
+        """Return the activity counter of the node's last heartbeat."""
         ...
 
     def suspend_looks(self, seconds: float = ...) -> None:
@@ -287,7 +287,7 @@ class Supervisor:
         self._publish_snapshot_and_alarms(evolve(snapshot, facts=facts), unsettled=unsettled)
 
     def _request_look_throttled(self, *nodes: str) -> None:
-        """Ask for a look, but not more often than every LOOK_AGAIN seconds."""
+        """Ask for a look, but not more often than every LOOK_AGAIN_SECONDS."""
         if anyio.current_time() - self._look_requested_at >= LOOK_AGAIN_SECONDS:
             self._look_requested_at = anyio.current_time()
             self.observer.request_look(*nodes)
@@ -320,7 +320,8 @@ class Supervisor:
             self.observer.request_look()
 
     def _count_repairs_anew(self) -> None:
-        """A command that was typed on another machine is not in this journal, from which the next turn takes its count."""
+        """Reset the count of repairs after a command, and note that in the journal. The next turn takes its count from
+        this journal, which lacks a command that was typed on another machine."""
         if self.history.tried:
             self._write_journal(kind="recount")
         self.history = self.history.reset_after_manual_work()
@@ -385,7 +386,7 @@ class Supervisor:
         return evolve(pause, at=pause.at + ahead, until=pause.until + ahead)
 
     def _by_settable_clock(self, at: float | None) -> float | None:
-        """The checker counts by the steady clock, and a snapshot by the one that can be set."""
+        """Convert a time from the steady clock, which the checker uses, to the settable clock, which snapshots use."""
         return None if at is None else self.clock() - (self._steady_epoch_seconds() - at)
 
     def _journal_failure_alarms(self) -> tuple[Problem, ...]:
@@ -484,8 +485,8 @@ class Supervisor:
                 self.say(f"no room can be made for the records of a take-over: {error}", error)
 
     def _publish_repair_step(self, text: str, seen: ClusterFacts) -> None:
-        """A step is being sent, so a look under the lease has confirmed the fault. Raise the alarms that waited
-        for that."""
+        """Publish the repair's current step, and raise the alarms that waited for confirmation. A step is being sent,
+        so a look under the lease has confirmed the fault."""
         self._doing, confirmed, self._alarms_of_repair = text, self._alarms_of_repair, ()
         if self._snapshot is not None:
             # a look does not show that checks fail
@@ -540,7 +541,7 @@ def facts_with_maintenance(snapshot: ClusterSnapshot) -> ClusterFacts:
 
 
 def snapshot_with_alarms(config: Config, snapshot: ClusterSnapshot, ledger: RunLedger) -> ClusterSnapshot:
-    """The snapshot with the alarms that a leading supervisor would raise. None has to be running."""
+    """Return the snapshot with the alarms that a leading supervisor would raise. No supervisor has to be running."""
     facts = facts_with_maintenance(snapshot)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
     snapshot, policies = evolve(snapshot, facts=facts, maintenance=kept), repair_policies(config)

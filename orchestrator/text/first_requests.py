@@ -9,8 +9,9 @@ import struct
 
 
 def _smb_negotiate() -> bytes:
-    """[MS-SMB2] 2.2.1 and 2.2.3. It offers only SMB 2.0.2, because for later dialects smbd looks the client up in a
-    database, which waits while ctdb has lost a node. An smbd that refuses this dialect has answered, too."""
+    """Build an SMB2 NEGOTIATE request ([MS-SMB2] 2.2.1 and 2.2.3). It offers only SMB 2.0.2, because for later dialects
+    smbd looks the client up in a database, which waits while ctdb has lost a node. An smbd that refuses this dialect
+    has answered, too."""
     header = struct.pack("<4sHHIHH48x", b"\xfeSMB", 64, 0, 0, 0, 1)
     body = struct.pack("<HHHHI16s8xH", 36, 1, 1, 0, 0, b"orchestrate", 0x202)
     return struct.pack(">I", len(header + body)) + header + body

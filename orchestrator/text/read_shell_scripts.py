@@ -12,8 +12,8 @@ PACKAGE = Path(__file__).parents[1]
 
 
 def read_scripts(*paths: str) -> str:
-    """These files as one script, behind the paths of records and the request that they name. `paths`:
-    below `orchestrator/`."""
+    """Join these files into one script, preceded by the variables that it uses for record paths and the SMB request.
+    `paths`: below `orchestrator/`."""
     script = "\n".join((PACKAGE / path).read_text("utf-8") for path in paths)
     named = set(re.findall(r"\$\{?([A-Z_]+)", script))
     known = {"RUN": RUN, "STATE": STATE, "SMB_REQUEST": f"'{SMB_REQUEST}'", **RECORD_PATHS}

@@ -7,12 +7,12 @@ import re
 
 
 def toml_key(name: str) -> str:
-    """In quotes if it needs them."""
+    """Return a name as a TOML key, in quotes if it needs them."""
     return name if re.fullmatch(r"[A-Za-z0-9_-]+", name) else toml_value(name)
 
 
 def toml_value(value: object) -> str:
-    """On one line. A whole number has no decimal point, as people type it."""
+    """Return a value as TOML on one line. A whole number has no decimal point, as people type it."""
     if isinstance(value, dict):
         return "{" + ", ".join(f"{toml_key(key)} = {toml_value(one)}" for key, one in value.items()) + "}"
     if isinstance(value, list | tuple):

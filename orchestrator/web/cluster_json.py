@@ -63,7 +63,8 @@ def who_is_changing_cluster(snapshot: ClusterSnapshot) -> str:
 
 
 def command_needs_lease(command: str) -> bool:
-    """The command would only wait, or be refused, while somebody else changes the cluster."""
+    """Whether the command takes the cluster's lease, and so would wait or be refused while another run changes the
+    cluster."""
     program, _, rest = command.partition(" ")
     return program == "orchestrate" and rest.partition(" ")[0] in LEASE_COMMANDS and "--plan" not in rest
 
@@ -86,7 +87,7 @@ def urgency_level(snapshot: ClusterSnapshot) -> str:
 
 
 def unwatched_cluster_status(board: SnapshotBoard, name: str) -> tuple[str, str, str]:
-    """Of a cluster without a picture: how soon somebody has to come, why it is not watched, and what to do."""
+    """Return the urgency, the reason and the remedy for a cluster that has no snapshot."""
     alarm = board.unwatched.get(name)
     if alarm is not None:
         return "now", f"Not watched: {alarm.evidence}", alarm.remedy
@@ -117,12 +118,13 @@ def cluster_list_row(
 
 
 def _condition(shown: PublishedSnapshot) -> Condition:
-    """As the history records it."""
+    """Return the cluster's current condition, as the history records it."""
     return condition_of(shown.snapshot, command=False, addresses=moving_addresses(shown.config))
 
 
 def _served_words(shown: PublishedSnapshot) -> str:
-    """Clients without a server come first. The summary names them only if a check of their address has failed."""
+    """Return the sentences on whether clients are served, with unserved addresses first. The summary names those only
+    if a check of the address has failed."""
     summary = shown.snapshot.health.serving.summary
     waiting = (f"Clients of {one} are not served." for one in _condition(shown).unserved)
     return " ".join((*(one for one in waiting if one not in summary), summary))
@@ -145,8 +147,8 @@ def trouble_kind(shown: PublishedSnapshot) -> IncidentKind | None:
 
 
 def _trouble_json(shown: PublishedSnapshot) -> Document:
-    """`trouble_since`: from the history, so it is older than this supervisor. `last_outage`: when the last one that is
-    over began."""
+    """Return the JSON fields on the current trouble. `trouble_since` comes from the history, so it can be older than
+    this supervisor. `last_outage`: when the last finished outage began."""
     kind = trouble_kind(shown)
     history = shown.recent.history(shown.snapshot.at) if shown.recent is not None else None
     incidents, outages = (history.incidents, history.outages) if history is not None else ((), [])
@@ -190,7 +192,8 @@ def cluster_page_sections(
 
 
 def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness | None) -> Document:
-    """Are files served, is the data safe, and does anybody see to it?"""
+    """Return the header of the page: whether files are served, whether the data is safe, and who is working on the
+    cluster."""
     snapshot = shown.snapshot
     files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
@@ -230,7 +233,8 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
 
 
 def _alarm_to_json(shown: PublishedSnapshot, alarm: Problem) -> Document:
-    """`held`: who is at work, if its command cannot be typed now or will not be needed."""
+    """Return an alarm as JSON. `held`: who is at work, if the alarm's command cannot be typed now or will not be
+    needed."""
     text = _remedy_for_alarm(shown.snapshot, alarm)
     remedy = remedy_text_and_commands(text, lambda command: command_with_config_path(command, shown.config))
     commands, work = (
@@ -252,14 +256,15 @@ def _alarm_to_json(shown: PublishedSnapshot, alarm: Problem) -> Document:
 
 
 def remedy_text_and_commands(remedy: str, whole: Callable[[str], str]) -> list[Document]:
-    """What to do, in pieces: what is said, and what is typed. `whole`: names the cluster in a command."""
+    """Split a remedy into pieces of prose and commands to type. `whole`: names the cluster in a command."""
     return [
         {"type": whole(piece)} if is_typed else {"say": piece} for piece, is_typed in split_prose_and_commands(remedy)
     ]
 
 
 def _remedy_for_alarm(snapshot: ClusterSnapshot, alarm: Problem) -> str:
-    """What to type. Where that is `status`, which this page is, it is what helps next."""
+    """Return an alarm's remedy. Advice to run `status` is replaced by the next useful step, because the page shows the
+    status already."""
     if alarm.advice != STATUS_ADVICE:
         return alarm.remedy
     wanted = next((one for one in snapshot.goal.resources if one.name == alarm.about), None)

@@ -39,7 +39,7 @@ class ClusterRowCache:
         self._made: dict[str, tuple[PublishedSnapshot | None, str]] = {}
 
     async def current_rows(self) -> dict[str, str]:
-        """Every row."""
+        """Return the JSON row of every cluster by its name, and rebuild those that may have changed."""
         for number, (name, shown) in enumerate(self.board.all_clusters.items(), 1):
             made = self._made.get(name)
             if made is None or shown is None or _row_may_have_changed(made[0], shown):
@@ -112,7 +112,8 @@ class ClusterChangeTracker:
 async def stream_page_events(
     rows: ClusterRowCache, clock: Callable[[], WallAndMonotonicTime], wanted: str
 ) -> AsyncGenerator[bytes]:
-    """Everything at first, then each change. `wanted`: the cluster that is looked at; "" for the only one there is."""
+    """Yield the server-sent events for one page: everything at first, then each change. `wanted`: the cluster that is
+    looked at; "" for the only one there is."""
     board, sent, view = rows.board, dict[str, str](), ClusterChangeTracker()
     yield b"retry: 1000\n\n"
     board.open_pages += 1

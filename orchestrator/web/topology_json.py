@@ -33,8 +33,8 @@ NO_LINK = {ConnectionState.MISSING: "not connected", ConnectionState.UNKNOWN: "n
 
 
 def _state_machine_to_json(snapshot: ClusterSnapshot, name: str, state: Enum) -> Document:
-    """A machine that can be clicked on. `since` is None if it was in this state when the watch
-    began."""
+    """Return a state machine as JSON, for an element of the page that can be clicked on. `since` is None if the machine
+    was in this state when the watch began."""
     state = snapshot.state_of_machine(name) or state
     return {
         "machine": name,
@@ -87,7 +87,7 @@ def _node_to_json(shown: PublishedSnapshot, node: NodeFacts) -> Document:
 
 
 def _layer_to_json(snapshot: ClusterSnapshot, node: NodeFacts, name: str) -> Document:
-    """`lowest`: if it is not up, the reason is not below it."""
+    """Return a node's layer as JSON. `lowest`: the layer is not up, and the cause is not in a layer below it."""
     fact, stack = node.layer(name), stack_with_services_placed(snapshot.goal, snapshot.facts)
     placed = next((one for one in stack.layers if one.name == name), None)
     # a standby cannot read the file system that the other node has mounted

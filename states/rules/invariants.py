@@ -105,7 +105,8 @@ def _refuse_promote_of_stale_disk(asked: RuleContext) -> Found:
 
 
 def _refuse_promote_if_peer_mounted(asked: RuleContext) -> Found:
-    """Asked before the rules about settings: nothing is written for a second Primary that there will not be."""
+    """Checked before the rules about settings, so that no setting is written for a second Primary that is then
+    refused."""
     if not asked.peer_side.volume.ordinary:
         return None
     seen = (
@@ -204,8 +205,8 @@ def _refuse_stop_while_in_use(asked: RuleContext) -> Found:
 
 
 def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
-    """Alone means: the data served is the newest that anybody knows of. DRBD itself only knows what this side last
-    heard."""
+    """Refuse a start without the peer unless this node has the newest data that is known. DRBD itself only knows what
+    this side last heard."""
     side, start_the_other = asked.own_side, stale_copy.advise_starting_newer_node(asked.peer_side.node)
     if asked.step.kind is Action.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
         return f"its disk is {side.disk.value}, so its data may be old", start_the_other
@@ -223,8 +224,9 @@ def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
 
 
 def _without_forgotten_generations(asked: RuleContext, ledger: RunLedger) -> RunLedger:
-    """DRBD's history reaches back one resync, so a journal that has missed one names data that neither node knows any
-    more. If the node has its own proof, only data that has grown out of its copy speaks against that."""
+    """Return the ledger with only the generations that descend from this node's copy, if the node has served alone or
+    its ticket allows a take-over. DRBD's history reaches back one resync, so a journal that has missed one names data
+    that neither node knows any more."""
     side, node = asked.own_side, asked.facts.node(asked.step.node)
     proven = has_served_alone(side) or (asked.wanted.needs_ticket and may_take_over_by_ticket(node, asked.wanted))
     if not proven or side.identifiers is None:
@@ -233,7 +235,8 @@ def _without_forgotten_generations(asked: RuleContext, ledger: RunLedger) -> Run
 
 
 def _ledger_with_fresh_peer_uuids(asked: RuleContext) -> RunLedger:
-    """What was remembered of the other side gives way to what it shows now, if nothing can write there."""
+    """Return the ledger with the peer's current identifiers in place of the remembered ones, if the peer was just seen
+    as Secondary and so cannot write."""
     peer, seen = asked.peer_side, asked.facts.node(asked.peer_side.node)
     if not (seen.reachable and seen.fresh) or peer.identifiers is None or peer.role is not Role.SECONDARY:
         return asked.ledger
@@ -266,7 +269,7 @@ def describe_newer_data_elsewhere(ledger: RunLedger, resource: str, side: Resour
 
 
 def is_same_or_newer_generation(own: Identifiers, known: Identifiers) -> bool:
-    """The data is the same as what was known, or came after it."""
+    """Whether the data of `own` is the generation `known`, or descends from it."""
     return any(same_generation(known.current, one) for one in (own.current, own.bitmap, *own.history))
 
 
@@ -291,7 +294,8 @@ def _refuse_stop_of_last_good_copy(asked: RuleContext) -> Found:
 
 
 def _has_tie_breaker_quorum(side: ResourceOnNode) -> bool:
-    """DRBD's quorum is with this side and its tie-breaker: the other one, cut off from both, cannot write."""
+    """Whether this side has DRBD's quorum together with its tie-breaker. The peer, cut off from both, then cannot
+    write."""
     votes = side.on_no_quorum != "" and side.tie is not None and side.tie.state is ConnectionState.CONNECTED
     return votes and side.volume.quorum and side.disk is DiskState.UP_TO_DATE and not side.connected
 
@@ -309,8 +313,8 @@ def _refuse_unless_peer_fenced(asked: RuleContext) -> Found:
 
 
 def _refuse_demote_of_newer_data(asked: RuleContext) -> Found:
-    """Judges a Primary that `up` makes Secondary so that the two sides can connect. What it alone has would be
-    overwritten."""
+    """Refuse to demote a Primary that has data which its peer lacks, because that data would be overwritten. This
+    concerns a Primary that `up` makes Secondary so that the two sides can connect."""
     side, peer = asked.own_side, asked.peer_side
     if asked.goal.direction is Direction.DOWN or (asked.wanted.to and asked.resource_pair.has_one_diskless_side):
         return None
@@ -349,8 +353,8 @@ BOOT_SECONDS = 120.0
 
 
 def _refuse_unjustified_fencing(asked: RuleContext) -> Found:
-    """A node is switched off only if two ways to it are dead, and the node that asks could then serve all that is
-    known."""
+    """Refuse to fence the peer unless two paths to it are dead, and the node that asks could then serve all known
+    data."""
     victim, side = asked.peer_side.node, asked.own_side
     node, by_hand = asked.facts.node(victim), asked.wanted.arbiter.words.overrule.format(peer=victim)
     if asked.wanted.arbiter.shuts_out and asked.step.kind is not FENCE_PEER:  # it serves only if it wins
@@ -423,8 +427,8 @@ RULES: dict[str, SafetyRule] = {
 
 
 def find_running_state_violation(facts: ClusterFacts, wanted: WantedResource, goal: Goal) -> RuleViolation | None:
-    """What runs, though nothing has to be done: settings that differ, or discard by themselves, and a disk that was in
-    use behind DRBD's back, are not "already there"."""
+    """Return the first rule that a running resource breaks although no step is due, or None. A resource does not count
+    as done if its settings differ or discard data automatically, or if its disk was used outside DRBD."""
     for name in ("no-auto-discard", "same-settings", "backing-touched", "new-disk-new-metadata"):
         for node in wanted.nodes:
             found = RULES[name].check(RuleContext(facts, Step(Action.PROMOTE, node, wanted.name), wanted, goal))
@@ -455,8 +459,8 @@ def find_step_violation(
 def _find_violation_for_node_pair(
     facts: ClusterFacts, step: Step, link: WantedResource, goal: Goal, ledger: RunLedger
 ) -> RuleViolation | None:
-    """Judge a step on one of several connections of its node. If that one is cut, a promotion is one without the other
-    node."""
+    """Judge a step on one of several connections of its node. If that connection is cut, a promotion is judged as a
+    promotion without the peer."""
     if step.node not in link.nodes or step.peer not in ("", link.peer_of(step.node)):
         return None
     consent = next((one for one in goal.consents if one.resource == link.name), None)
@@ -478,13 +482,15 @@ def _find_violation_for_node_pair(
 
 
 def _drbd_reports_peer_healthy(side: ResourceOnNode) -> bool:
-    """Its DRBD is connected to a node that cannot be looked at, and says all that a promotion asks of that one."""
+    """Whether DRBD is connected to a Secondary peer and both disks are UpToDate. A promotion needs no more from a peer
+    that cannot be reached."""
     return side.connected and side.disk is side.peer_disk is DiskState.UP_TO_DATE and side.peer_role is Role.SECONDARY
 
 
 @cache
 def _rule_names(row: Row) -> list[str]:
-    """Those of the row and of its kind, in the order of RULES. Raises ValueError for a name that no rule has."""
+    """Return the names of the rules of the row and of its step kind, in the order of RULES. Raises ValueError for a
+    name that no rule has."""
     return sorted({*row.rules, *(row.step.rule_names if row.step else ())}, key=list(RULES).index)
 
 

@@ -20,7 +20,7 @@ RULE = "same-version"
 
 @frozen
 class VersionConflict:
-    """`layer` cannot start on `node` while it runs on `other`."""
+    """A conflict of versions: `layer` cannot start on `node` while it runs on `other`."""
 
     layer: str
     node: str
@@ -30,7 +30,7 @@ class VersionConflict:
 
     @property
     def evidence(self) -> str:
-        """What was seen."""
+        """The two versions that were seen, as a sentence for the user."""
         return (
             f"{self.other} runs {self.others.running}, and {self.node} has {self.own.installed}. "
             "They cannot serve together"
@@ -38,7 +38,7 @@ class VersionConflict:
 
     @property
     def advice(self) -> Advice:
-        """The newer version is to serve."""
+        """The advice that leads to the newer version serving."""
         if self.own.is_older_than(self.others):
             return _advise_update(self.node)
         purpose = "restart" if self.own.installed == self.others.installed else "update"
@@ -49,7 +49,7 @@ class VersionConflict:
         )
 
     def refusal(self) -> Refused:
-        """Of the layer's start."""
+        """Return the refusal to start the layer."""
         machine = f"{self.layer} on {self.node}"
         what = f"start {plain_name(self.layer, self.node)}"
         return Refused(RULE, what, self.evidence, self.advice, RefusalKind.FAILED, machine)
@@ -63,7 +63,8 @@ def _advise_update(node: str) -> Advice:
 def find_version_conflict(
     facts: ClusterFacts, placed: PlacedLayer, node: str, starting: Collection[str] = ()
 ) -> VersionConflict | None:
-    """What keeps this layer from starting on the node. `starting`: nodes on which it is about to run."""
+    """Return the version conflict that keeps this layer from starting on the node, or None. `starting`: nodes on which
+    the layer is about to run."""
     own = facts.node(node).layer(placed.name).program
     if own is None:
         return None
@@ -84,7 +85,8 @@ def version_conflicts(stack: LayerStack, facts: ClusterFacts) -> Iterator[Versio
 
 
 def refuse_unequal_installations(stack: LayerStack, facts: ClusterFacts) -> Refused | None:
-    """For a restart of both nodes, after which only one could serve."""
+    """Refuse a restart of both nodes if they have different versions installed, because only one could serve
+    afterwards."""
     for placed in reversed(stack.layers):
         seen = {node: found for node in placed.nodes if (found := facts.node(node).layer(placed.name).program)}
         for (node, own), (other, others) in permutations(seen.items(), 2):

@@ -1,4 +1,4 @@
-"""Asked before anything else: can every node of a resource be seen, and is it the machine that it is taken for."""
+"""The rules that are checked first: every node of a resource has to be reachable, and has to be the right machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from states.rules.stale_copy import first_manual_promote_advice
 
 
 def refuse_unreachable_node(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
-    """A node that cannot be seen counts as Primary and mounted, unless this run may do without it."""
+    """Refuse the resource if one of its nodes is unreachable. A node that cannot be seen counts as Primary and mounted,
+    unless this run may do without it."""
     for name in wanted.nodes:
         node = facts.node(name)
         if not node.reachable and name not in goal.skipped_off_nodes(facts):
@@ -30,8 +31,8 @@ def refuse_unreachable_node(goal: Goal, facts: ClusterFacts, wanted: WantedResou
 
 
 def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> str:
-    """What else can be typed when a node cannot be reached. A node that shows any sign of running is not to be switched
-    off."""
+    """Return advice on how to continue without an unreachable node. A node that shows any sign of running is not to be
+    switched off."""
     again = f"orchestrate {goal.direction.value} --degraded"
     heard = evidence_node_is_running(facts, name)
     if heard:
@@ -49,12 +50,12 @@ def advice_for_unreachable_node(goal: Goal, facts: ClusterFacts, name: str) -> s
 
 
 def evidence_node_is_running(facts: ClusterFacts, name: str) -> str:
-    """What shows that a node runs which could not be looked at; "" if nothing does."""
+    """Return the evidence that an unreachable node is running, or "" if there is none."""
     return facts.sign_of_life(name)
 
 
 def task_for_silent_node(facts: ClusterFacts, name: str) -> ManualTask:
-    """What a person does about a node that could not be looked at, and is not known to be off."""
+    """Return the manual task for a node that did not answer and is not known to be off."""
     if facts.is_only_slow(name) and evidence_node_is_running(facts, name):
         words = f"wait until {name} answers. If that takes minutes, type `top` and `dmesg` there to see what slows it"
         return ManualTask(ManualTaskKind.WAIT, words, name)
@@ -65,7 +66,7 @@ def task_for_silent_node(facts: ClusterFacts, name: str) -> ManualTask:
 
 
 def task_to_switch_on(name: str) -> ManualTask:
-    """For a node that does not answer."""
+    """Return the task to switch a node on or to repair the network to it."""
     return ManualTask(ManualTaskKind.MAKE_REACHABLE, f"switch {name} on, or repair the network to it", name)
 
 
@@ -79,8 +80,8 @@ def how_to_fence_node(goal: Goal, node: str) -> str:
 
 
 def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
-    """The machine at a node's address has another name than cluster.toml: another machine, or the same name spelt in
-    another way."""
+    """Return the refusal for a machine whose host name differs from the node's name in cluster.toml. It may be another
+    machine, or the same name spelt in another way."""
     what = f"every step on {node.name}"
     name, host = node.name.lower(), node.hostname.lower()
     if name == host or name.startswith(f"{host}.") or host.startswith(f"{name}."):
@@ -151,7 +152,8 @@ def advice_for_frozen_io(facts: ClusterFacts, wanted: WantedResource) -> Advice:
 
 
 def refuse_wrong_machine(facts: ClusterFacts, wanted: WantedResource) -> Refused | None:
-    """Every address must lead to the machine that bears the node's name, and no two to the same one."""
+    """Refuse if a node's address leads to a machine with another name, or if both addresses lead to the same
+    machine."""
     one, other = (facts.node(name) for name in wanted.nodes)
     for node in (one, other):
         if node.hostname and node.hostname != node.name:
@@ -182,7 +184,8 @@ def refuse_wrong_drbd_device(goal: Goal, facts: ClusterFacts, wanted: WantedReso
 
 
 def describe_device_mismatch(resource: str, sides: tuple[ResourceOnNode, ...]) -> tuple[str, Advice] | None:
-    """Which DRBD device has the disks that cluster.toml names, where it is another one, and what to write there."""
+    """If the disks in cluster.toml belong to another DRBD device, return which device that is and advice on what to
+    correct."""
     found = {side.node: side.volume.elsewhere.split() for side in sides if side.volume.elsewhere}
     if not found:
         return None

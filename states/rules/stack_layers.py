@@ -44,7 +44,7 @@ from states.rules.supervisor_limits import refuse_unattended_step
 
 @frozen
 class LayerRuleContext:
-    """What a rule is asked about."""
+    """The input of a layer rule: the facts, the step, the goal and the stack."""
 
     facts: ClusterFacts
     step: Step
@@ -58,11 +58,12 @@ class LayerRuleContext:
 
     @property
     def observed_layer_fact(self) -> LayerFact:
-        """That layer as it was seen on the step's node."""
+        """The step's layer as it was seen on the step's node."""
         return self.facts.node(self.step.node).layer(self.step.layer)
 
     def lower_layer_fact(self, need: str) -> LayerFact:
-        """A layer below, on the step's node; what is made once counts wherever it is seen."""
+        """Return the fact of a lower layer on the step's node. A layer that is created only once counts as up if any
+        node sees it up."""
         placed = self.stack.layer_by_name(need)
         seen = [self.facts.node(node).layer(need) for node in placed.nodes] if placed.spec.once else []
         return next((fact for fact in seen if fact.state is Layer.UP), self.facts.node(self.step.node).layer(need))
@@ -72,7 +73,7 @@ Found = tuple[str, str | Advice] | None
 
 
 def _refuse_if_lower_layer_not_up(asked: LayerRuleContext) -> Found:
-    """All that is below, the nearest first: what a look sees standing may have lost what carries it."""
+    """Check all lower layers, the nearest first, because a layer that looks up may have lost a layer below it."""
     for need in dict.fromkeys(
         (*asked.step_layer.needs, *(one.name for one in reversed(asked.stack.layers_below(asked.step_layer.name))))
     ):
@@ -153,8 +154,9 @@ def advise_on_existing_data(fact: LayerFact, node: str) -> Advice:
 
 
 def _refuse_first_mount_over_files(asked: LayerRuleContext) -> Found:
-    """Asked from the first layer on, so that nothing is made or protected before. A take-over or a move is never
-    refused: a supervisor only leaves such a folder unprotected."""
+    """Refuse if the first mount would hide files in its folder. This is checked from the first layer on, so that
+    nothing is created or protected before. A take-over or a move is never refused: a supervisor only leaves such a
+    folder unprotected."""
     goal, facts = asked.goal, asked.facts
     if any(one.to for one in goal.resources) or (goal.unasked and asked.step_layer.spec.name != "sealed"):
         return None
@@ -175,7 +177,8 @@ def _has_mount_on_record(node: NodeFacts, mount: str) -> bool:
 
 
 def _refuse_create_over_existing(asked: LayerRuleContext) -> Found:
-    """What is made once is made where a fresh look saw nothing, and nobody has seen it anywhere."""
+    """Refuse to create a layer that is made only once, unless the step's node was seen without it and no node has
+    anything in its place."""
     if not asked.step_layer.spec.once:
         return None
     for node in asked.step_layer.nodes:
@@ -191,8 +194,8 @@ def _refuse_create_over_existing(asked: LayerRuleContext) -> Found:
 
 
 def is_service_already_on_node(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
-    """The file system that this layer of a service stands on is mounted there, or the service has none and the node is
-    Primary: what is started on it changes nothing for other nodes."""
+    """Whether the service's file system below this layer is mounted on the node, or the service has none and the node
+    is Primary. Starting the layer there then changes nothing for other nodes."""
     if goal.stack is None or not placed.spec.single:
         return False
     if not any(one.spec.name == "mount" for one in goal.stack.layers_on_resource(placed.resource)):
@@ -204,8 +207,8 @@ def is_service_already_on_node(goal: Goal, facts: ClusterFacts, placed: PlacedLa
 
 
 def _may_start_without_peer(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> bool:
-    """This layer of a service may start although the other node cannot be seen: it serves already, or DRBD's quorum is
-    with this node and lets each write of the other one fail."""
+    """Whether this layer of a service may start although the peer is unreachable. It may if the node serves already, or
+    if the node has DRBD's quorum, so that each write of the peer fails."""
     side = facts.node(node).side(placed.resource)
     voted = side.tie is not None and side.tie.state is ConnectionState.CONNECTED and side.on_no_quorum == "io-error"
     majority = (
@@ -220,8 +223,8 @@ def _writes_fail_without_quorum(side: ResourceOnNode) -> bool:
 
 
 def layer_running_on_other_node(goal: Goal, facts: ClusterFacts, placed: PlacedLayer, node: str) -> LayerFact | None:
-    """This layer on another node, if it runs there or may. `placed` may be where it is to be; all its nodes are
-    asked."""
+    """Return the fact of this layer on another node where it runs or may run, or None. `placed` may list only the
+    layer's target node; all nodes that the stack has for the layer are checked."""
     nodes = goal.stack.layer_by_name(placed.name).nodes if goal.stack is not None and placed.spec.stop else ()
     away = goal.skipped_off_nodes(facts) | {
         one.name for one in facts.nodes if not one.reachable and _may_start_without_peer(goal, facts, placed, node)
@@ -265,7 +268,7 @@ def _refuse_start_without_quorum(asked: LayerRuleContext) -> Found:
 
 
 def _refuse_restart_while_in_use(asked: LayerRuleContext) -> Found:
-    """What is started anew is stopped first: nothing may stand on it."""
+    """A restart stops the layer first, so no layer above it may be running."""
     return (
         _refuse_stop_while_in_use(asked)
         if asked.step_layer.spec.renews and asked.observed_layer_fact.state is Layer.FAILED
@@ -274,7 +277,7 @@ def _refuse_restart_while_in_use(asked: LayerRuleContext) -> Found:
 
 
 def _refuse_if_upper_layer_hung(asked: LayerRuleContext) -> Found:
-    """What hangs does not come back by starting what it stood on: the kernel still holds the old locks."""
+    """A hung layer does not recover when the layer below it starts, because the kernel still holds the old locks."""
     for one in asked.stack.layers_above(asked.step_layer.name):
         if asked.step.node in one.nodes and asked.facts.node(asked.step.node).layer(one.name).state is Layer.HUNG:
             fact = asked.facts.node(asked.step.node).layer(one.name)
@@ -334,7 +337,8 @@ def _refuse_unless_all_nodes_ready(asked: LayerRuleContext) -> Found:
 
 
 def _why_node_is_not_ready(asked: LayerRuleContext, node: str) -> str:
-    """Why this node could not come along, in words; "" if it runs there, or is about to be started."""
+    """Return why this node cannot start the layer together with the others; "" if the layer runs there, or is about to
+    be started."""
     fact = asked.facts.node(node).layer(asked.step_layer.name)
     if fact.state in (Layer.UP, Layer.STARTING):
         return ""
@@ -459,12 +463,13 @@ def _refuse_stop_while_in_use(asked: LayerRuleContext) -> Found:
 
 
 def why_node_cannot_serve(goal: Goal, facts: ClusterFacts, name: str) -> str:
-    """Where both nodes serve: what keeps this one from taking the other one's clients; "" if nothing does."""
+    """Return why this node cannot take the other node's clients, or "" if it can. For clusters in which both nodes
+    serve."""
     return why_node_does_not_serve(goal, facts, name) or _why_node_gets_no_locks(goal, facts.node(name))
 
 
 def _why_node_gets_no_locks(goal: Goal, node: NodeFacts) -> str:
-    """Its own clients may go on for a time, but the files of new clients need new locks."""
+    """The node's own clients may go on for a time, but the files of new clients need new locks."""
     for placed in (one for one in (goal.stack or NO_STACK).layers if one.spec.holds_role and node.name in one.nodes):
         fact = node.layer(placed.name)
         runs_with_older_files = placed.spec.renews and fact.state is Layer.FAILED
@@ -474,7 +479,7 @@ def _why_node_gets_no_locks(goal: Goal, node: NodeFacts) -> str:
 
 
 def why_node_does_not_serve(goal: Goal, facts: ClusterFacts, name: str) -> str:
-    """Where both nodes serve: what clients of this one would notice at once; "" if nothing."""
+    """Return the fault that this node's clients would notice at once, or "". For clusters in which both nodes serve."""
     node = facts.node(name)
     if not node.reachable or node.leaving:
         return f"{name} {'is shutting down' if node.reachable else facts.describe_absence(name)}"
@@ -499,7 +504,7 @@ def _refuse_beyond_supervisor_limits(asked: LayerRuleContext) -> Found:
 
 
 def _refuse_under_other_manager(asked: LayerRuleContext) -> Found:
-    """What stands on a resource belongs to whom the resource belongs to."""
+    """A layer belongs to the manager of the resource below it."""
     return refuse_step_under_other_manager(asked.facts, asked.goal, asked.step_layer.resource, asked.step.kind)
 
 

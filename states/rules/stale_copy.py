@@ -1,4 +1,4 @@
-"""A node is to serve without the other one, and its copy may be the older one: the rule, and what a person is told."""
+"""The rule against serving alone from a copy that may be the older one, and the advice for that case."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def describe_stale_data_risk(node: str, other: str) -> str:
 
 
 def advise_starting_newer_node(other: str, why: str = "") -> Advice:
-    """The way on if the copy that is there is known to be old."""
+    """Advise switching on the node with the newer data, when the reachable copy is known to be old."""
     lost = "If that data is lost for good, see `orchestrate explain 'The newer data is lost for good'`"
     return Advice(
         "when it runs",
@@ -79,8 +79,8 @@ def advise_starting_newer_node(other: str, why: str = "") -> Advice:
 def first_manual_promote_advice(
     goal: Goal, facts: ClusterFacts, lost: str, ledger: RunLedger | None = None
 ) -> Advice | None:
-    """With DRBD alone: the way on for the first resource that cannot be used while `lost` is away. None if there is
-    none."""
+    """Return advice for the first resource that cannot be used while `lost` is away, or None. Only for clusters with
+    DRBD alone."""
     pairs = [
         one
         for one in goal.resources

@@ -20,8 +20,8 @@ Found = tuple[str, str] | None
 
 
 def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: tuple[str, ...]) -> Found:
-    """What was seen and what to type, or None. `nodes`: those that the step changes: both of a pair, or the layer's
-    own."""
+    """Refuse a step that a supervisor may not take by itself. Returns what was seen and what to type, or None. `nodes`:
+    the nodes that the step changes, either both of a pair or the layer's own."""
     if not goal.unasked:
         return None
     if step.destructive and not _is_lossless_discard(step, goal):
@@ -38,15 +38,16 @@ def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: t
 
 
 def _is_lossless_discard(step: Step, goal: Goal) -> bool:
-    """The side provably changed nothing since the two parted: no human has to agree to that (other rules prove it
-    again)."""
+    """Whether the step discards a side that provably changed nothing since the two parted. No human has to agree to
+    that, and other rules prove it again."""
     return step.kind is DISCARD and any(
         one.resource == step.resource and one.by == NOTHING_CHANGED for one in goal.consents
     )
 
 
 def refuse_node_in_maintenance(facts: ClusterFacts, nodes: tuple[str, ...]) -> Found:
-    """The first of these nodes that a human wants left alone."""
+    """Refuse if one of these nodes is in maintenance or was stopped with `orchestrate down`. The first such node is
+    named."""
     for node in (facts.node(name) for name in nodes):
         if node.maintenance == TAKEN_DOWN:
             return f"DRBD on {node.name} was stopped with `orchestrate down`", "to start it again: orchestrate up"

@@ -56,12 +56,12 @@ class LastingProblems:
 
     @property
     def has_unconfirmed(self) -> bool:
-        """The last answer had a problem that is no alarm yet."""
+        """Whether the last answer had a problem that is no alarm yet."""
         return bool({key for key, _ in self._first_seen} - {one.key for one in self.alarms})
 
     def take_answer(self, found: Iterable[Problem], silent: Collection[str], now: float) -> None:
-        """`silent`: subjects of which the answer says nothing, so that their alarms stay. Of several problems with
-        one key, the worst counts."""
+        """Update the alarms from one answer of the probe. `silent`: subjects of which the answer says nothing, so that
+        their alarms stay. Of several problems with one key, the worst counts."""
         worst = {one.key: one for one in sorted(found, key=lambda one: one.severity.rank)}
         seen = {(one.key, one.cause): one for one in worst.values()}
         self._first_seen = {name: self._first_seen.get(name, now) for name in seen}
@@ -110,9 +110,9 @@ class AlarmTimer:
         confirmed: tuple[Problem, ...] = (),
         outage_age: float = 0.0,
     ) -> dict[str, Problem]:
-        """The alarms that follow on `raised`, by their keys. `certain`: problems of listeners, which have their own
-        delays. `confirmed`: problems that a repair has seen under the lease. `outage_age`: for how long an earlier
-        supervisor has seen an outage."""
+        """Return the alarms that are active now, by their keys. `raised`: those that were active before. `certain`:
+        problems of listeners, which have their own delays. `confirmed`: problems that a repair has seen under the
+        lease. `outage_age`: for how long an earlier supervisor has seen an outage."""
         seen, unclear = self._softened(moment, moment.decision.alarms), moment.decision.unclear
         self._first_seen = {
             (code, about): since
@@ -137,8 +137,8 @@ class AlarmTimer:
         return standing
 
     def _is_due(self, moment: Moment, alarm: Problem) -> bool:
-        """An outage is told when it has lasted, also during a repair. Other alarms wait only while they may be
-        premature."""
+        """Whether a problem is to be raised as an alarm now. An outage is raised when it has lasted, also during a
+        repair. Other alarms wait while they may be premature, or for a delay of their kind."""
         facts, age = moment.health.facts, moment.now - self._first_seen[alarm.code, alarm.about]
         if is_explained_by_reboot(facts, alarm) or (may_predate_hand_over(facts, alarm) and age < SETTLE_SECONDS):
             return False
@@ -157,8 +157,8 @@ class AlarmTimer:
         return not moment.unsettled or alarm.kind.immediate or age > MAX_ALARM_HOLD_SECONDS
 
     def _softened(self, moment: Moment, alarms: tuple[Problem, ...]) -> tuple[Problem, ...]:
-        """The alarms as they are told while a lost node is replaced automatically. If that stops, a person is needed
-        from then on."""
+        """Soften the alarms while a lost node is being replaced automatically. Once the take-over stops or is overdue,
+        a person is needed, and the alarms stay unchanged."""
         goal, facts, decision = moment.health.goal, moment.health.facts, moment.decision
         if (nodes := lost_node_and_successor(goal, facts)) is None:
             if all(node.reachable for node in facts.nodes):
@@ -177,7 +177,8 @@ class AlarmTimer:
 def soften_for_onlooker(
     policies: RepairPolicies, snapshot: ClusterSnapshot, alarms: tuple[Problem, ...]
 ) -> tuple[Problem, ...]:
-    """For one who only watches, and has just seen a node go. The pair gets the time that a supervisor gives it."""
+    """Soften the alarms for an observer that only watches and has just seen a node go. The pair gets the same time for
+    its take-over that a supervisor gives it."""
     goal = snapshot.goal
     repairs = goal.on_nodes and all(policies.of_resource(one.name) == REPAIR for one in goal.resources)
     nodes = lost_node_and_successor(goal, snapshot.facts)
@@ -193,8 +194,8 @@ def soften_for_onlooker(
 
 
 def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:
-    """An alarm that is not seen any more stays if it is not known whether its cause is gone, or if the alarm that
-    replaces it waits for a look. `waiting`: the subjects of those."""
+    """Whether an alarm that is no longer seen has to stay. It stays if it is not known whether its cause is gone, or if
+    the alarm that replaces it waits for a look. `waiting`: the subjects of the alarms that wait."""
     return not _is_disproved(moment.health, alarm) and (
         alarm.about in moment.decision.unclear
         or is_explained_by_reboot(moment.health.facts, alarm)
@@ -204,7 +205,7 @@ def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:
 
 
 def _is_disproved(health: Assessment, alarm: Problem) -> bool:
-    """The alarm says that no node serves a resource, and one does."""
+    """Whether the alarm says that no node serves a resource although one does."""
     if alarm.is_outage and health.goal.stack is not None:
         return health.serving.is_running
     return alarm.kind is NOT_SERVED and any(node.side(alarm.about).role is Role.PRIMARY for node in health.facts.nodes)

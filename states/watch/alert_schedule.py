@@ -1,4 +1,4 @@
-"""What of the alarms is told to people: each once, again while it stays, and once more when it has gone. Pure.
+"""Decides when alerts are sent: once for each alarm, again while it stays, and once more when it has gone. Pure.
 
 Times are seconds since the epoch; so `since` and `told` still mean something after a restart.
 """
@@ -63,8 +63,8 @@ class ActiveAlarm:
 
 
 def alarm_text_for_comparison(alarm: Problem) -> str:
-    """What an alarm says. A size counts by its power of two, except in a notice. Times, counts and percentages do not
-    count."""
+    """Return an alarm's text in a coarse form, for telling whether the alarm has changed. A size counts by its power of
+    two, except in a notice. Times, counts and percentages do not count."""
 
     def coarsen_number(found: re.Match[str]) -> str:
         matters = alarm.severity is not Severity.NOTICE and found[1].endswith("iB")
@@ -81,8 +81,8 @@ def update_alarms_and_alerts(
     repeat: float = 0.0,
     settle: float = CLEAR_DELAY_SECONDS,
 ) -> tuple[tuple[ActiveAlarm, ...], tuple[Alert, ...]]:
-    """What stands now, and what has to be told. `repeat`: seconds after which a standing alarm is told again, 0:
-    never."""
+    """Return the alarms that are active now, and the alerts that have to be sent. `repeat`: seconds after which an
+    active alarm is sent again, 0: never."""
     seen = {alarm.key: alarm for alarm in alarms}
     kept: list[ActiveAlarm] = []
     told: list[Alert] = []
@@ -134,7 +134,8 @@ def next_alert_time(
 
 
 def merge_unsent_alerts(before: Alert, after: Alert) -> Alert:
-    """The one that is told where neither was yet: the later, and still as new where its first news never got out."""
+    """Merge two unsent alerts about one alarm. The later one counts, but it stays RAISED if the alarm was never
+    announced."""
     unheard = before.phase is AlertPhase.RAISED and after.phase is AlertPhase.REPEATED
     if unheard:
         return evolve(after, phase=AlertPhase.RAISED, corrected=False)

@@ -125,7 +125,8 @@ def wait_for_silent_peer(
 
 
 def pauses_of(snapshot: ClusterSnapshot, link_timeout: float, *, now: float, steady: float) -> Iterator[Pause]:
-    """What the nodes know of their last pauses. `steady`: the same moment as `now`, by the clock of the looks."""
+    """Yield the last stalls, silences and freezes that the snapshot shows. `steady`: the same moment as `now`, by the
+    clock of the looks."""
     yield from snapshot.stalls
     for node in snapshot.facts.nodes:
         if len(node.freeze_uptimes) == 2 and node.fresh:
@@ -135,7 +136,7 @@ def pauses_of(snapshot: ClusterSnapshot, link_timeout: float, *, now: float, ste
 
 
 def is_same_condition(one: Condition, other: Condition) -> bool:
-    """True if they differ in no more than time and wording."""
+    """Whether two conditions differ in no more than time and wording."""
     same_cause = evolve(one, why=other.why, writes_waited=other.writes_waited)
     return evolve(same_cause, at=other.at, watch=other.watch, number=other.number) == other
 
@@ -151,9 +152,10 @@ def when_condition_began(
     changes: Iterable[UnseenChange] = (),
     command_ended: float = -math.inf,
 ) -> float:
-    """The time that `new` gets. `turned`: when clients last began or ceased to be served. `started`: when a repair last
-    started a layer on each node. `link_timeout`: seconds that DRBD needs to notice a dead link. `changes`: those that
-    the snapshot before this one had not seen. `command_ended`: when a typed command last gave up its lease."""
+    """Estimate when the condition `new` began. `turned`: when clients last began or ceased to be served. `started`:
+    when a repair last started a layer on each node. `link_timeout`: seconds that DRBD needs to notice a dead link.
+    `changes`: those that the snapshot before this one had not seen. `command_ended`: when a typed command last gave up
+    its lease."""
     now = new.at
     silent = {name: at for name, at in snapshot.silent if now - at <= MAX_BACKDATE_SECONDS}
     if before is None:
@@ -186,19 +188,21 @@ def when_condition_began(
 
 
 def _when_last_address_was_added(new: Condition, snapshot: ClusterSnapshot) -> float:
-    """By the nodes' own records, whoever has added it. The look that shows it has just come."""
+    """Return when the last address was added, by the nodes' own records, whichever program has added it. This assumes
+    that the look that shows it has just come."""
     nodes = map(snapshot.facts.node, new.nodes)
     ages = [node.ended - one.serves_since for node in nodes for one in node.layers if one.serves_since]
     return new.at - max(0.0, min(ages, default=math.inf))
 
 
 def _when_writes_went_on(new: Condition, before: Condition, snapshot: ClusterSnapshot) -> float:
-    """A Primary that DRBD has frozen goes on as soon as it has recorded that its peer is off."""
+    """Return when a Primary that DRBD had frozen resumed its writes. It does so as soon as it has recorded that its
+    peer is off."""
     nodes = [node for node in map(snapshot.facts.node, new.nodes) if node.off_since and not before.off]
     return new.at - max(0.0, min((node.ended - node.off_since for node in nodes), default=math.inf))
 
 
 def _when_change_happened(change: UnseenChange, snapshot: ClusterSnapshot) -> float:
-    """The middle of the time in which it can have stopped the service."""
+    """Estimate when a change stopped the service: the middle of the time in which it can have done so."""
     passed = -math.inf if snapshot.checks_passed_at is None else snapshot.checks_passed_at
     return (max(change.earliest, passed) + max(change.latest, passed)) / 2

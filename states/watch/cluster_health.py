@@ -39,7 +39,8 @@ LEVEL_BY_FINDING = {
 
 @frozen
 class ClusterHealth:
-    """`served`: None if no node was asked. `alarms`: those that a supervisor would raise, the worst first."""
+    """A cluster's health as a level and a one-line summary. `served`: None if no node was asked. `alarms`: those that a
+    supervisor would raise, the worst first."""
 
     level: HealthLevel
     summary: str
@@ -50,7 +51,7 @@ class ClusterHealth:
 
     @property
     def rank(self) -> tuple[int, int]:
-        """Sorts the worst first, and an outage before a lost spare."""
+        """The key that sorts the worst cluster first, and an outage before a lost spare."""
         return list(HealthLevel).index(self.level), SERVED_WORST_FIRST.index(self.served)
 
 
@@ -61,7 +62,7 @@ def alarms_of_look(policies: RepairPolicies, goal: Goal, facts: ClusterFacts, le
 
 
 def alarms_of_leader(facts: ClusterFacts, known: Iterable[Problem]) -> tuple[Problem, ...]:
-    """Those that the leading supervisor has noted on a node, and that are not among `known`."""
+    """Return the alarms that the leading supervisor has noted on a node, and that are not among `known`."""
     keys = {one.key for one in known}
     noted = (one for node in facts.nodes if node.reachable and node.watcher for one in node.watcher.alarms)
     return tuple({one.key: one for one in noted if one.key not in keys}.values())
@@ -70,8 +71,9 @@ def alarms_of_leader(facts: ClusterFacts, known: Iterable[Problem]) -> tuple[Pro
 def judge_health(
     policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, probed: Iterable[Problem] = ()
 ) -> ClusterHealth:
-    """CRITICAL with a critical alarm. WARNING with any other alarm, and in a maintenance or a reboot, which silence alarms.
-    So is a pair that is set up to take over by itself, and would not. `probed`: the alarms of the probes."""
+    """Judge a cluster's health. It is CRITICAL with a critical alarm. It is WARNING with any other alarm, in a
+    maintenance or a reboot (which silence alarms), and if a pair is set up to take over by itself and would not.
+    `probed`: the alarms of the probes."""
     health = Assessment(goal, facts)
     serving, watched = health.serving, goal.on_nodes or any(node.watcher for node in facts.nodes)
     readiness = health.take_over(policies if watched else None)

@@ -37,8 +37,8 @@ class StateMachineStatus:
 
 @frozen
 class StateTransition:
-    """A machine was seen to move. `event`: the table row that explains it, None for a surprise. `evidence`: what was
-    seen. `served`: whether the resource had a Primary before and after."""
+    """An observed state change of a machine. `event`: the table row that explains it, None for a surprise. `evidence`:
+    what was seen. `served`: whether the resource had a Primary before and after."""
 
     at: float
     machine: str
@@ -50,7 +50,8 @@ class StateTransition:
 
     @property
     def shown(self) -> StateTransition:
-        """With the states as people and their scripts get them, which need not be those of the table's row."""
+        """This transition with the states that people and their scripts see, which need not be those of the table's
+        row."""
         before, after = self.before, self.after
         return evolve(
             self,
@@ -59,7 +60,7 @@ class StateTransition:
         )
 
     def to_json_dict(self) -> dict[str, object]:
-        """For scripts and the page. `event`: null for a surprise."""
+        """Return the transition as a JSON object for scripts and the page. `event`: null for a surprise."""
         shown = self.shown
         return {
             "at": self.at,
@@ -98,15 +99,15 @@ class UnseenChange:
 
 @frozen(slots=False)
 class ClusterSnapshot:
-    """`machines`: every machine, with since when. `moves`: the last ones, the newest at the end. `doing`: what the
-    supervisor is about, or whom it leaves alone; "" at rest. `counts`: totals since the start, by the names in
-    `supervisor.counts`. `leases`: node, and who acts on it now (holds its lease), "" for nobody. `marks`: node, and its
-    maintenance mark, "" for none. `followed`: nodes whose events come by themselves at this moment; of the others no
-    more is known than the last look saw. `stamps`: node, and its own time stamp of the newest of its DRBD's events that
-    is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to its end. `silent`: a node whose
-    sign of life is overdue, and when it fell silent. `gave_up`: a node, and when its DRBD last gave up a silent peer.
-    `failing_since`: when the checks of a service began to fail. `checks_passed_at`: when they last passed.
-    `stalls`: the last times at which a node stood still, or a service's address was silent."""
+    """All that is known of a cluster at one moment. `machines`: every machine, with since when. `moves`: the last ones,
+    the newest at the end. `doing`: what the supervisor is about, or whom it leaves alone; "" at rest. `counts`: totals
+    since the start, by the names in `supervisor.counts`. `leases`: node, and who acts on it now (holds its lease), ""
+    for nobody. `marks`: node, and its maintenance mark, "" for none. `followed`: nodes whose events come by themselves
+    at this moment; of the others no more is known than the last look saw. `stamps`: node, and its own time stamp of the
+    newest of its DRBD's events that is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to
+    its end. `silent`: a node whose sign of life is overdue, and when it fell silent. `gave_up`: a node, and when its
+    DRBD last gave up a silent peer. `failing_since`: when the checks of a service began to fail. `checks_passed_at`:
+    when they last passed. `stalls`: the last times at which a node stood still, or a service's address was silent."""
 
     cluster: str
     at: float
@@ -135,11 +136,11 @@ class ClusterSnapshot:
 
     @cached_property
     def health(self) -> Assessment:
-        """Shared by all listeners."""
+        """The assessment of the facts, cached so that all listeners share it."""
         return Assessment(self.goal, self.facts)
 
     def state_of_machine(self, machine: str) -> Enum | None:
-        """What a machine is called now, None if it was never seen."""
+        """Return a machine's current state as it is shown to people; None if the machine was never seen."""
         state = next((one.state for one in self.machines if one.name == machine), None)
         if isinstance(state, Resource) and any(node.side(machine).role is Role.PRIMARY for node in self.facts.nodes):
             return state_beside_primary(state)

@@ -1,6 +1,7 @@
-"""Whose addresses a name is to have: the nodes that serve, without those that are too loaded, and never nobody.
+"""Chooses the nodes whose addresses a DNS name gets: those that serve and are not overloaded. By default, the last node
+stays even if it does not serve.
 
-What cannot be seen is not served from, but a supervisor that sees no node at all is blind: then nothing is changed. A
+A node that cannot be seen is left out. If the supervisor sees no node at all, it is blind and changes nothing. A
 node that is only slow to answer stays in the name.
 """
 
@@ -16,7 +17,8 @@ from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 
 @frozen
 class LoadLimits:
-    """A node above a `_high` is left out until it is below every `_low` again. 0: that is not looked at.
+    """The load limits for publishing a node. A node above a `_high` is left out until it is below every `_low` again. 0
+    switches a limit off.
 
     `load`: one-minute load average for each core. `sessions`: open SMB sessions.
     """
@@ -29,9 +31,9 @@ class LoadLimits:
 
 @frozen
 class PublishedNodesChoice:
-    """`nodes`: whose addresses the name is to have, in the order of the configuration. `heavy`: those too loaded at
-    present. `out`: each node that is not among `nodes`, and why. `but`: why `nodes` are not just those that are well;
-    "" if they are."""
+    """The nodes that were chosen for a DNS name, with the reasons. `nodes`: those whose addresses the name is to have,
+    in the order of the configuration. `heavy`: those too loaded at present. `out`: each node that is not among `nodes`,
+    and why. `but`: why `nodes` are not just those that are well; "" if they are."""
 
     nodes: tuple[str, ...]
     heavy: frozenset[str] = field(default=frozenset())
@@ -110,7 +112,8 @@ def _is_waiting_for_fence(facts: ClusterFacts, name: str) -> bool:
 
 
 def _may_serve_unseen(facts: ClusterFacts, name: str) -> bool:
-    """The node runs, and is late. If a look hangs there, clients may hang on the same disk."""
+    """Whether the node is running and only slow to answer, so that it may still serve. A node on which a look hangs
+    does not count, because clients may hang on the same disk."""
     slow = facts.is_only_slow(name) and bool(facts.sign_of_life(name))
     return slow and not facts.node(name).look_hangs and name not in facts.nodes_fenced
 
@@ -129,7 +132,8 @@ def _why_no_new_clients(node: str, snapshot: ClusterSnapshot, heavy: frozenset[s
 
 
 def _overloaded_nodes(snapshot: ClusterSnapshot, limits: LoadLimits, before: frozenset[str]) -> frozenset[str]:
-    """Nodes that are too loaded now, or were and are not well below yet. Whose load is not known stays what it was."""
+    """Return the nodes that are too loaded now, or were and are not below the low limits yet. A node whose load is
+    unknown keeps its last verdict."""
     found: set[str] = set()
     for node in snapshot.health.serving.obstacles:
         load = _load_of_node(snapshot, node)

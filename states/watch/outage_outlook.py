@@ -17,15 +17,17 @@ ROUNDING_SECONDS = 5
 
 @frozen
 class Outlook:
-    """`must_act`: None while that is not known."""
+    """Whether a person has to act in an outage, and the sentence that says so. `must_act`: None while that is not
+    known."""
 
     must_act: bool | None
     words: str
 
 
 def outage_outlook(snapshot: ClusterSnapshot, forecaster: Forecaster, *, command_runs: bool = False) -> Outlook:
-    """An alarm counts more than a forecast, because only the supervisor knows what has failed already. While a typed
-    command runs, no other one would be accepted."""
+    """Say whether a person has to act, and if not, how long the outage will take. An alarm counts more than a forecast,
+    because only the supervisor knows what has failed already. While a typed command runs, no other one would be
+    accepted."""
     if command_runs:
         return Outlook(None, "A command is changing the pair. Wait until it has ended.")
     tasks = [one.advice.first for one in snapshot.alarms if one.severity is Severity.CRITICAL]

@@ -25,7 +25,7 @@ MOST_RATE = 4 << 20
 
 @frozen
 class ResyncReading:
-    """One node at one moment.
+    """The resync counters of one node at one moment.
 
     `at`: its uptime. `left`: to be copied. `waiting`: requests that DRBD has given to the disk. `finished`, `busy`:
     requests that the disk has finished, and seconds in which it had any. `client_requests`: those that DRBD's device
@@ -62,7 +62,7 @@ class ResyncEnd:
 
     @property
     def disk_hangs(self) -> bool:
-        """The disk had requests all the time, and finished none."""
+        """Whether the disk had requests all the time, and finished none."""
         return all(one.waiting for one in self.readings) and not self.per_second(lambda one: one.finished)
 
 
@@ -79,7 +79,8 @@ class LimitKind(Enum):
 
 @frozen
 class ResyncLimit:
-    """`what` names the limit in a sentence. `seconds_left`: at the measured rate; None if nothing was copied."""
+    """The bottleneck of a resync. `what` names the limit in a sentence. `seconds_left`: at the measured rate; None if
+    nothing was copied."""
 
     resource: str
     kind: LimitKind
@@ -90,18 +91,19 @@ class ResyncLimit:
 
     @property
     def is_long(self) -> bool:
-        """The resync needs more than LONG_SECONDS, or stands still."""
+        """Whether the resync needs more than LONG_SECONDS, or stands still."""
         return self.seconds_left is None or self.seconds_left > LONG_SECONDS
 
     @property
     def problem(self) -> Problem:
-        """For `check` and the alarms."""
+        """This limit as a Problem, for `check` and the alarms."""
         severity = Severity.WARNING if self.kind is LimitKind.HUNG_DISK else RESYNC_SLOW.severity
         return Problem(RESYNC_SLOW, self.resource, self.what, self.evidence, self.advice, severity, self.kind.name)
 
 
 def find_resync_limit(resource: str, source: ResyncEnd, target: ResyncEnd, *, is_drbd_9: bool) -> ResyncLimit:
-    """The settings of the target count, because the target asks for the blocks."""
+    """Find what limits the speed of a resync. The settings of the target count, because the target asks for the
+    blocks."""
     left, rate = target.readings[-1].left, max(-target.per_second(lambda one: one.left), 0.0)
     settings = target.readings[-1].settings
     cap = "c-max-rate" if settings.get("c-plan-ahead") else "resync-rate"

@@ -23,8 +23,8 @@ class ResyncProgress:
     moved_at: float | None = None
 
     def with_sample(self, now: float, left: int) -> ResyncProgress:
-        """With one more reading. More out of sync than before is a new resync: it starts again from there. A little
-        more is not, because the two nodes count at different moments."""
+        """Return the progress with one more reading. If more is out of sync than before, a new resync has begun, and
+        the count starts again. A small increase does not count, because the two nodes count at different moments."""
         if not self.samples or left > (self.samples[0][1] if self.left else 0):
             return ResyncProgress(max(left, 1), left, ((now, left),), now)
         moved = now if left < self.left else self.moved_at
@@ -40,7 +40,7 @@ class ResyncProgress:
 
     @property
     def estimate(self) -> ResyncEstimate:
-        """What is left, at this rate."""
+        """The estimate for the rest of the resync, at the current rate."""
         return ResyncEstimate(self.left, self.rate)
 
     @property

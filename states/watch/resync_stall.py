@@ -1,4 +1,4 @@
-"""A resync that gets nowhere, told by both sides and by the clock: pure. Times are the orchestrator's monotonic
+"""Detects a stuck resync from the state of both sides and the clock. Pure. Times are the orchestrator's monotonic
 seconds.
 
 Signs, and where they were reported: the counters do not move; one side stays SyncSource or SyncTarget while the other
@@ -38,7 +38,7 @@ after its peer."""
 
 
 class StallSymptom(Enum):
-    """What is odd."""
+    """A sign that a resync is stuck."""
 
     __hash__ = object.__hash__
 
@@ -67,7 +67,7 @@ class StallTracker:
     def with_current_symptoms(
         self, pairs: Iterable[Pair], progress: Mapping[str, ResyncProgress], now: float
     ) -> StallTracker:
-        """With one more snapshot. A sign that is gone is forgotten."""
+        """Return the tracker with the signs that these pairs show now. A sign that is gone is forgotten."""
         before = {(one.resource, one.sign): one.since for one in self.seen}
         found = [
             (pair.wanted.name, sign, since)
@@ -84,7 +84,7 @@ class StallTracker:
         )
 
     def lasting_symptoms(self, pair: Pair, now: float) -> tuple[SeenStallSymptom, ...]:
-        """Those of one resource that have stayed for too long."""
+        """Return the signs of one resource that have lasted too long."""
         return tuple(
             one
             for one in self.seen
@@ -92,8 +92,8 @@ class StallTracker:
         )
 
     def stuck_resync_alarm(self, pair: Pair, facts: ClusterFacts, now: float) -> Problem | None:
-        """What is to be said of one resource's resync, if anything. Counters that stand still, and nothing else odd,
-        are its own state SyncStalled: that has an alarm already."""
+        """Return the alarm for a resource's stuck resync, or None. Counters that stand still without any other sign
+        give None, because the state SyncStalled has an alarm already."""
         found = self.lasting_symptoms(pair, now)
         if all(one.sign is StallSymptom.STILL for one in found):
             return None

@@ -1,4 +1,4 @@
-"""How a state is to be taken at a glance: every screen colours and names it by this."""
+"""The colours and names by which every screen shows a state."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ HARMLESS_CAUSES = frozenset(
 
 
 class HealthColour(Enum):
-    """Well, bad, or in between."""
+    """The colour of a state: well, bad, or in between."""
 
     __hash__ = object.__hash__
 
@@ -52,7 +52,7 @@ class HealthColour(Enum):
 
 
 def health_colour_of_state(state: Enum) -> HealthColour:
-    """How a state of any machine is to be taken."""
+    """Return the colour for a state of any machine."""
     return HealthColour.WELL if state in GOOD else HealthColour.BAD if state in BAD else HealthColour.BETWEEN
 
 
@@ -62,8 +62,9 @@ def shown_state(pair: Pair) -> Resource:
 
 
 def state_beside_primary(state: Resource) -> Resource:
-    """To the table, a resource is Down if one side lacks its disk, because the next step is to attach it. With a
-    Primary it serves all the same."""
+    """Return the state to show for a resource that has a Primary: Degraded in place of Down or Unconfigured. To the
+    table, a resource is Down if one side lacks its disk, because the next step is to attach it. With a Primary it
+    serves all the same."""
     return Resource.DEGRADED if state in (Resource.DOWN, Resource.UNCONFIGURED) else state
 
 

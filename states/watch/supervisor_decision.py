@@ -1,4 +1,5 @@
-"""What a supervisor makes of the facts: at most one repair, and the problems with what it knows of their repair."""
+"""Decides from the facts what a supervisor does: at most one repair, and the alarms, with why a repair is refused or
+has failed."""
 
 from __future__ import annotations
 
@@ -76,8 +77,8 @@ def decide_alarms_and_repair(
 def _service_check_alarms(
     run: RunState, failing: tuple[ServiceFault, ...], kept: frozenset[str], off: frozenset[str]
 ) -> Iterator[Problem]:
-    """What no layer of a node that answers shows: checks that cannot be asked, and a silent address of a node without
-    SSH."""
+    """Yield alarms for faults that no layer of a reachable node shows: checks that cannot be run, and a silent address
+    of a node without SSH."""
     for one in failing:
         service, asker, server = one.route.service, one.route.asker, one.route.server
         if kept & {asker, server} or one.route.resource in off or one.route.of_ctdb:

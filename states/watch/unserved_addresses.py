@@ -1,4 +1,4 @@
-"""Where both nodes serve: the addresses whose clients have no server, although a node serves."""
+"""Finds the addresses whose clients have no server although a node serves, in clusters in which both nodes serve."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from states.model.facts import ClusterFacts
 
 
 def unserved_addresses(addresses: Iterable[str], facts: ClusterFacts, serving: ServingSummary) -> tuple[str, ...]:
-    """The nodes are not looked at in the same moment. So an address that is seen nowhere counts only if a node is known
-    not to serve: otherwise it is on its way to that node. Nothing is known of the addresses of a node that may run."""
+    """Return the addresses that are on no serving node. The nodes are not looked at in the same moment. So an address
+    that is seen nowhere counts only if a node is known not to serve: otherwise it is on its way to that node. Nothing
+    is known of the addresses of a node that may run."""
     idle = [facts.node(name) for name in serving.obstacles if name not in serving.nodes]
     if not serving.nodes or not idle:
         return ()

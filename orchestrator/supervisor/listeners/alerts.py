@@ -1,7 +1,7 @@
 """The listener that sends alarms as messages to a command, a webhook and a mailbox, each with its own queue.
 
-A slow endpoint delays only its own queue. A queue has the newest alert of each alarm, at most MOST of them, and
-sends all that wait in one message.
+A slow endpoint delays only its own queue. A queue has the newest alert of each alarm, at most MAX_QUEUED_ALERTS of
+them, and sends all that wait in one message.
 """
 
 from __future__ import annotations
@@ -148,8 +148,8 @@ class AlertChannel:
         return tuple(self._waiting.values())
 
     def enqueue_alerts(self, alerts: tuple[Alert, ...]) -> None:
-        """Add an alert without waiting. It replaces an older one about the same alarm. An alarm that was raised
-        and cleared before it was sent is dropped."""
+        """Queue alerts without waiting. Each replaces an older alert about the same alarm. If an alarm comes back, its
+        earlier occurrence is dropped unless something of that may have been delivered."""
         for alert in alerts:
             name = alert_id(self.cluster, alert)
             before = self._waiting.pop(name, None)
@@ -300,7 +300,7 @@ class AlertListener:
 
     @property
     def alarms(self) -> tuple[Problem, ...]:
-        """Channels that do not deliver."""
+        """An alarm for each channel that fails to deliver."""
         return tuple(
             channel.delivery_failure_alarm for channel in self._channels if channel.delivery_failure_alarm is not None
         )
@@ -311,11 +311,11 @@ class AlertListener:
         return {name: sum(channel.counts[name] for channel in self._channels) for name in COUNTERS}
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         self.set_current_alarms(snapshot.alarms)
 
     def set_current_alarms(self, alarms: tuple[Problem, ...]) -> None:
-        """Take the alarms that stand now."""
+        """Store the alarms that are active now, and wake the sender if they have changed."""
         if alarms != self._alarms:
             self._alarms = alarms
             self._news.set()
@@ -331,7 +331,7 @@ class AlertListener:
             self._news.set()
 
     async def run(self) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         try:
             async with anyio.create_task_group() as group:
                 for channel in self._channels:
@@ -448,13 +448,14 @@ def load_standing_alarms(memory: Path, log: Any) -> dict[str, Problem]:
 
 
 def alarms_as_last_told(journaled: Mapping[str, Problem], memory: Path, log: Any) -> dict[str, Problem]:
-    """The journal has the words and the severity with which an alarm began. The file has those of its last alert."""
+    """Return the journal's alarms, each with the text and severity of its last alert, which the state file has. The
+    journal only has those with which the alarm began."""
     told = load_standing_alarms(memory, log) if journaled else {}
     return {key: told.get(key, alarm) for key, alarm in journaled.items()}
 
 
 def was_handed_over(memory: Path) -> bool:
-    """The supervisor that wrote the file has lost the lead, and sends nothing more."""
+    """Whether the supervisor that wrote the file has lost the lead, and so sends nothing more."""
     try:
         return json.loads(memory.read_bytes())["handed_over"] is True
     except (OSError, ValueError, KeyError, TypeError, RecursionError):  # `load_alert_state` logs what is damaged

@@ -57,7 +57,7 @@ class DnsUpdater:
         self.counts = {"names_updates": 0, "names_failures": 0}
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See Listener. Chooses at once; the work is `run`'s."""
+        """Choose the nodes to publish. `run` does the publishing."""
         first, self._snapshot = self._snapshot is None, snapshot
         choice = choose_nodes_to_publish(snapshot, self._limits, self._choice, keep_last=self._section.keep_last)
         if choice is None:
@@ -76,7 +76,7 @@ class DnsUpdater:
         self._changed = anyio.Event()
 
     async def run(self) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         while True:
             changed = self._changed
             pause = await self._try_publish()

@@ -32,8 +32,8 @@ POLL_SECONDS = 0.5
 
 @define(eq=False)
 class LeaderAlerts:
-    """A listener. `create`: makes the sender from the file of `shared`. `replaces_leader`: the lead is taken from a
-    supervisor that runs."""
+    """A listener that sends alerts while this supervisor leads. `create`: makes the sender from the file of `shared`.
+    `replaces_leader`: the lead is taken from a supervisor that runs."""
 
     shared: SharedAlertState
     create: Callable[[], AlertListener]

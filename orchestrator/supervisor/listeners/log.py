@@ -17,8 +17,8 @@ _LEVEL = {Severity.NOTICE: "info", Severity.WARNING: "warning", Severity.CRITICA
 
 
 class LogListener:
-    """A Listener. `log`: a structlog logger, such as `orchestrator.logs.BackgroundLogWriter` has. `file`: the
-    cluster.toml that commands name."""
+    """A listener that logs state changes, alarms and the supervisor's work. `log`: a structlog logger, such as
+    `orchestrator.logs.BackgroundLogWriter` has. `file`: the cluster.toml that commands name."""
 
     def __init__(self, cluster: str, log: Any, file: Path | None = None) -> None:
         self._file = file
@@ -29,7 +29,7 @@ class LogListener:
         self._maintenance: frozenset[str] = frozenset()
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         for move in snapshot.transitions_after(self._last):
             self._log_state_change(move)
             self._last = move
@@ -42,7 +42,7 @@ class LogListener:
             self._maintenance = snapshot.maintenance
 
     async def run(self) -> None:
-        """See Listener. The log has a thread of its own."""
+        """Wait until cancelled. There is no work here, because the log has a thread of its own."""
         await anyio.sleep_forever()
 
     def _log_state_change(self, move: StateTransition) -> None:

@@ -110,7 +110,7 @@ class MetricCollector:
         self._found = {name: MetricFamily(name, text, labels) for name, (text, labels) in GAUGES.items()}
 
     def add_gauge_sample(self, name: str, value: float | None, *labels: str) -> None:
-        """One sample of a gauge, or none if its value is not known. KeyError for one that is not in GAUGES."""
+        """Add a sample of a gauge, unless its value is unknown. Raises KeyError for a name that is not in GAUGES."""
         if value is not None:
             self._found[name].add_sample(value, *labels)
 
@@ -122,7 +122,7 @@ class MetricCollector:
                 self.add_gauge_sample(name, one is now, *labels, one.value)
 
     def add_counter_sample(self, name: str, value: float, cluster: str) -> None:
-        """One sample of a total."""
+        """Add a sample of a counter."""
         full = f"orchestrate_{name}_total"
         if full not in self._found:
             self._found[full] = MetricFamily(full, COUNTERS.get(name, name.replace("_", " ")), ("cluster",), "counter")
@@ -172,14 +172,14 @@ class SnapshotBoard:
     _news: anyio.Event | None = None
 
     def publish_snapshot(self, cluster: str, shown: PublishedSnapshot | None) -> None:
-        """The newest snapshot of a cluster."""
+        """Store the newest snapshot of a cluster, and wake the tasks that wait for a change."""
         self.shown[cluster] = shown
         if shown is not None:
             self._without.pop(cluster, None)
         self._wake_waiters()
 
     def set_unwatched_alarms(self, alarms: dict[str, Problem]) -> None:
-        """All clusters that are not watched although they should be."""
+        """Replace the alarms of all clusters that are not watched although they should be."""
         self.unwatched = alarms
         self._wake_waiters()
 
@@ -189,12 +189,12 @@ class SnapshotBoard:
         return dict.fromkeys(self.unwatched) | self.shown
 
     def remove_snapshot(self, cluster: str) -> None:
-        """A cluster has left, perhaps only until it is tried again."""
+        """Remove a cluster from the board, perhaps only until it is tried again."""
         self.shown.pop(cluster, None)
         self._wake_waiters()
 
     def forget_cluster(self, cluster: str) -> None:
-        """A cluster is not to be watched any more, or from now on with another configuration."""
+        """Remove a cluster and its history, because it is no longer watched or has a new configuration."""
         self.remove_snapshot(cluster)
         self.histories.pop(cluster, None)
         self._without.pop(cluster, None)
@@ -282,7 +282,7 @@ class MetricsListener:
         board.publish_snapshot(self._cluster, board.shown.get(self._cluster))
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         self._times.update_from_snapshot(snapshot)
         recent = self._board.histories.get(self._cluster)
         records = 0 if recent is None else len(recent.records)
@@ -290,7 +290,7 @@ class MetricsListener:
         self._board.publish_snapshot(self._cluster, shown)
 
     async def run(self) -> None:
-        """See Listener."""
+        """See SnapshotListener."""
         try:
             await anyio.sleep_forever()
         finally:

@@ -25,7 +25,8 @@ RETRY_SECONDS = 10.0
 
 @define(eq=False)
 class SharedAlertState:
-    """`file`: where the alert listener of this supervisor keeps its state."""
+    """The alert state that the supervisors share through a copy on each node. `file`: where the alert listener of this
+    supervisor keeps its state."""
 
     transport: Transport
     nodes: tuple[str, ...]
@@ -43,7 +44,7 @@ class SharedAlertState:
 
     @property
     def has_read_a_node(self) -> bool:
-        """If not, our file may be from an earlier turn."""
+        """Whether a node has answered the request for its list. If not, our file may be from an earlier turn."""
         return bool(self._on_nodes)
 
     async def fetch(self, silent: frozenset[str]) -> None:
@@ -59,7 +60,7 @@ class SharedAlertState:
             self.log.warning("alarms_not_recalled", file=str(self.file), seen=str(error))
 
     def note_change(self) -> None:
-        """Our file may have been written."""
+        """Read our file again, and have it copied to the nodes if it has changed."""
         content = self._read_file()
         if content != self._in_file:
             self._in_file, self._has_changed = content, True
@@ -87,7 +88,7 @@ class SharedAlertState:
         return self.file.read_bytes() if self.file.is_file() else self._in_file
 
     async def _read(self, node: str) -> bool:
-        """Returns whether the node has answered."""
+        """Read a node's list, and adopt it if it is newer than ours. Returns whether the node has answered."""
         outcome = await self.transport.run(Command(node, ("cat", ON_NODE), CommandEffect.READ, FETCH_SECONDS))
         if not isinstance(outcome, CommandExited) or outcome.code not in (0, 1):  # 1: it has no list
             return False
@@ -101,7 +102,7 @@ class SharedAlertState:
         return True
 
     async def _store(self, node: str) -> bool:
-        """Returns whether the node has taken our list."""
+        """Write our list to a node. Returns whether that succeeded."""
         ours = self._number, self._content
         command = Command(node, ("sh", "-c", STORE), CommandEffect.IDEMPOTENT, stdin=b"%d\n%s" % ours)
         outcome = await self.transport.run(command)

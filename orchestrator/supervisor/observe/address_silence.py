@@ -15,18 +15,20 @@ RETRY_SECONDS = 0.5
 
 @define
 class AddressSilenceDetector:
-    """For one service. It trusts only a node that has pinged this address before, and that reaches other machines."""
+    """Detects short silences of one service's address. It trusts only a node that has pinged this address before, and
+    that reaches other machines."""
 
     _pinged: CheckRoute | None = None
     _since: float | None = None
     _heard_at: float = 0.0
 
     def forget(self) -> None:
-        """The service does not run, or somebody works on it."""
+        """Reset the detector, because the service does not run or is being worked on."""
         self._pinged = self._since = None
 
     def add(self, found: CheckRound, *, began: float, ended: float, failing_since: float) -> Pause | None:
-        """The silence that this round ends. `failing_since`: when a fault began that this round is the first to see."""
+        """Take in a round of checks, and return the silence that it ends, if any. `failing_since`: when a fault began
+        that this round is the first to see."""
         only_slow = found.busy and found.address_answered  # one lost ping, in a round that took long anyway
         if found.route != self._pinged:
             self.forget()

@@ -29,13 +29,13 @@ REPEAT_SECONDS = 86400.0
 
 
 def link_timeout_seconds(config: Config) -> float:
-    """What DRBD needs on average to give up a silent peer."""
+    """Return the seconds that DRBD needs on average to give up a silent peer."""
     tenths = max(MIN_PING_TIMEOUT_TENTHS, *(one.ping_timeout for one in config.resource.values()))
     return tenths / 10 + PING_INTERVAL_SECONDS / 2
 
 
 def moving_addresses(config: Config) -> tuple[str, ...]:
-    """Those that move between the nodes where both serve."""
+    """Return the client addresses that move between the nodes when both nodes serve."""
     return tuple(str(ip_interface(one).ip) for one in config.samba.addresses)
 
 
@@ -50,7 +50,8 @@ class Recovery:
 
 @define(eq=False)
 class ConditionTracker:
-    """`started`: when a repair last started a layer on each node."""
+    """Derives the history's conditions from one watch's snapshots. `started`: when a repair last started a layer on
+    each node."""
 
     config: Config
     watch: str
@@ -63,7 +64,7 @@ class ConditionTracker:
     _command_ended: float = -math.inf
 
     def new_conditions(self, snapshot: ClusterSnapshot, now: float) -> list[Condition]:
-        """What this snapshot adds; mostly nothing."""
+        """Return the conditions that this snapshot adds to the history. Most snapshots add none."""
         return [*self._redate_recovery(), *self._changes(snapshot, now)]
 
     @property
@@ -72,14 +73,16 @@ class ConditionTracker:
         return self._last.nodes if self._last is not None and self._recovery is None else ()
 
     def date_back_start(self, at: float) -> list[Condition]:
-        """Clients that were served from the first snapshot on have been served since `at`."""
+        """Date the start of service back to `at`, if clients were served from the first snapshot on. Returns the
+        condition to record, if any."""
         if self._last is None or not self.serving_from_the_start or at >= self._turned:
             return []
         self._turned = at
         return [self._numbered(evolve(self._last, at=at))]
 
     def _redate_recovery(self) -> list[Condition]:
-        """A look can show the service before the repair has said when its last step ended."""
+        """Move the end of the last outage to the time when the repair's last step ended. A look can show the service
+        before the repair has reported that time."""
         last, recovery = self._last, self._recovery
         if last is None or recovery is None or last.served is not Served.YES:
             return []
@@ -108,7 +111,8 @@ class ConditionTracker:
         return found
 
     def _wait_for_peer(self, snapshot: ClusterSnapshot) -> list[Condition]:
-        """`_turned` stays, so that a freeze that is seen a moment later is dated back over this wait."""
+        """Return the conditions that begin and end a wait for a silent peer, if there was one. `_turned` stays, so that
+        a freeze that is seen a moment later is dated back over this wait."""
         last, after = self._last, max(self._turned, self._waited_until)
         if last is None:
             return []
@@ -146,7 +150,7 @@ def _is_command_at_work(snapshot: ClusterSnapshot) -> bool:
 
 
 def _when_silent_node_was_given_up(snapshot: ClusterSnapshot) -> float:
-    """0 unless DRBD's link fell silent together with a node."""
+    """Return when DRBD gave up its link to a silent node; 0 unless the link fell silent together with a node."""
     found = (at for _, at in snapshot.gave_up for _, since in snapshot.silent if 0 < at - since <= MAX_BACKDATE_SECONDS)
     return min(found, default=0.0)
 

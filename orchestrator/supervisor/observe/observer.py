@@ -189,7 +189,7 @@ class Observer:
 
     @property
     def facts(self) -> ClusterFacts:
-        """What is known now."""
+        """The newest facts of the cluster."""
         return self._store.facts
 
     def request_look(self, *nodes: str) -> None:
@@ -208,7 +208,8 @@ class Observer:
             follower.alarms = line
 
     def activity_of(self, node: str) -> int | None:
-        """That of the node's last heartbeat."""
+        """Return the activity counter of the node's last heartbeat; None if the node is not followed or does not count
+        it."""
         return self._activity.get(node) if node in self._followed else None
 
     def suspend_looks(self, seconds: float = SUSPEND_LOOKS_SECONDS) -> None:
@@ -314,8 +315,9 @@ class Observer:
         return calm and beats and not self._silent_nodes() and self._seconds_until_refresh() == math.inf
 
     def _is_active_supervisor(self) -> bool:
-        """False after a pause of this process, until a node has said whose its lock is. A node that lets nobody renew
-        the lock must not blind us, so this ends after UNSURE_SECONDS."""
+        """Whether this supervisor may publish snapshots. False after a pause of this process, until a node confirms
+        that it still holds the lock. That wait ends after UNSURE_SECONDS, so that a node on which the lock cannot be
+        renewed does not stop the watch."""
         now = anyio.current_time()
         sure = self.holder == NO_HOLDER or any(one.holds_lock for one in self._followers.values())
         sure = sure or not any(node.reachable for node in self.facts.nodes)
@@ -367,8 +369,8 @@ class Observer:
                 group.start_soon(self._fetch_counters, node)
 
     def _use_disk_size_as_total(self) -> None:
-        """How much a resync had to copy that began before the watch is not known. Its percentage is that of the disk,
-        as in DRBD 9."""
+        """Use the disk's size as the total of each resync that began before the watch, because its real total is
+        unknown. Its percentage is then that of the disk, as in DRBD 9."""
         for name, progress in self._move_tracker.progress.items():
             size = max(sum(one.volume.size or 0 for one in node.side(name).each) for node in self.facts.nodes)
             self._move_tracker.progress[name] = evolve(progress, total=max(progress.total, size))
@@ -436,7 +438,8 @@ class Observer:
             self._looks.rest_after_slow_look(name, anyio.current_time() - message.asked_at)
 
     def _forget_peer_identifiers(self, resource: str, node: str) -> None:
-        """The identifiers of one side have changed. Read the peer's again before the two are compared."""
+        """Have the peers' identifiers read again before the next comparison, because those of this node have
+        changed."""
         wanted = self.goal.resources.find(resource)
         for peer in wanted.nodes if wanted is not None else ():
             if peer != node and self.facts.node(peer).reachable:
@@ -545,7 +548,7 @@ class Observer:
             self._looks.request_look(message.node, CHANGE_LOOK_DELAY_SECONDS)
 
     def _client_addresses(self) -> set[str]:
-        """As `ip` writes them."""
+        """Return the addresses that clients use, in the form in which `ip` prints them."""
         config = self.remote.config
         addresses = (*(one.address for one in config.service.values()), *config.samba.addresses)
         return {str(ip_interface(one).ip) for one in addresses if one}
@@ -565,7 +568,8 @@ class Observer:
             self._forget_peer_identifiers(told.resource, message.node)
 
     def _shorten_lost_peer_timeout(self, node: str, resource: str) -> None:
-        """The node's DRBD may have lost its peer. Then that one has to show soon that it runs."""
+        """Shorten the silence timeout of each peer that this node's DRBD is not connected to, so that the peer has to
+        show soon that it runs."""
         wanted = next((one for one in self.goal.resources if one.name == resource), None)
         for peer in wanted.nodes if wanted is not None else ():
             if (
@@ -589,7 +593,7 @@ class Observer:
         self._reading_counters.discard(node)
 
     def current_snapshot(self) -> ClusterSnapshot:
-        """What is known now, for the listeners."""
+        """Build a snapshot of the cluster for the listeners."""
         return ClusterSnapshot(
             self.remote.config.cluster.name,
             self.clock(),
@@ -611,7 +615,8 @@ class Observer:
         )
 
     def _silent_nodes(self) -> tuple[tuple[str, float], ...]:
-        """Each fell silent between its last line and the heartbeat that did not come."""
+        """Return each silent node with the time when it fell silent. That time is taken as halfway between its last
+        line and the heartbeat that did not come."""
         now, beats = self.clock(), {node: one.wish.beat for node, one in self._followers.items()}
         return tuple(
             (node, at + beats[node] / 2)
@@ -621,5 +626,5 @@ class Observer:
 
 
 def unreachable_node_facts(name: str, why: str) -> NodeFacts:
-    """The facts of a node that was not looked at yet."""
+    """Return the facts of a node that cannot be reached, or was not looked at yet."""
     return NodeFacts(name, Node.UNREACHABLE, -math.inf, why)
